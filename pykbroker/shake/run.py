@@ -59,7 +59,10 @@ async def take_baseline(cluster: Cluster) -> Baseline:
     history = (recorder := _recorder(cluster)).history
     run = await gather_evidence(recorder, None)
     topics = {topic: run.checksums(topic) for topic in history.topics} if run else {}
-    groups = {name: Stay(history.absences.get(name), name in history.absent_in_waits) for name in history.attendance}
+    groups = {
+        name: Stay(history.absences.get(name), name in history.absent_in_waits, attendance.commits_at_close)
+        for name, attendance in history.attendance.items()
+    }
     return Baseline(topics, groups if recorder.ended_at else {}, run.outputs if run else [])
 
 
@@ -107,6 +110,6 @@ async def end_shaken_run(cluster: Cluster) -> None:
     if (mishap := cluster.part(ShakenRun).mishap) is not None:
         await cluster.part(Faults).get(mishap.id).lift()
     if Recorder in cluster.parts:
-        cluster.part(Recorder).stop()
+        _recorder(cluster).stop()
     for part in (Recorder, ShakenRun, ShakenWaits):
         cluster.parts.pop(part, None)

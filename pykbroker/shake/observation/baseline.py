@@ -11,10 +11,12 @@ T = TypeVar("T")
 
 class Stay(NamedTuple):
     """How long a group had a consumer. `absent_seconds` is the time without one before the test ended, or None if the
-    consumer stayed. `is_absent_in_wait`: the group had no consumer when one of the kit's waits returned."""
+    consumer stayed. `is_absent_in_wait`: the group had no consumer when one of the kit's waits returned.
+    `commits_at_close`: it left immediately after its last commit."""
 
     absent_seconds: float | None
     is_absent_in_wait: bool
+    commits_at_close: bool = False
 
 
 class Baseline(NamedTuple):

@@ -1,5 +1,6 @@
 """Gives the advice for a failed test, and decides whether its own timeout or an exact count explains the failure."""
 
+from collections import Counter
 from collections.abc import Sequence
 from math import inf
 
@@ -9,6 +10,7 @@ from pykbroker.shake.mishaps.mishap import Mishap
 from pykbroker.shake.observation.damage import AFTER_LEAVING, Damage
 from pykbroker.shake.observation.evidence import Evidence
 from pykbroker.shake.observation.findings import Findings
+from pykbroker.shake.observation.history import Commit, Start
 
 # A client that gives up after waiting this long has a timeout. One that gives up sooner takes a pause for the end.
 TIMEOUT_SECONDS = 1.6
@@ -34,7 +36,7 @@ def remedy(mishap: Mishap, run: Evidence | None, damage: Sequence[Damage], *, is
 
 def _has_stopped(mishap: Mishap) -> bool:
     """Returns whether no evicted group has fetched or committed since its removal."""
-    events = (*mishap.history.starts, *mishap.history.moves)
+    events: tuple[Start | Commit, ...] = (*mishap.history.starts, *mishap.history.moves)
     return not any(each.tick > mishap.reached_tick and each.group in mishap.evicted_groups for each in events)
 
 
@@ -50,16 +52,19 @@ def is_only_late(mishap: Mishap, run: Evidence, damage: Sequence[Damage], found:
     gave_up_at = min(recorder.ended_at or MACHINE.monotonic(), _consumers_closed_at(mishap))
     if not mishap.reached_at < gave_up_at < mishap.reached_at + mishap.seconds + _LATE_SECONDS:
         return False
-    attendance = [run.history.attendance.get(group) for group in mishap.evicted_groups]
-    unread = any(run.delivered(each) != run.readable[each] for each in list(run.readable) if each.topic in run.inputs)
-    if attendance and unread and not any(each and each.knows_removal for each in attendance):
-        return True  # A consumer learns of its removal only at its next heartbeat, and cannot react before.
-    last_progress = max((time for time in recorder.progress if time < gave_up_at), default=mishap.reached_at)
-    if gave_up_at - last_progress < TIMEOUT_SECONDS:
-        return False
-    # Something must have been held up. Otherwise the test has waited in vain for a result that was wrong.
-    is_removed = bool(attendance) and _has_stopped(mishap)
-    return unread or is_removed or bool(run.refused) or any(time > gave_up_at for time in recorder.progress[-1:])
+    evicted = [each for group, each in run.history.attendance.items() if group in mishap.evicted_groups]
+    if any((each.heartbeat_failed_at or inf) < gave_up_at for each in evicted):
+        return False  # Nothing has kept the consumer from joining again.
+    is_unread = any(
+        run.delivered(each) != run.readable[each] for each in list(run.readable) if each.topic in run.inputs
+    )
+    is_held = is_unread or bool(run.refused) or any(time > gave_up_at for time in recorder.progress[-1:])
+    if is_held and evicted and all((each.learned_at or inf) > gave_up_at for each in evicted):
+        return True  # A consumer cannot react before it has learned of its removal.
+    last_progress = max((time for time in recorder.progress if time < gave_up_at), default=0.0)
+    waited = gave_up_at - max(last_progress, mishap.reached_at)
+    # If nothing was held up, the test has waited in vain for another result.
+    return waited >= TIMEOUT_SECONDS and (is_held or (bool(evicted) and _has_stopped(mishap)))
 
 
 def _consumers_closed_at(mishap: Mishap) -> float:
@@ -70,13 +75,18 @@ def _consumers_closed_at(mishap: Mishap) -> float:
 
 
 def excuse(mishap: Mishap, run: Evidence, damage: Sequence[Damage]) -> str | None:
-    """Returns why only an exact count of the test can have failed.
+    """Returns why the failure of a test whose consumer was removed may be no bug.
 
-    The broker can tell that only if the output is like the clean run's. Other effects of a program are hidden from it.
+    The broker can tell that an exact count has failed only if the output is like the clean run's. Other
+    effects of a program are hidden from it.
     """
-    if damage or not (mishap.evicted_groups and run.baseline and run.outputs):
+    if damage or not (mishap.evicted_groups and run.baseline):
         return None
-    if any(sorted(run.checksums(topic)) != sorted(run.clean_topics.get(topic, ())) for topic in run.outputs):
+    if _has_stopped(mishap) and all(_has_failed_to_close(run, group) for group in mishap.evicted_groups):
+        return "the commit that failed was probably that of close(), which a consumer cannot repeat"
+    if not run.outputs or any(
+        Counter(run.checksums(each)) != Counter(run.clean_topics.get(each)) for each in run.outputs
+    ):
         return None
     services = [group for group in mishap.evicted_groups if group in run.service_groups]
     if not services:
@@ -86,3 +96,14 @@ def excuse(mishap: Mishap, run: Evidence, damage: Sequence[Damage]) -> str | Non
             "the output is the same as in the clean run, so the test probably counts records that were delivered again"
         )
     return None
+
+
+def _has_failed_to_close(run: Evidence, group: str) -> bool:
+    """Returns whether the group has left after a failed commit of all its input, as it has after its clean commit."""
+    clean, attendance = run.clean_groups.get(group), run.history.attendance.get(group)
+    if not (clean and clean.commits_at_close and attendance and attendance.left_at):
+        return False
+    failed = [commit for commit in run.history.commits if commit.group == group and commit.error]
+    tried = {partition: offset for commit in failed for partition, offset in commit.offsets.items()}
+    left = ((partition, offset) for partition in run.inputs_of(group) for offset in run.uncommitted(group, partition))
+    return bool(tried) and all(offset < tried.get(partition, 0) for partition, offset in left)

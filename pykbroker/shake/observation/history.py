@@ -7,6 +7,8 @@ from typing import NamedTuple
 from pykbroker.ids import TopicPartition
 from pykbroker.record.batch import HEADER_SIZE
 
+_CLOSE_SECONDS = 0.25
+
 
 class Write(NamedTuple):
     """One partition of a Produce request. `error` is the name of the error that the client got.
@@ -63,14 +65,26 @@ class Start(NamedTuple):
 
 @dataclass
 class Attendance:
-    """Whether a group has a consumer. The times are MACHINE.monotonic(), and None again when a consumer has joined.
+    """Whether a group has a consumer. The times are MACHINE.monotonic().
 
-    `left_at`: the last consumer has left or disconnected. `removed_at`: it got the error that it is no member.
+    `left_at`: the last consumer has left or disconnected. `removed_at`: it got the error that it is no member. A
+    join resets both.
     """
 
     left_at: float | None = None
     removed_at: float | None = None
-    knows_removal: bool = False  # it got that error at any time
+    learned_at: float | None = None  # when it first got that error. A later join does not reset it.
+    heartbeat_failed_at: float | None = None  # likewise, for a heartbeat
+    committed_at: float | None = None  # the last commit, if it covered several records and no wait has followed it
+
+    @property
+    def knows_removal(self) -> bool:
+        return self.learned_at is not None
+
+    @property
+    def commits_at_close(self) -> bool:
+        """Whether the last commit was probably the one that close() sends."""
+        return self.left_at is not None and 0 <= self.left_at - (self.committed_at or 0) < _CLOSE_SECONDS
 
     @property
     def is_present(self) -> bool:

@@ -1,5 +1,6 @@
 """Follows the consumers of each group as they join, learn of their removal, and leave."""
 
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
@@ -16,13 +17,14 @@ _WITH_EPOCH = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
 _OF_MEMBERS = (ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.LEAVE_GROUP, *_WITH_EPOCH)
 GROUP_KEYS = (*_OF_MEMBERS, ApiKey.OFFSET_COMMIT, ApiKey.TXN_OFFSET_COMMIT)
 _REMOVED = (ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION, ErrorCode.FENCED_MEMBER_EPOCH)
+_IDLE_SECONDS, _CLOSE_SECONDS = 1.5, 0.5
 
 
 class Membership:
     """Fills `history.attendance`."""
 
-    def __init__(self, history: History) -> None:
-        self._history = history
+    def __init__(self, history: History, progress: Sequence[float]) -> None:
+        self._history, self._progress = history, progress
         self._sessions: dict[str, set[Session]] = {}
         # By client id and group: the partitions that the client has fetched since it last joined.
         self._started: dict[str | None, dict[str, set[TopicPartition]]] = {}
@@ -35,31 +37,38 @@ class Membership:
         """Takes a request of one of the GROUP_KEYS, when it arrives and when it has ended."""
         group, attendance = request.group_id, self._history.attendance
         if exchange.ended is not None:
-            if group in attendance and first_error(exchange.response) in _REMOVED:
-                attendance[group].removed_at = attendance[group].removed_at or exchange.ended
-                attendance[group].knows_removal = True
+            if group in attendance and not _is_leave(exchange, request) and first_error(exchange.response) in _REMOVED:
+                each = attendance[group]
+                each.removed_at, each.learned_at = each.removed_at or exchange.ended, each.learned_at or exchange.ended
+                if exchange.key in _OF_MEMBERS:
+                    each.heartbeat_failed_at = each.heartbeat_failed_at or exchange.ended
         elif exchange.key in _OF_MEMBERS:
             self._on_arrival(exchange, request, attendance.setdefault(group, Attendance()))
 
     def _on_arrival(self, exchange: LoggedExchange, request: Any, attendance: Attendance) -> None:
         group, session = request.group_id, exchange.session
-        epoch = request.member_epoch if exchange.key in _WITH_EPOCH else None
-        if exchange.key == ApiKey.LEAVE_GROUP or (epoch is not None and epoch < 0):
-            attendance.left_at = attendance.left_at or exchange.began
+        if _is_leave(exchange, request):
+            self._on_leave(attendance)
             return
         attendance.left_at = None
         if session not in (sessions := self._sessions.setdefault(group, set())):
             sessions.add(session)
             session.add_close_listener(partial(self._on_close, group, session))
-        if exchange.key == ApiKey.JOIN_GROUP or epoch == 0:
+        if exchange.key == ApiKey.JOIN_GROUP or (exchange.key in _WITH_EPOCH and request.member_epoch == 0):
             attendance.removed_at = None
             self._started.setdefault(exchange.client_id, {})[group] = set()
 
     def _on_close(self, group: str, session: Session) -> None:
         self._sessions[group].discard(session)
         if not self._sessions[group]:
-            attendance = self._history.attendance[group]
-            attendance.left_at = attendance.left_at or MACHINE.monotonic()
+            self._on_leave(self._history.attendance[group])
+
+    def _on_leave(self, attendance: Attendance) -> None:
+        attendance.left_at = attendance.left_at or MACHINE.monotonic()
+        if (learned_at := attendance.learned_at) is not None and attendance.heartbeat_failed_at is None:
+            last = max((time for time in self._progress if time < learned_at), default=learned_at)
+            if learned_at - last > _IDLE_SECONDS and attendance.left_at - learned_at < _CLOSE_SECONDS:
+                attendance.learned_at = None  # The commit that failed was that of close(), after a timeout.
 
     def yet_to_start(self, client_id: str | None, partition: TopicPartition) -> set[str]:
         """Returns the groups that this client has joined, and for which it has not fetched the partition since."""
@@ -67,3 +76,7 @@ class Membership:
 
     def on_start(self, client_id: str | None, group: str, partition: TopicPartition) -> None:
         self._started[client_id][group].add(partition)
+
+
+def _is_leave(exchange: LoggedExchange, request: Any) -> bool:
+    return exchange.key == ApiKey.LEAVE_GROUP or (exchange.key in _WITH_EPOCH and request.member_epoch < 0)

@@ -37,9 +37,9 @@ class Recorder(Part):
         self._brokers = {node.number: node.broker for node in kit.nodes.serving()}
         self._connections: dict[Session, int] = {}
         self._sessions: set[Session] = set()  # the open ones
-        self.membership = Membership(self.history)
         self.began_at = MACHINE.monotonic()
         self.progress: list[float] = []  # when records were written or delivered, or offsets were committed
+        self.membership = Membership(self.history, self.progress)
         self.closed_at: dict[int, float] = {}  # by connection
         self.ended_at: float | None = None  # when the test ended, and the clients began to settle
         # What a broker that several tests share had before.
@@ -93,12 +93,12 @@ class Recorder(Part):
 
         Automatic commits repeat the same offsets on a timer, so only these commits can be counted reproducibly.
         """
-        offsets = {}
-        for partition, offset in _offsets_of(exchange, request):
-            before = self._committed.get((request.group_id, partition), self._delivered.get(partition))
-            if before is not None and offset > before:
-                offsets[partition] = offset
-        return offsets
+        rows, group = _offsets_of(exchange, request), request.group_id
+        return {partition: offset for partition, offset in rows if offset > self._position(group, partition, offset)}
+
+    def _position(self, group: str, partition: TopicPartition, default: int) -> int:
+        """Returns the group's last commit, or else the first delivered offset."""
+        return self._committed.get((group, partition), self._delivered.get(partition, default))
 
     async def _on_test_write(self, topic: str, _: int, batch: bytes) -> None:
         if topic != SCHEMAS_TOPIC:
@@ -214,6 +214,11 @@ class Recorder(Part):
             self.history.moves.append(commit._replace(offsets=moved))
             self.progress.append(MACHINE.monotonic())
         if error is None:
+            if offsets and (attendance := self.history.attendance.get(group)):
+                records = sum(
+                    offset - self._position(group, partition, offset) for partition, offset in offsets.items()
+                )
+                attendance.committed_at = exchange.began if records > 1 else None
             self._committed |= {(group, partition): offset for partition, offset in offsets.items()}
             self._moved |= {(group, partition): offset for partition, offset in moved.items()}
 

@@ -65,6 +65,9 @@ async def _wait_for_pause(recorder: Recorder, seconds: float, since: float = 0.0
 async def note_absences(recorder: Recorder) -> None:
     """Called when a wait of the kit returns. A consumer that is gone then was not closed at the end of the test."""
     attendance = recorder.history.attendance.values()
+    for each in attendance:
+        if each.is_present:
+            each.committed_at = None  # The test has not closed this consumer yet.
     if recorder.kit.part(ShakenWaits).delay is None:
         # The waits of a shaken run have settled by now. A service that ends by itself gets that time here too.
         with trio.move_on_after(QUIET_SECONDS):

@@ -1,0 +1,233 @@
+"""For each check without assertions, a service with that bug gets the warning, and its correct twin gets none."""
+
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from dataclasses import dataclass
+from threading import Event
+from typing import NamedTuple
+
+import pytest
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+from pykbroker.shake import run as shaken
+from pykbroker.shake.operations import MishapState
+from pykbroker.testing import KafkaBroker
+from pykbroker.testing.link import method
+
+pytestmark = pytest.mark.own_broker
+SECONDS = 30
+EVICTION = "evict-before-commit group=billing nth=1"
+
+
+@dataclass
+class Billing:
+    """Writes one bill for each order. With the defaults it is correct, and each other value plants a bug."""
+
+    deduplicates: bool = True
+    checks_reports: bool = True
+    writes_first: bool = True
+    survives_eviction: bool = True
+    keeps_buffer: bool = True
+    resumes_at_commit: bool = True
+    plus: int = 1
+
+    def serve(self, kafka, stopping):
+        settings = {**kafka.client_config(), "log_level": 0}
+        reading = {"auto.offset.reset": "earliest", "enable.auto.commit": False, "fetch.wait.max.ms": 20}
+        self.producer, self.billed, self.joins = Producer(settings | {"retries": 0, "linger.ms": 0}), set(), 0
+        group = {"group.id": "billing", "heartbeat.interval.ms": 50}
+        with closing(Consumer(settings | reading | group)) as consumer:
+            consumer.subscribe(["orders"], on_assign=self.on_assign)
+            while not stopping.is_set():
+                if (order := consumer.poll(0.01)) is not None and not self.handle(consumer, order):
+                    return
+
+    def on_assign(self, consumer, partitions):
+        self.joins += 1
+        if self.joins > 1 and not self.resumes_at_commit:
+            consumer.assign([TopicPartition("orders", 0, 3)])
+
+    def handle(self, consumer, order):
+        """Returns whether the service continues."""
+        while self.writes_first and not self.write(order) and self.checks_reports:
+            pass
+        try:
+            consumer.commit(offsets=[TopicPartition("orders", 0, order.offset() + self.plus)], asynchronous=False)
+        except KafkaException:
+            if not self.keeps_buffer:
+                self.billed.add(order.offset() + 1)
+            consumer.unassign()  # The other records of this response are delivered again after the rebalance.
+            return self.survives_eviction
+        return self.writes_first or self.write(order)
+
+    def write(self, order):
+        if self.deduplicates and order.offset() in self.billed:
+            return True
+        errors = []
+        self.producer.produce("bills", order.value(), on_delivery=lambda error, _: errors.append(error))
+        self.producer.flush(SECONDS)
+        if errors[0] is None:
+            self.billed.add(order.offset())
+        return errors[0] is None
+
+
+class Outcome(NamedTuple):
+    damage: dict[str, str]
+    state: MishapState | None
+    baseline: object
+
+
+def at_first_bill(kafka):
+    kafka.wait_for_records("bills", timeout=SECONDS)
+
+
+def when_consumed(kafka):
+    kafka.wait_until_consumed("billing", timeout=SECONDS)
+
+
+@contextmanager
+def serving(kafka, service):
+    stopping = Event()
+    with ThreadPoolExecutor() as threads:
+        served = threads.submit(service.serve, kafka, stopping)
+        try:
+            yield
+        finally:
+            stopping.set()
+            served.result()
+
+
+def observe(service, mishap=None, baseline=None, *, test: Callable = at_first_bill, orders="abb"):
+    """Runs a test whose service is a fixture, as the runners do."""
+    with KafkaBroker() as kafka:
+        method(shaken.prepare_shaken_run)(kafka, mishap, baseline)
+        kafka.create_topic("bills")
+        for order in orders:
+            kafka.produce("orders", order)
+        with serving(kafka, service):
+            test(kafka)
+            method(shaken.settle_clients)(kafka)
+        damage = {each.kind: each.text for each in method(shaken.find_damage)(kafka)}
+        return Outcome(damage, kafka.mishap_state() if mishap else None, method(shaken.take_baseline)(kafka))
+
+
+@pytest.fixture(scope="module")
+def baseline():
+    clean = observe(Billing(), test=when_consumed)
+    assert clean.damage == {}
+    return clean.baseline
+
+
+@pytest.mark.parametrize("mishap", [EVICTION, "write-rejected topic=bills nth=1 seconds=0.01"])
+def test_the_correct_service_gets_no_warning(baseline, mishap):
+    outcome = observe(Billing(), mishap, baseline, test=when_consumed)
+    assert (outcome.state.reached, outcome.damage) == (True, {})
+    assert ("the output is the same" in (outcome.state.excuse or "")) == (mishap == EVICTION)
+
+
+@pytest.mark.parametrize(
+    ("bug", "mishap", "kind", "text", "advice"),
+    [
+        ({"deduplicates": False}, EVICTION, "written-twice", "Offsets 0 and 1 of bills have the same", "At-least-once"),
+        ({"keeps_buffer": False}, EVICTION, "never-written", "3 records to bills, and 1 of them was", "only buffered"),
+        ({"survives_eviction": False}, EVICTION, "left-group", "offsets 0 to 2 of orders", "Keep polling"),
+        ({"resumes_at_commit": False}, EVICTION, "skipped-input", "resumed at offset 3", "resume at the committed"),
+        (
+            {"checks_reports": False},
+            "write-rejected topic=bills nth=1 seconds=0.01",
+            "committed-unwritten",
+            "Group billing has committed orders-0 offset 3",
+            "delivery report",
+        ),
+    ],
+    ids=["written-twice", "never-written", "left-group", "skipped-input", "committed-unwritten"],
+)
+def test_a_bug_is_found_although_the_test_passes(baseline, monkeypatch, bug, mishap, kind, text, advice):
+    monkeypatch.setattr("pykbroker.shake.observation.settling.LOSS_SECONDS", 0.1)
+    if kind == "skipped-input":  # This group never commits again.
+        monkeypatch.setattr("pykbroker.shake.observation.settling.MAX_SECONDS", 2)
+    test = when_consumed if kind in ("never-written", "committed-unwritten", "written-twice") else at_first_bill
+    outcome = observe(Billing(**bug), mishap, baseline, test=test)
+    assert list(outcome.damage) == [kind]
+    assert text in outcome.damage[kind]
+    assert (advice in outcome.state.remedy, "idempotent" in outcome.state.remedy) == (True, False)
+    assert (outcome.state.excuse, outcome.state.is_only_late) == (None, False)
+
+
+@pytest.mark.parametrize(
+    ("bug", "kind"), [({"plus": 0}, "commit-one-short"), ({"writes_first": False}, "output-after-commit")]
+)
+def test_a_bug_is_found_in_the_clean_run(bug, kind):
+    def test(kafka):
+        kafka.wait_for_records("bills", 3, timeout=SECONDS)
+        kafka.wait_for_request("OffsetCommit", 3, timeout=SECONDS)
+
+    assert list(observe(Billing(**bug), test=test).damage) == [kind]
+
+
+def reader(kafka, **settings):
+    defaults = {"group.id": "g", "auto.offset.reset": "earliest", "fetch.wait.max.ms": 20, "log_level": 0}
+    consumer = Consumer({**kafka.client_config(), **defaults, **settings})
+    consumer.subscribe(["orders"])
+    return closing(consumer)
+
+
+def test_a_consumer_that_gives_up_before_it_can_learn_of_a_rebalance_is_only_late():
+    with KafkaBroker() as kafka:
+        method(shaken.prepare_shaken_run)(kafka, "rebalance-mid-input seconds=600")
+        kafka.produce("orders", "a")
+        kafka.produce("orders", "b")
+        kafka.wait_for_records("orders")  # A wait of the kit before the mishap does not lengthen a later timeout.
+        with reader(kafka, **{"heartbeat.interval.ms": 40_000, "enable.auto.commit": False}) as consumer:
+            assert consumer.poll(SECONDS).value() == b"a"
+            kafka.wait_until_fired(1, timeout=SECONDS)
+        method(shaken.settle_clients)(kafka)
+        assert (kafka.mishap_state().is_only_late, method(shaken.find_damage)(kafka)) == (True, [])
+
+
+def test_a_failure_of_the_commit_of_close_is_excused(monkeypatch):
+    def read_and_close(mishap, baseline):
+        with KafkaBroker() as kafka:
+            method(shaken.prepare_shaken_run)(kafka, mishap, baseline)
+            kafka.produce("orders", "a")
+            kafka.produce("orders", "b")
+            with reader(kafka, **{"auto.commit.interval.ms": 600_000}) as consumer:
+                assert len(consumer.consume(2, SECONDS)) == 2
+            method(shaken.settle_clients)(kafka)
+            assert method(shaken.find_damage)(kafka) == []
+            return kafka.mishap_state() if mishap else method(shaken.take_baseline)(kafka)
+
+    monkeypatch.setattr("pykbroker.shake.observation.history._CLOSE_SECONDS", SECONDS)
+    assert "that of close()" in read_and_close("evict-before-commit", read_and_close(None, None)).excuse
+
+
+def test_a_broker_is_shaken_again_without_its_earlier_records():
+    with KafkaBroker() as kafka:
+        producer, baseline = Producer({**kafka.client_config(), "log_level": 0, "retry.backoff.ms": 10}), None
+        for mishap, kinds in [
+            (None, []),
+            ("write-unconfirmed", ["written-twice"]),
+            ("write-rejected seconds=0.01", []),
+        ]:
+            method(shaken.prepare_shaken_run)(kafka, mishap, baseline)
+            producer.produce("bills", "a")
+            producer.flush(SECONDS)
+            method(shaken.settle_clients)(kafka)
+            assert [each.kind for each in method(shaken.find_damage)(kafka)] == kinds
+            assert method(shaken.why_stuck)(kafka) is None
+            baseline = baseline or method(shaken.take_baseline)(kafka)
+            method(shaken.end_shaken_run)(kafka)
+        assert kafka.extra_wait_seconds() == 0
+
+
+def test_a_run_is_stuck_only_after_its_mishap_is_over(monkeypatch):
+    monkeypatch.setattr(shaken, "IDLE_SECONDS", 0)
+    monkeypatch.setattr(shaken, "GONE_SECONDS", 0)
+    with KafkaBroker() as kafka:
+        method(shaken.prepare_shaken_run)(kafka, "write-outage seconds=600")
+        assert method(shaken.why_stuck)(kafka).startswith("no client is connected, and nothing was written")
+        producer = Producer({**kafka.client_config(), "log_level": 0, "retries": 0})
+        producer.produce("bills", "a")
+        producer.flush(SECONDS)
+        assert method(shaken.why_stuck)(kafka) is None

@@ -1,0 +1,161 @@
+"""The checks without assertions, on histories: each bug gets its warning, and what only resembles it gets none."""
+
+from collections import defaultdict
+
+import pytest
+
+from pykbroker.ids import TopicPartition
+from pykbroker.record.builder import build_batch
+from pykbroker.serde.record import Record
+from pykbroker.shake.observation.baseline import Baseline, Stay, by_current_name
+from pykbroker.shake.observation.clean_run import damage_in_clean_run
+from pykbroker.shake.observation.damage import damage_under_mishap
+from pykbroker.shake.observation.evidence import Evidence, Stored
+from pykbroker.shake.observation.findings import findings
+from pykbroker.shake.observation.history import Attendance, Commit, Delivery, History, Start, Write, note_use
+
+ORDERS = TopicPartition("orders", 0)
+CLEAN = "@0 0-3 a c1 b c2 c c3"
+STAYS = Stay(None, False)
+
+
+def evidence(script, clean=None, *, orders="abc", stay=STAYS):
+    """Returns the run of a group that reads `orders`. The steps of `script`:
+
+    @1 joins and fetches from offset 1, and 1-3 delivers those offsets. c2 commits offset 2, and t2 does so in a
+    transaction. Other steps write that value to bills: a! is refused, a? is stored but gets an error, a/x has a header,
+    and dead:a goes to another topic.
+    """
+    history, offsets = History(topics=["orders"], written_by_test={"orders"}, attendance={"g": Attendance()}), {}
+    logs = defaultdict(list)
+    logs["orders"] = [Record("orders", 0, offset, None, value.encode(), [], 1) for offset, value in enumerate(orders)]
+    for step in script.split():
+        tick = history.next_tick()
+        if step[0] == "@":
+            history.starts.append(Start(tick, "g", ORDERS, int(step[1:])))
+        elif step[0].isdigit():
+            history.deliveries.append(Delivery(tick, ORDERS, 0, *map(int, step.split("-")), True))
+        elif step[0] in "ct" and step[1:].isdigit():
+            offsets = {ORDERS: int(step[1:])}
+            history.moves.append(Commit(tick, "g", offsets, True, step[0] == "t", None))
+        else:
+            topic, _, text = step.rstrip("!?").rpartition(":")
+            (value, _, header), topic = text.encode().partition(b"/"), topic or "bills"
+            headers, error = [("h", header)] if header else [], "E" if step[-1] in "!?" else None
+            data = bytes(build_batch([(None, value, headers, 1)]))
+            history.writes.append(Write(tick, TopicPartition(topic, 0), 1, 1, 1, data, -1, False, error))
+            history.written[topic] += error is None
+            note_use(history.topics, topic)
+            logs[topic] += [] if step[-1] == "!" else [Record(topic, 0, len(logs[topic]), None, value, headers, 1)]
+    baseline = None
+    if clean:
+        run = evidence(clean, orders=orders)
+        baseline = Baseline({topic: run.checksums(topic) for topic in run.history.topics}, {"g": stay}, run.outputs)
+    return Evidence(history, {topic: Stored(1, records) for topic, records in logs.items()}, {"g": offsets}, baseline)
+
+
+def kinds(damage):
+    return " ".join(each.kind for each in damage)
+
+
+@pytest.mark.parametrize(
+    ("script", "clean", "expected"),
+    [
+        pytest.param("@0 0-3 a @0 0-3 a c1 b c c3", CLEAN, "written-twice", id="processed again"),
+        pytest.param("@0 0-3 a @0 0-3 c1 b c c3", CLEAN, "", id="deduplicated"),
+        pytest.param("@0 0-3 a? a b c c3", None, "written-twice", id="retried"),
+        pytest.param("@0 0-3 w @0 0-3 x y z c3", CLEAN, "written-twice", id="processed again, with random values"),
+        pytest.param("@0 0-3 a/1 @0 0-3 a/2 b c c3", CLEAN, "written-twice", id="processed again, with a trace id"),
+        pytest.param("@0 0-3 x @0 0-3 x x c3", "@0 0-3 x x x c3", "", id="equal in the clean run too"),
+        pytest.param("@0 0-3 y @0 0-3 y y c3", "@0 0-3 x x x c3", "", id="equal and random"),
+        pytest.param("@0 0-3 x x x x c3", "@0 0-3 x x c3", "", id="more heartbeats in a longer run"),
+        pytest.param("@0 0-3 a c c3", CLEAN, "never-written", id="committed without output"),
+        pytest.param("@0 0-3 c3", CLEAN, "never-written", id="no output at all"),
+        pytest.param("@0 0-3 x y c3", CLEAN, "never-written", id="one of the random values is missing"),
+        pytest.param("@0 0-3 a @0 0-3 a c c3", CLEAN, "never-written written-twice", id="as many, but one is missing"),
+        pytest.param("@0 0-3 a c1", CLEAN, "", id="stopped early"),
+        pytest.param("@0 0-3 abc c3", "@0 0-3 a bc c3", "", id="combined differently"),
+        pytest.param("@0 0-3 a b! c c3", CLEAN, "committed-unwritten", id="refusal ignored"),
+        pytest.param("@0 0-3 a b! c c3", None, "committed-unwritten", id="refusal ignored, in a replay"),
+        pytest.param("@0 0-3 a! c1", CLEAN, "committed-unwritten", id="refusal ignored, and stopped early"),
+        pytest.param("@0 0-3 a b! c1", CLEAN, "", id="stopped at the refusal"),
+        pytest.param("@0 0-3 a b! b c c3", CLEAN, "", id="sent again"),
+        pytest.param("@0 0-3 w x! y z c3", CLEAN, "", id="sent again with a new id"),
+        pytest.param("@0 0-3 a b! dead:b c c3", CLEAN, "", id="sent to a dead-letter topic"),
+        pytest.param("@0 0-3 a b! dead:b c c3", None, "", id="sent to a dead-letter topic, in a replay"),
+        pytest.param("a! b", None, "never-written", id="a producer moves on"),
+        pytest.param("a b!", None, "", id="a producer is stopped while it retries"),
+        pytest.param("@0 0-3 c1 @3", None, "skipped-input", id="resumed at its old position"),
+        pytest.param("@0 0-1 @3", None, "skipped-input", id="reset to the end"),
+        pytest.param("@0 0-3 c1 @1 1-3", None, "", id="resumed at the commit"),
+        pytest.param("@0 0-3 c1 @3 1-3", None, "", id="a stale fetch before the seek"),
+        pytest.param("@3", None, "", id="began at the end"),
+        pytest.param("@0 0-3 a c1 b @2 2-3 c c3", CLEAN, "", id="stores its own position"),
+    ],
+)
+def test_damage_under_a_mishap(script, clean, expected):
+    assert kinds(damage_under_mishap(evidence(script, clean))) == expected
+
+
+def test_copies_of_input_that_the_test_has_fed_twice_are_not_blamed_on_the_service():
+    run = evidence("@0 0-4 a a b c @0 0-4 c4", orders="aabc")
+    run.baseline = evidence(CLEAN, CLEAN).baseline
+    assert damage_under_mishap(run) == []
+
+
+@pytest.mark.parametrize(
+    ("script", "stay", "absent_seconds", "is_absent_in_wait", "knows_removal", "expected"),
+    [
+        pytest.param("@0 0-3 a", STAYS, 0, False, True, "left-group", id="it stayed in the clean run"),
+        pytest.param("@0 0-3 a", Stay(0, False), 0.5, True, True, "left-group", id="gone while the test waited"),
+        pytest.param("@0 0-3 a", Stay(0, False), 9, False, True, "left-group", id="gone long before the end"),
+        pytest.param("@0 0-3 a", Stay(0, False), 0.1, False, True, "", id="closed by the test"),
+        pytest.param("@0 0-3 a", Stay(0.1, True), 9, True, True, "", id="ends by itself in the clean run too"),
+        pytest.param("@0 0-3 a", STAYS, 1, True, False, "", id="timed out before it learned of its removal"),
+        pytest.param(CLEAN, STAYS, 1, True, True, "", id="nothing is left to do"),
+    ],
+)
+def test_a_consumer_that_has_left(script, stay, absent_seconds, is_absent_in_wait, knows_removal, expected):
+    run = evidence(script, CLEAN, stay=stay)
+    run.history.attendance["g"] = Attendance(left_at=1.0, learned_at=0.5 if knows_removal else None)
+    run.history.absences, run.history.absent_in_waits = {"g": absent_seconds}, {"g"} if is_absent_in_wait else set()
+    assert kinds(damage_under_mishap(run, ["g"])) == expected
+
+
+@pytest.mark.parametrize(
+    ("script", "expected"),
+    [
+        pytest.param(CLEAN, "", id="correct"),
+        pytest.param("@0 0-3 c0 c1 c2", "commit-one-short", id="each record's own offset"),
+        pytest.param("@0 0-2 c1 2-3 c2", "", id="stopped after two, in two responses"),
+        pytest.param("@0 0-3 a b c c2", "commit-one-short", id="one commit after all output"),
+        pytest.param("@0 0-3 a c1 b c2", "", id="stopped after two"),
+        pytest.param("@0 0-3 a c1 b c2 c", "", id="stopped before the last commit"),
+        pytest.param("@0 c0 0-3 c1 c2", "", id="an automatic commit before the first record"),
+        pytest.param("@0 0-4 c1 c2 c3", "", id="only a marker follows"),
+        pytest.param("@0 0-3 c3 c0 c2", "", id="rewound on purpose"),
+        pytest.param("@0 0-3 c1 a c2 b c3 c", "output-after-commit", id="commits first"),
+        pytest.param("@0 0-3 b c c3 a", "output-after-commit", id="commits past work in flight"),
+        pytest.param("@0 0-3 a c1 b", "", id="output of uncommitted input"),
+        pytest.param("@0 0-3 t3 a b c", "", id="in one transaction"),
+        pytest.param("x @0 0-3 c3 x", "", id="a topic that is written anyway"),
+    ],
+)
+def test_damage_in_a_clean_run(script, expected):
+    assert kinds(damage_in_clean_run(evidence(script))) == expected
+
+
+def test_records_that_differ_only_in_headers_are_not_copies():
+    script = " ".join(f"x/{number}" for number in range(19))
+    assert findings(evidence(f"{script} x/19? x/19")).damage == [
+        "Offsets 19 and 20 of bills have the same key, value and headers, written twice."
+    ]
+
+
+def test_random_names_are_paired_in_order_of_use():
+    assert by_current_name({"in-1": 1, "log": 2, "out-1": 3}, ["log", "in-2", "out-2"]) == {
+        "in-2": 1,
+        "log": 2,
+        "out-2": 3,
+    }
+    assert by_current_name({"in-1": 1, "out-1": 3}, ["in-2"]) == {"in-1": 1, "out-1": 3}

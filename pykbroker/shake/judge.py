@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import Generic, NamedTuple
 
 from pykbroker.shake import wording
+from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.plan import MishapPlan
 from pykbroker.shake.target import name_of, with_broker
@@ -15,6 +16,7 @@ FAILURES_NEEDED = 3
 # A run hangs if it exceeds MIN_TIME_LIMIT plus this multiple of the clean run's time.
 MIN_TIME_LIMIT, TIME_LIMIT_FACTOR = 30.0, 5
 NO_CLIENT = "it uses no client"
+_NOT_CHECKED = "not-checked"  # the kind of a Damage that only says that the broker could not look for any
 
 
 class Step(NamedTuple):
@@ -72,22 +74,22 @@ class _Trial(Generic[R]):
         self._verdict = Verdict[R]()
         self._warning: Level = "failure" if judging.is_strict else "warning"
         self._usual_damage = {damage.kind for damage in clean.damage}
-        self._reported_damage: dict[str, Origin] = {}
+        self._reported_damage: dict[tuple[str, str], Origin] = {}  # by kind and advice
         self._own_causes: dict[Hashable, Origin] = {}
         self._has_random_names = False
         self._passes_again: bool | None = None  # the result of the last control run
 
     def steps(self, plans: Sequence[MishapPlan]) -> Generator[Step, R, Verdict[R]]:
         verdict = self._verdict
-        if self._clean.damage:
-            self._add(self._warning, None, wording.damaged(self._clean.damage, None), self._clean)
+        if damage := self._damage_of(self._clean):
+            self._add(self._warning, None, wording.damaged(damage, None), self._clean)
         todo = [
             (broker, named, numbered)
             for broker, plan in enumerate(plans)
             if not plan.not_shaken
             for named, numbered in zip(plan.mishaps, plan.numbered, strict=True)
         ]
-        verdict.left_out = _left_out(plans, is_shaken=bool(todo))
+        verdict.left_out += _left_out(plans, is_shaken=bool(todo))
         if not todo:
             verdict.not_shaken = _why_not_shaken(plans)
         for number, (broker, named, numbered) in enumerate(todo, 1):
@@ -114,7 +116,7 @@ class _Trial(Generic[R]):
         text, state = with_broker(mishap, broker), result.state
         if state and state.reached and (result.passed or state.has_reacted_correctly):
             self._verdict.reached += 1
-            if not state.has_reacted_correctly:
+            if result.passed:
                 self._report_damage(text, state, result)
         elif result.passed:
             self._verdict.not_reached.append(f"{text}: {wording.why_not_reached(state)}")
@@ -159,7 +161,7 @@ class _Trial(Generic[R]):
             self._add(level, text, wording.confirmed(FAILURES_NEEDED, state), result)
         first = origin or Origin(self._test, text)
         for damage in result.damage:
-            self._reported_damage.setdefault(damage.kind, Origin(self._test, text))
+            self._reported_damage.setdefault((damage.kind, damage.advice), Origin(self._test, text))
         if (cause := _cause_of(result)) is not None:
             self._own_causes.setdefault(cause, first)
             self._judging.causes.setdefault((name_of(text), cause), first)
@@ -170,15 +172,22 @@ class _Trial(Generic[R]):
         return self._own_causes.get(cause) or self._judging.causes.get((name_of(text), cause))
 
     def _report_damage(self, text: str, state: MishapState, result: R) -> None:
-        if not (damage := [each for each in result.damage if each.kind not in self._usual_damage]):
+        if not (damage := [each for each in self._damage_of(result) if each.kind not in self._usual_damage]):
             return
-        if all(each.kind in self._reported_damage for each in damage):
-            origin = self._reported_damage[damage[0].kind]
+        if all((each.kind, each.advice) in self._reported_damage for each in damage):
+            origin = self._reported_damage[damage[0].kind, damage[0].advice]
             self._add(self._warning, text, wording.damaged_again(text, damage, origin), result, origin)
             return
         self._add(self._warning, text, wording.damaged(damage, state), result)
         for each in damage:
-            self._reported_damage.setdefault(each.kind, Origin(self._test, text))
+            self._reported_damage.setdefault((each.kind, each.advice), Origin(self._test, text))
+
+    def _damage_of(self, result: R) -> list[Damage]:
+        """Returns the run's damage. A check that could not be made is noted as left out instead."""
+        for each in result.damage:
+            if each.kind == _NOT_CHECKED and (line := f"{each.text} {each.advice}") not in self._verdict.left_out:
+                self._verdict.left_out.append(line)
+        return [each for each in result.damage if each.kind != _NOT_CHECKED]
 
     def _add(self, level: Level, mishap: str | None, lines: list[str], run: R, origin: Origin | None = None) -> None:
         self._verdict.findings.append(Finding(level, mishap, lines, run, origin))

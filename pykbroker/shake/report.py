@@ -51,7 +51,7 @@ def summary(tallies: Mapping[str, Tally], *, is_verbose: bool) -> list[str]:
 
     The keys are the tests' names. The caller prints the failures.
     """
-    lines = _warnings(tallies)
+    lines = warnings_of(tallies)
     if is_verbose:
         lines += [
             f"{test}: {line}" for test, tally in tallies.items() for line in (*_details(tally), *_omissions(tally))
@@ -89,7 +89,7 @@ def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
     return ", ".join([f"kafka-shake: {', '.join(counts)}{hint}", *additions])
 
 
-def _warnings(tallies: Mapping[str, Tally]) -> list[str]:
+def warnings_of(tallies: Mapping[str, Tally]) -> list[str]:
     """Lists a warning once, even if several tests have it. A repeated cause gets its headline only."""
     tests_by_warning: dict[tuple[str, ...], list[str]] = {}
     for test, tally in tallies.items():
@@ -130,13 +130,11 @@ def start_report(path: str | os.PathLike[str]) -> Path:
 
     Raises ValueError if the file cannot be written.
     """
-    if not os.fspath(path).strip():
-        raise ValueError("the file name is empty: write one such as shake.json")
+    if os.fspath(path).strip() in ("", "-"):
+        raise ValueError(f"{os.fspath(path)!r} is not the name of a file: write one such as shake.json")
     file = Path(os.path.expanduser(path)).absolute()
     try:
-        if not file.parent.exists():
-            file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_bytes(b"")
+        _write(file, "")
     except OSError as error:
         raise ValueError(f"cannot write {os.fspath(path)}: {error.strerror}") from None
     return file
@@ -148,7 +146,13 @@ def write_report(file: Path, tallies: Mapping[str, Tally]) -> None:
         {"id": test, "verdict": tally.verdict, "findings": [_as_json(finding) for finding in tally.findings]}
         for test, tally in tallies.items()
     ]
-    file.write_text(json.dumps({"tests": tests}, indent=2) + "\n", encoding="ascii")
+    _write(file, json.dumps({"tests": tests}, indent=2) + "\n")
+
+
+def _write(file: Path, text: str) -> None:
+    if not file.parent.exists():  # also at the end, because a command such as `mvn clean test` deletes its folders
+        file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text(text, encoding="ascii")
 
 
 def _as_json(finding: Mapping[str, Any]) -> dict[str, str | None]:

@@ -21,7 +21,7 @@ def explanation(headline: str, state: MishapState) -> list[str]:
 
 def confirmed(failures: int, state: MishapState) -> list[str]:
     headline = f"Passes on a healthy Kafka, but failed {failures} of {failures} times under this mishap:"
-    excuse = [f"  This may be no bug: {state.excuse.rstrip('.')}."] if state.excuse else []
+    excuse = [f"  This may be no bug: {state.excuse[0].lower()}{state.excuse[1:].rstrip('.')}."] if state.excuse else []
     return [*explanation(headline, state), *excuse]
 
 

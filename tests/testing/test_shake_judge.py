@@ -1,6 +1,7 @@
 """How shaking judges a test and summarizes the verdicts, checked with scripted runs."""
 
 import json
+import shutil
 from typing import NamedTuple
 
 import pytest
@@ -179,6 +180,7 @@ def test_a_run_that_has_judged_no_mishap_says_so(script, plan):
 
 def test_the_json_report_has_the_names_of_the_mishaps(tmp_path):
     file = start_report(tmp_path / "new" / "report.json")
+    shutil.rmtree(tmp_path / "new")  # as a build tool may do
     write_report(file, {"tést": tally_of(judged("FFFpP", clean=(TWICE,))[0])})
     [test] = json.loads(file.read_bytes())["tests"]
     texts = [finding.pop("text") for finding in test["findings"]]
@@ -204,3 +206,8 @@ def test_the_broker_is_split_off_a_mishap(text, mishap, broker):
 def test_an_invalid_broker_is_rejected(option):
     with pytest.raises(ValueError, match="broker"):
         split_broker(f"write-outage {option}")
+
+
+def test_a_check_that_could_not_be_made_is_no_finding_but_is_named():
+    verdict, _ = judged("PP", judging=Judging(is_strict=True), clean=(Damage("not-checked", "Too many.", "Sorry."),))
+    assert (verdict.findings, verdict.left_out) == ([], ["Too many. Sorry."])

@@ -102,7 +102,7 @@ class _Kits:
         recorder, later_kits = cluster.part(Recorder), self._started - kit.birth.place - 1
         history = recorder.history
         has_own_faults = len(cluster.part(Faults).all) > kit.has_mishap or recorder.has_changed_brokers
-        has_own_faults = has_own_faults or bool(cluster.clock.advanced_seconds)
+        has_own_faults = has_own_faults or recorder.has_advanced_clock
         names = masked([*history.topics, *history.groups])
         return Traits(kit.birth, names, masked(history.offsets_read), has_own_faults, later_kits)
 
@@ -157,7 +157,8 @@ class ShakenKits(_Kits):
     def _prepare(self, kit: _Kit) -> None:
         mishap = self._choose(kit.birth)
         kit.has_mishap = mishap is not None
-        self.delay = max(self.delay, kit.link.call(prepare_shaken_run, mishap))
+        guess = next((each for traits, each in self._baselines.items() if traits.birth[1:] == kit.birth[1:]), None)
+        self.delay = max(self.delay, kit.link.call(prepare_shaken_run, mishap, guess))
 
     def _read(self, kit: _Kit, traits: Traits) -> None:
         call = kit.link.call

@@ -196,6 +196,10 @@ def _say(message: str) -> None:
 
 
 def _advice(program: str) -> str:
+    from pykbroker.shake.mishaps import NAMES
+
+    if program in NAMES:
+        return "separate the names of mishaps with a comma and no space"
     if re.match(r"(topic|group|transactional_id|nth|seconds|broker)=", program):
         return 'put a mishap and its options in one pair of quotes, as in "write-outage topic=audit"'
     if re.match(r"\w+=", program):

@@ -191,7 +191,7 @@ def _replay_verdict(run: Run, text: str, is_strict: bool) -> Verdict[Run]:
     verdict = Verdict[Run](reached=1)
     if not run.passed:
         verdict.findings.append(Finding("failure", text, wording.explanation(wording.REPLAYED, run.state), run))
-    elif run.damage and not run.state.has_reacted_correctly:
+    elif run.damage:
         lines = wording.damaged(run.damage, run.state)
         verdict.findings.append(Finding("failure" if is_strict else "warning", text, lines, run))
     return verdict

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from pykbroker.cli.run.kits import ShakenKit, ShakenKits
 from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.shake.judge import stuck_after, time_limit
+from pykbroker.shake.mishaps.write_failed import is_reported
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.system.foreground import Unattended
@@ -48,7 +49,12 @@ class Run(NamedTuple):
         return f"hung, and was ended after {duration(self.outcome.seconds)}{reason}"
 
     def seen_by(self, kit: ShakenKit | None) -> "Run":
-        return self._replace(state=kit.state, damage=kit.damage) if kit else self
+        if kit is None:
+            return self
+        state = kit.state
+        if state and is_reported(state.text, state.excuse, self.output):
+            state = state._replace(has_reacted_correctly=True)
+        return self._replace(state=state, damage=kit.damage)
 
 
 def run_unattended(command: Sequence[str], setup: Setup, kits: ShakenKits, clean_seconds: float) -> Run:

@@ -8,7 +8,6 @@ The exit code is then 1. Start the broker with `setsid`, or it shares its CPU ti
 
 import argparse
 import logging
-import sys
 import time
 import uuid
 from collections import Counter

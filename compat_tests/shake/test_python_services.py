@@ -8,6 +8,7 @@ import pytest
 
 from compat_tests.shake.planted_bugs import IN_PYTHON, SERVICES
 from compat_tests.shake.shaking import IS_COMPLETE, ROUNDS, TIMEOUT, all_but, assert_all_shaken, left_out_for, run
+from compat_tests.shake.test_bug_shapes import CASES
 from pykbroker.shake.mishaps import NAMES
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(2 * TIMEOUT)]
@@ -75,6 +76,6 @@ def test_a_planted_bug_is_found_and_the_pasted_marker_replays_it(project: Path, 
 
 
 def test_each_mishap_has_a_planted_bug_that_still_applies() -> None:
-    assert {bug.mishap for bug in IN_PYTHON.values()} == set(NAMES)
+    assert {bug.mishap for bug in IN_PYTHON.values()} | CASES.keys() == set(NAMES)
     for bug in IN_PYTHON.values():
         compile(bug.source, bug.file, "exec")

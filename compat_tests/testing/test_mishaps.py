@@ -404,11 +404,15 @@ def test_the_plan_is_derived_from_a_run_without_mishaps(kafka):
         "evict-before-commit group=g nth=1",
         "evict-before-commit group=g nth=2",
         "aborted-input topic=orders",
+        "more-partitions topic=orders order=kept",
         "rebalance-mid-input topic=orders",
         "delivery-pause topic=orders",
         "write-outage topic=bills",
         "small-fetches topic=orders",
         "coordinator-loading group=g",
+        "evict-after-commit group=g nth=1",
+        "write-failed topic=bills nth=1",
+        "transactional-input topic=orders nth=2",
     ]
     assert kafka.plan_mishaps(list(NAMES[1:])).numbered == [f"write-unconfirmed topic=#2 nth={nth}" for nth in (1, 2)]
     assert kafka.plan_mishaps(list(NAMES)).not_shaken == "all its mishaps are left out"
@@ -418,15 +422,16 @@ def test_the_plan_is_derived_from_a_run_without_mishaps(kafka):
     assert plan.left_out[0].startswith("aborted-input was left out, because it changes the offsets of orders")
 
 
-def test_only_a_topic_that_a_client_creates_gets_more_partitions(kafka):
+def test_only_a_topic_without_a_partition_count_gets_more_partitions(kafka):
     kafka.watch_for_mishaps()
-    kafka.create_topic("declared")
-    for topic in ("declared", "automatic"):
+    kafka.create_topic("declared", partitions=1)
+    kafka.create_topic("open")
+    for topic in ("declared", "open", "automatic"):
         send(kafka, topic, "ab")
         with member(kafka, topic, group_id=topic) as consumer:
             read(consumer, 2)
     planned = [text for text in kafka.plan_mishaps().mishaps if text.startswith("more-partitions")]
-    assert planned == ["more-partitions topic=automatic"]
+    assert planned == ["more-partitions topic=open order=kept", "more-partitions topic=automatic"]
 
 
 def test_a_planned_mishap_also_applies_when_names_are_random(kafka):

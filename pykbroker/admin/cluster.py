@@ -93,6 +93,7 @@ class Cluster(HasParts, ABC):
     first operation. Until then, the brokers record neither requests nor appends.
 
     Each callback in `before_write` gets the topic, the partition and the batch that an operation is about to write.
+    Each callback in `after_write` gets the same when the batch is stored.
     Each callback in `on_offsets_read` gets the topic whose committed offsets an operation returns.
     """
 
@@ -105,6 +106,7 @@ class Cluster(HasParts, ABC):
         self.secured = secured  # the SASL users and the TLS certificate authority
         self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
         self.before_write: list[Callable[[str, int, bytes], Awaitable[None]]] = []
+        self.after_write: list[Callable[[str, int, bytes], Awaitable[None]]] = []
         self.on_offsets_read: list[Callable[[str], None]] = []
         self.has_persistent_data = False  # true for `pykbroker serve` without --ephemeral
         self.has_test = False

@@ -1,5 +1,6 @@
 """Creates, deletes and describes topics."""
 
+from collections.abc import Awaitable, Callable
 from itertools import count
 from typing import NamedTuple
 
@@ -34,23 +35,47 @@ class _FreshNames:
         self.names = (f"topic-{number}" for number in count(1))
 
 
+class PartitionChoices:
+    """What a test has said about the partitions of its topics. Shaking changes only what the test has left open.
+
+    `choose` returns another count for an uncounted topic, or None.
+    """
+
+    def __init__(self, _: Cluster) -> None:
+        self.uncounted: dict[str, None] = {}  # the topics that were created without a count, in order
+        self.counted: set[str] = set()
+        self.named: set[str] = set()  # the topics of which a call has named a partition
+        self.described: set[str] = set()
+        self.choose: Callable[[str], Awaitable[int | None]] | None = None
+
+    async def count_for(self, name: str, default: int) -> int:
+        """Returns the partition count of a topic for which the test gives none."""
+        self.uncounted.setdefault(name)
+        return (await self.choose(name) if self.choose else None) or default
+
+
 @operation
 async def create_topic(
     cluster: Cluster,
     name: str | None = None,
-    partitions: int = 1,
+    partitions: int | None = None,
     replicas: int = 1,
     settings: dict[str, str] | None = None,
 ) -> str:
-    """Creates a topic and returns its name, which is generated if none is given.
+    """Creates a topic and returns its name, which is generated if none is given. By default it has one partition.
 
     Succeeds if an identical topic exists already.
     """
     if name is None:
         taken = set(await topics(cluster))
         name = next(fresh for fresh in cluster.part(_FreshNames).names if fresh not in taken)
+    choices = cluster.part(PartitionChoices)
+    if partitions is None:
+        partitions = await choices.count_for(name, 1)
+    else:
+        choices.counted.add(name)
     if not await ensure_topic(cluster, name, partitions, replicas, settings or {}):
-        existing = await describe_topic(cluster, name)
+        existing = await _described(cluster, name)
         if existing[:3] != (partitions, replicas, settings or {}):
             how = f"partitions={existing.partitions}, replicas={existing.replicas}, settings={existing.settings}"
             raise KafkaError(ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic {name!r} already exists, with {how}")
@@ -137,6 +162,11 @@ async def topic_names(local: LocalBroker) -> list[str]:
 @operation
 async def describe_topic(cluster: Cluster, topic: str) -> Topic:
     """Returns the topic's partitions, replicas, own settings and offsets."""
+    cluster.part(PartitionChoices).described.add(topic)
+    return await _described(cluster, topic)
+
+
+async def _described(cluster: Cluster, topic: str) -> Topic:
     if (described := (await describe_topics(cluster, [topic])).get(topic)) is None:
         raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, await no_such_topic(cluster, topic))
     ranges = {number: (offsets.start, offsets.log_end) for number, offsets in described.offsets.items()}

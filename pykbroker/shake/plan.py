@@ -1,15 +1,17 @@
 """Plans the mishaps to try, from the history of a clean run."""
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.faults.registry import Faults
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
-from pykbroker.shake.mishaps import NAMES
-from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec, address_of
-from pykbroker.shake.mishaps.text import check_selection, kind_of
+from pykbroker.shake.mishaps import NAMES, OFF_BY_DEFAULT
+from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec
+from pykbroker.shake.mishaps.text import check_selection, kind_of, parse_exception
+from pykbroker.shake.observation.history import note_use
 from pykbroker.shake.observation.recorder import Recorder
+
+_ALSO = "--kafka-shake-also {0} (run: --shake-also {0})"
 
 
 class MishapPlan(NamedTuple):
@@ -35,42 +37,53 @@ def kit_of(cluster: Cluster) -> LocalCluster:
 async def plan_mishaps(
     cluster: Cluster, leave_out: list[str] | None = None, also: list[str] | None = None
 ) -> MishapPlan:
-    """Returns the mishaps that Kafka may cause at the requests since watch_for_mishaps(), except the named ones."""
+    """Returns the mishaps that Kafka may cause at the requests since watch_for_mishaps().
+
+    An entry of `leave_out` is a name, optionally with `topic=` or `group=`. `also` names mishaps that are off by
+    default, or that `left_out` would list. "all" adds those that are off by default.
+    """
     check_selection(leave_out, also)
     kit = kit_of(cluster)
     if Recorder not in kit.parts:
         raise ValueError("no run was recorded: call watch_for_mishaps() before the clients start")
-    plan, history = MishapPlan([], _obstacle(kit), [], []), kit.part(Recorder).history
+    plan = MishapPlan([], _obstacle(kit), [], [])
     if plan.not_shaken:
         return plan
-    has_any = False
+    exceptions, also, has_any = [parse_exception(entry) for entry in leave_out or ()], also or [], False
     for name in NAMES:
+        if name in OFF_BY_DEFAULT and name not in also and "all" not in also:
+            continue
         kind = kind_of(name)
-        for options in kind.plan(history):
+        for options in kind.plan(kit.part(Recorder).history):
+            spec = Spec(name, **options)
+            named, numbered = (kind.planned_spec(kit, spec, by_position=each) for each in (False, True))
+            if named is None or numbered is None:
+                continue
             has_any = True
-            if name in (leave_out or ()):
+            if any(_covers(exception, spec) or _covers(exception, numbered) for exception in exceptions):
                 continue
-            if kind.CHANGES_OFFSETS and options["topic"] in history.offsets_read:
-                reason = f"it changes the offsets of {options['topic']}, which the test reads with committed()"
-                plan.left_out.append(f"{name} was left out, because {reason}")
+            if name not in also and (objection := kind.objection(kit, spec)):
+                note = f"{name} was left out, because {objection}. To include it, add {_ALSO.format(name)}"
+                note_use(plan.left_out, note)
                 continue
-            for texts, by_position in ((plan.mishaps, False), (plan.numbered, True)):
-                addresses: dict[str, Any] = {
-                    option: address_of(options[option], kind.used_names(history, option), by_position=by_position)
-                    for option in options.keys() & NAME_OPTIONS
-                }
-                texts.append(Spec(name, **options | addresses).text)
+            plan.mishaps.append(named.text)
+            plan.numbered.append(numbered.text)
     if plan.mishaps:
         return plan
     return plan._replace(not_shaken="all its mishaps are left out" if has_any else "no mishap applies to its requests")
 
 
+def _covers(exception: Spec, spec: Spec) -> bool:
+    options = (getattr(exception, option) in (None, getattr(spec, option)) for option in NAME_OPTIONS)
+    return exception.name == spec.name and all(options)
+
+
 def _obstacle(kit: LocalCluster) -> str | None:
     """A test that makes its own faults usually asserts on requests or times, which a mishap would change."""
-    if kit.part(Faults).all:
+    if kit.part(Recorder).has_faults:
         return "it injects faults"
     if kit.part(Recorder).has_changed_brokers:
         return "it stops or starts a broker"
-    if kit.clock.advanced_seconds:
+    if kit.part(Recorder).has_advanced_clock:
         return "it advances the clock"
     return None if kit.part(Recorder).history.has_client else "it uses no client"

@@ -11,7 +11,7 @@ from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records.reader import ABORTED, PartitionReader
 from pykbroker.admin.records.scanner import MAX_PIECE_WORK, Scanner
 from pykbroker.admin.shaken_waits import extended, settle
-from pykbroker.admin.topics import no_such_topic
+from pykbroker.admin.topics import PartitionChoices, no_such_topic
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
 from pykbroker.pending import give_way, in_turns
@@ -158,6 +158,8 @@ async def records(cluster: Cluster, topic: str, partition: int | None = None, co
 
     `committed` leaves out open and aborted transactions. Partitions without a leader are left out. With --brokers N,
     partitions are merged by timestamp."""
+    if partition is not None:
+        cluster.part(PartitionChoices).named.add(topic)
     reader = TopicReader(cluster, topic, partition=partition, committed=committed)
     await reader.catch_up()
     if not reader.has_broker:  # an empty list would wrongly suggest that the topic is empty

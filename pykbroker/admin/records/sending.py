@@ -109,6 +109,8 @@ async def send(cluster: Cluster, target: Target, batch: Batch) -> Appended:
         raise rejected
     if appended.error_code:
         raise KafkaError(ErrorCode(appended.error_code), appended.error_message)
+    for callback in list(cluster.after_write):
+        await callback(target.topic, batch.partition, batch.data)
     return appended
 
 

@@ -13,7 +13,7 @@ from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records.sending import Appended as Appended
 from pykbroker.admin.records.sending import Batch, RecordRejected, Target, encode_batches, send, target_of
 from pykbroker.admin.schemas import encode_with, registry_of
-from pykbroker.admin.topics import ensure_topic, no_such_topic
+from pykbroker.admin.topics import PartitionChoices, ensure_topic, no_such_topic
 from pykbroker.errors import KafkaError
 from pykbroker.pending import Turn, compute, in_thread
 from pykbroker.protocol.error_codes import ErrorCode
@@ -68,6 +68,8 @@ async def produce(
     if key_schema is not None and key is not None:
         key = await encode_with(cluster, key_schema, _as_sent(key), topic)
         headers = without_schema_header(headers or (), is_key=True)
+    if partition is not None:
+        cluster.part(PartitionChoices).named.add(topic)
     record, target = NewRecord(value, key, headers, partition, timestamp), await target_or_create(cluster, topic)
     round_robin = cluster.part(_RoundRobin).of(topic)
     partition = choose_partition(topic, len(target.leaders), record, round_robin, _PARTITIONERS[partitioner])
@@ -93,6 +95,8 @@ async def fill(cluster: Cluster, topic: str, records: list[NewRecord], schema: s
     if schema is not None:
         found = await (await registry_of(cluster)).by_subject(schema)
         records = await in_thread(partial(_with_schema, records, found))
+    if any(record.partition is not None for record in records):
+        cluster.part(PartitionChoices).named.add(topic)
     return await write_all(cluster, await target_or_create(cluster, topic), records, may_compress=False)
 
 
@@ -149,8 +153,12 @@ async def auto_creation(local: LocalBroker) -> tuple[int, int] | None:
 
 async def target_or_create(cluster: Cluster, topic: str) -> Target:
     """Creates a missing topic, as the broker does for any producer. Raises KafkaError."""
+    choices = cluster.part(PartitionChoices)
+    if choices.choose:
+        await choices.choose(topic)  # it may add partitions to a topic that is still empty
     while (target := await cluster.brokers.call_any(target_of, topic)) is None:
         if (defaults := await cluster.brokers.call_any(auto_creation)) is None:
             raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, await no_such_topic(cluster, topic))
-        await ensure_topic(cluster, topic, *defaults, {})
+        partitions, replicas = defaults
+        await ensure_topic(cluster, topic, await choices.count_for(topic, partitions), replicas, {})
     return target

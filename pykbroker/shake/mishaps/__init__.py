@@ -7,6 +7,8 @@ spec, text  a mishap with its options, and its text form
 mishap      the base class, a fault rule with a reason and a remedy
 writes      the base class of the mishaps that fail Produce requests
 delivery    the base class of the mishaps that hold records back from Fetch responses
+arrival_order  delivers the partitions of a topic in the order of their writes
+inputs      the base class of the mishaps that add to an input topic
 """
 
 NAMES = (
@@ -21,4 +23,11 @@ NAMES = (
     "small-fetches",
     "coordinator-loading",
     "transaction-timeout",
+    "evict-after-commit",
+    "write-failed",
+    "transactional-input",
+    "tombstone",
+    "undecodable-record",
 )
+# Many topics never have such records, so these are tried only on request.
+OFF_BY_DEFAULT = ("tombstone", "undecodable-record")

@@ -27,8 +27,8 @@ class CoordinatorLoading(Mishap, Fail):
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
-        yield from ({"group": group} for group in history.groups[:1])
-        yield from ({"transactional_id": name} for name in history.transactional_ids[:1])
+        yield from ({"group": group} for group in history.groups)
+        yield from ({"transactional_id": name} for name in history.transactional_ids)
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         if self.what is not None:
@@ -56,5 +56,7 @@ class CoordinatorLoading(Mishap, Fail):
         librdkafka retries an asynchronous commit even after later ones have succeeded, which moves the offset back.
         """
         await trio.sleep(RETRY_SECONDS)
+        if self.is_lifted:
+            return
         self.kit.part(ShakenWaits).forgiven[group] = self.recorder.highest_offsets[group]  # later commits update it
         self.kit.nodes.changes.happened()

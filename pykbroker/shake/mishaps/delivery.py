@@ -16,7 +16,7 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.record.batch import CURRENT_MAGIC, MAGIC_OFFSET, iterate_batches, iterate_frames
 from pykbroker.record.builder import build_batch
 from pykbroker.record.reader import iterate_records
-from pykbroker.shake.mishaps.mishap import MAX_SLOW_TARGETS, Mishap
+from pykbroker.shake.mishaps.mishap import Mishap
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import fetched
 
@@ -35,7 +35,7 @@ class DeliveryMishap(Mishap):
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
         topics = [topic for topic in history.inputs if history.delivered_offsets(topic) > 1]
-        yield from ({"topic": topic} for topic in topics[:MAX_SLOW_TARGETS])
+        yield from ({"topic": topic} for topic in topics)
 
     @property
     def is_over(self) -> bool:

@@ -1,34 +1,34 @@
 """evict-before-commit: a member is removed from its group just before it commits."""
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, ClassVar
 
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.failing import Fail
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.admin.timing.eviction import remove_members
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.shake.mishaps.mishap import MAX_TARGETS, Mishap, ordinal
+from pykbroker.shake.mishaps.mishap import Mishap, ordinal
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import COMMITS
 from pykbroker.state.groups import find_group
 
 
 class EvictBeforeCommit(Mishap, Fail):
-    KEYS = COMMITS
-    OPTIONS = ("group", "nth")
+    KEYS: ClassVar[tuple[int, ...]] = COMMITS
+    OPTIONS: ClassVar[tuple[str, ...]] = ("group", "nth")
     SECONDS = 3.0  # the usual time until the member's next heartbeat
     WHY = "Kafka does this after a long pause or a network failure, and then delivers the uncommitted records again."
     REMEDY = (
-        "Make the work idempotent, or let the test accept duplicates. After a failed commit, keep polling until the "
-        "records are committed."
+        "After a failed commit, keep polling, so that the consumer rejoins its group and gets the uncommitted records "
+        "again."
     )
     MISSED = "no member of the group sent that commit"
     _evicted_session: object = None
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
-        for group in history.groups[:MAX_TARGETS]:
+        for group in history.groups:
             commits = history.accepted_commits(group)
             if commits and all(commit.is_by_member for commit in commits):
                 yield {"group": group, "nth": 1}
@@ -57,9 +57,15 @@ class EvictBeforeCommit(Mishap, Fail):
             self.set_error(ErrorCode.UNKNOWN_MEMBER_ID)
             self.reach(exchange, self.what)
             return await Fail.act(self, exchange, request, serve)
+        return await self.at_commit(exchange, request, serve)
+
+    async def at_commit(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        await self.evict(exchange, request, "before")
+        return await serve(request)
+
+    async def evict(self, exchange: LoggedExchange, request: Any, when: str) -> None:
         self._evicted_session = exchange.session
         group, commit = request.group_id, f"{ordinal(self.spec.nth or 1)} commit"
         self.evicted_groups.append(group)
-        self.reach(exchange, f'A member of group "{group}" was removed from the group just before the {commit}.')
+        self.reach(exchange, f'A member of group "{group}" was removed from the group just {when} the {commit}.')
         await remove_members(exchange.broker, group, [request.member_id])
-        return await serve(request)

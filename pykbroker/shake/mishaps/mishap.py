@@ -6,13 +6,12 @@ from typing import Any, ClassVar
 
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Rule
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.topics import PartitionChoices
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec, is_addressed, position_in
+from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec, address_of, is_addressed, position_in
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import Recorder
-
-# These limit the runs of a test with many topics or groups. A slow mishap takes seconds.
-MAX_TARGETS, MAX_SLOW_TARGETS = 3, 2
 
 
 class Mishap(Rule):
@@ -37,6 +36,28 @@ class Mishap(Rule):
         raise NotImplementedError
 
     @classmethod
+    def planned_spec(cls, kit: LocalCluster, spec: Spec, *, by_position: bool) -> Spec | None:
+        """Returns `spec` with addresses that also fit the next run, or None if the mishap cannot happen there."""
+        history = kit.part(Recorder).history
+        addresses: dict[str, Any] = {
+            option: address_of(name, cls.used_names(history, option), by_position=by_position)
+            for option in NAME_OPTIONS
+            if (name := getattr(spec, option)) is not None
+        }
+        return spec._replace(**addresses)
+
+    @classmethod
+    def objection(cls, kit: LocalCluster, spec: Spec) -> str | None:
+        """Returns why the planned mishap would probably break the test itself, and not the program."""
+        if not cls.CHANGES_OFFSETS:
+            return None
+        if spec.topic in kit.part(Recorder).history.offsets_read:
+            return f"it changes the offsets of {spec.topic}, which the test reads with committed()"
+        if spec.topic in kit.part(PartitionChoices).described:
+            return f"it changes the offsets of {spec.topic}, which the test reads with describe_topic()"
+        return None
+
+    @classmethod
     def used_names(cls, history: History, option: str) -> list[str]:
         """Returns the names that a position such as `topic=#2` counts."""
         return {"topic": history.topics, "group": history.groups, "transactional_id": history.transactional_ids}[option]
@@ -51,6 +72,10 @@ class Mishap(Rule):
         self.reached_tick = 0
         self.evicted_groups: list[str] = []
         super().install(seconds=self.spec.seconds or self.SECONDS)
+
+    @property
+    def is_lifted(self) -> bool:
+        return self._lifted.is_set()
 
     def is_addressed(self, option: str, name: str) -> bool:
         return is_addressed(getattr(self.spec, option), name, self.used_names(self.history, option))
@@ -112,6 +137,24 @@ class Mishap(Rule):
     def findings(self) -> Iterator[str]:
         """Yields what only this mishap knows about the records."""
         return iter(())
+
+
+def committed_topics(history: History) -> set[str]:
+    return {partition.topic for commit in history.commits for partition in commit.offsets}
+
+
+def is_fed_by_test(history: History, topic: str) -> bool:
+    """Returns whether the producers of the topic probably belong to the test.
+
+    They do if the program turns the topic into outputs, and they write none of those.
+    """
+    outputs = history.outputs
+    if not outputs or topic not in history.inputs:
+        return False
+    feeders = {write.connection for write in history.writes if write.partition.topic == topic}
+    return bool(feeders) and not any(
+        write.connection in feeders and write.partition.topic in outputs for write in history.writes
+    )
 
 
 def ordinal(number: int) -> str:

@@ -1,4 +1,4 @@
-"""more-partitions: an automatically created topic gets three partitions, and one of them is delivered late."""
+"""more-partitions: a topic for which the test gives no partition count gets three partitions."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -6,71 +6,171 @@ from math import inf
 from operator import attrgetter
 from typing import Any
 
+import trio
+
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Serve
-from pykbroker.admin.topics import BROKER_DEFAULT, ensure_topic
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.topics import BROKER_DEFAULT, TIMEOUT, PartitionChoices, ensure_topic, serves_topic
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import why_invalid
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsTopic
+from pykbroker.record.reader import iterate_records
+from pykbroker.shake.mishaps.arrival_order import ArrivalOrder, log_ends
 from pykbroker.shake.mishaps.delivery import DeliveryMishap
-from pykbroker.shake.mishaps.mishap import MAX_SLOW_TARGETS
+from pykbroker.shake.mishaps.mishap import is_fed_by_test
+from pykbroker.shake.mishaps.spec import Spec, address_of, position_in
 from pykbroker.shake.observation.history import History
-from pykbroker.shake.observation.recorder import topics_to_create
+from pykbroker.shake.observation.recorder import Recorder, topics_to_create
 from pykbroker.text import words
 
 PARTITIONS = 3
 
 
 class MorePartitions(DeliveryMishap):
-    KEYS = (ApiKey.METADATA, ApiKey.FETCH)
+    """One partition is delivered late. With `order=kept`, the records are delivered in the order of their arrival.
+
+    `topic=#2` counts the topics that clients create, and `nth=2` those that the test creates without a count.
+    """
+
+    KEYS = (ApiKey.METADATA, ApiKey.CREATE_TOPICS, ApiKey.FETCH)
+    OPTIONS = ("topic", "nth", "seconds", "order")
     SECONDS = 0.7
     CHANGES_OFFSETS = True
     WHY = "Kafka keeps records in order only within a partition, and most clusters set num.partitions above 1."
     REMEDY = "Give the same key to records that must stay in order, or create the topic with one partition in the test."
-    MISSED = "no client created the topic automatically"
+    MISSED = "the topic was not created without a partition count, or it had records already"
     _late: TopicPartition | None = None
+    _order: ArrivalOrder | None = None
+    _of_test: str | None = None
     _ends = inf
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
-        # The keys of records that the test writes say nothing about the application.
-        topics = [
-            topic
-            for topic in history.auto_created
-            if topic not in history.written_by_test
-            and history.written[topic] > 1
-            and history.delivered_offsets(topic) > 1
-        ]
-        yield from ({"topic": topic} for topic in topics[: 0 if history.sets_partitions else MAX_SLOW_TARGETS])
+        for topic in () if history.sets_partitions else history.topics:
+            if history.written[topic] + history.test_records[topic] < 2 or history.delivered_offsets(topic) < 2:
+                continue
+            # The keys of the test's own records say nothing about the program, and neither does the order of its keys.
+            is_by_test = topic in history.written_by_test or is_fed_by_test(history, topic)
+            if not is_by_test and (topic in history.auto_created or not _has_keys(history, topic)):
+                yield {"topic": topic}
+            elif topic in history.subscribed:  # A consumer with assign() may know that there is one partition.
+                yield {"topic": topic, "order": "kept"}
 
     @classmethod
     def used_names(cls, history: History, option: str) -> list[str]:
         return history.auto_created
+
+    @classmethod
+    def planned_spec(cls, kit: LocalCluster, spec: Spec, *, by_position: bool) -> Spec | None:
+        history, topic = kit.part(Recorder).history, spec.topic or ""
+        if topic in history.auto_created:
+            return super().planned_spec(kit, spec, by_position=by_position)
+        if topic not in (uncounted := _uncounted(kit)):
+            return None
+        position = position_in(address_of(topic, uncounted, by_position=by_position))
+        return spec if position is None else spec._replace(topic=None, nth=position)
+
+    @classmethod
+    def objection(cls, kit: LocalCluster, spec: Spec) -> str | None:
+        if spec.topic in kit.part(PartitionChoices).named:
+            return f"the test names a partition of {spec.topic}"
+        return super().objection(kit, spec)
+
+    def install(self, **arguments: Any) -> None:
+        super().install(**arguments)
+        self._lock = trio.Lock()
+        self.kit.part(PartitionChoices).choose = self._choose
+
+    def remove(self) -> None:
+        self.kit.part(PartitionChoices).choose = None
+        super().remove()
+
+    @property
+    def is_name_unused(self) -> bool:
+        return super().is_name_unused and self.spec.topic not in _uncounted(self.kit)
 
     @property
     def is_over(self) -> bool:
         return MACHINE.monotonic() >= self._ends
 
     def is_topic(self, name: str) -> bool:
-        return name == self.topic
+        return name == self.topic and not self._keeps_order
+
+    def _is_for_client(self, name: str) -> bool:
+        # A text without an address applies to the test's first topic, and also to the first that a client creates.
+        is_free = self.spec.nth is None and self.topic in (None, name, self._of_test)
+        return is_free and why_invalid(name) is None and self.is_addressed("topic", name)
+
+    def _is_for_test(self, name: str) -> bool:
+        if self.topic is not None:
+            return name in (self.topic, self._of_test)
+        names = _uncounted(self.kit)
+        if self.spec.nth is not None:
+            names = names[self.spec.nth - 1 : self.spec.nth]
+        return name in names and self.spec.topic in (None, name) and _is_empty(self.kit, name)
 
     def _to_create(self, exchange: LoggedExchange, request: Any) -> str | None:
-        names = (name for name in topics_to_create(exchange.node, request) if why_invalid(name) is None)
-        return next((name for name in names if self.topic in (None, name) and self.is_addressed("topic", name)), None)
+        return next(filter(self._is_for_client, topics_to_create(exchange.node, request)), None)
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
-        return not self.is_over if exchange.key == ApiKey.FETCH else self._to_create(exchange, request) is not None
+        if exchange.key == ApiKey.METADATA:
+            return self.topic is None or self._to_create(exchange, request) is not None
+        return True
 
     async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
         if exchange.key == ApiKey.FETCH:
-            return await super().act(exchange, request, serve)
-        self.topic = name = self._to_create(exchange, request)
-        with suppress(KafkaError):  # The request then fails to create the topic too, and the broker logs the cause.
-            if name is not None and await ensure_topic(self.kit, name, PARTITIONS, BROKER_DEFAULT, {}):
-                self.reach(exchange, f'"{name}" was created with {PARTITIONS} partitions.')
+            return await self._deliver(exchange, request, serve)
+        if exchange.key == ApiKey.CREATE_TOPICS:
+            self._set_count(exchange, request)
+            return await serve(request)
+        for name in _uncounted(self.kit) if self.topic is None else ():
+            if name in exchange.broker.image.topics:  # It must grow before any client sees it.
+                await self._choose(name)
+        if (created := self._to_create(exchange, request)) is not None:
+            self.topic = created
+            with suppress(KafkaError):  # The request then fails to create the topic too, and the broker logs the cause.
+                if await ensure_topic(self.kit, created, PARTITIONS, BROKER_DEFAULT, {}):
+                    self._reach(exchange, created)
         return await serve(request)
+
+    def _reach(self, exchange: LoggedExchange | None, name: str) -> None:
+        self.topic = name
+        self.reach(exchange, f'"{name}" was created with {PARTITIONS} partitions.')
+
+    def _set_count(self, exchange: LoggedExchange, request: Any) -> None:
+        for topic in () if request.validate_only else request.topics:
+            is_uncounted = topic.num_partitions == BROKER_DEFAULT and not topic.assignments
+            if is_uncounted and topic.name not in exchange.broker.image.topics and self._is_for_client(topic.name):
+                topic.num_partitions = PARTITIONS
+                self._reach(exchange, topic.name)
+
+    async def _choose(self, name: str) -> int | None:
+        """Returns the count for a topic that the test creates or writes. An existing topic grows to that count."""
+        async with self._lock:
+            if not self._is_for_test(name):
+                return None
+            if self.topic is None:
+                if 0 < len(log_ends(self.kit, name)) < PARTITIONS:
+                    await _grow(self.kit, name)
+                self._of_test = name
+                self._reach(None, name)
+            return PARTITIONS
+
+    async def _deliver(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        response = await super().act(exchange, request, serve)
+        topic = self.topic if self._keeps_order else self._of_test
+        if topic is not None and (self._keeps_order or topic in self.history.written_by_test):
+            self._order = self._order or ArrivalOrder(self.kit, topic, self.seconds)
+            await self._order.arrange(exchange, request, response)
+        return response
+
+    @property
+    def _keeps_order(self) -> bool:
+        return self.spec.order is not None or self.topic in self.history.written_by_test
 
     def allowed(self, partition: TopicPartition, offset: int, records: bytes) -> bytes:
         if self._late is None:
@@ -84,6 +184,25 @@ class MorePartitions(DeliveryMishap):
         self.what = f"{created}, and {self._late} was delivered {words.duration(self.seconds)} late."
         self.reach(exchange, self.what)
 
+    @property
+    def remedy(self) -> str:
+        if not self._keeps_order:
+            return self.REMEDY
+        return "Track and commit offsets for each partition, or create the topic with one partition in the test."
+
+    def _uncommitted(self) -> list[TopicPartition]:
+        """Returns the partitions that were delivered and never committed, although another one was committed."""
+        committed = {each for commit in self.history.commits for each in commit.offsets if each.topic == self.topic}
+        delivered = {
+            delivery.partition for delivery in self.history.deliveries if delivery.partition.topic == self.topic
+        }
+        return sorted(delivered - committed) if committed else []
+
+    def excuse(self) -> str | None:
+        if self._keeps_order and not self._uncommitted():
+            return f"The test may rely on the offsets or the order that {self.topic} has with one partition."
+        return None
+
     def findings(self) -> Iterator[str]:
         writes = self.history.accepted_writes(self.topic or "")
         if len(partitions := {str(write.partition) for write in writes}) > 1:
@@ -93,3 +212,37 @@ class MorePartitions(DeliveryMishap):
         ]
         if self._late in delivered[1:] and delivered[0] != self._late:
             yield f"Records of {delivered[0]} were delivered before the first record of {self._late}."
+        if uncommitted := self._uncommitted():
+            yield f"No offset of {words.names(map(str, uncommitted))} was committed, unlike those of another partition."
+
+
+def _has_keys(history: History, topic: str) -> bool:
+    records = (record for write in history.accepted_writes(topic) for record in iterate_records(write.data))
+    return all(record.key is not None for record in records)
+
+
+def _is_empty(kit: LocalCluster, topic: str) -> bool:
+    return not any(log_ends(kit, topic).values())
+
+
+def _uncounted(kit: LocalCluster) -> list[str]:
+    """Returns the topics that the test has created without a count, except those that only earlier tests have used."""
+    choices, at_start, used = kit.part(PartitionChoices), kit.options.topics, kit.part(Recorder).history.topics
+    names = (
+        name for name in {**at_start, **choices.uncounted} if not at_start.get(name) and name not in choices.counted
+    )
+    return [name for name in names if name in used or _is_empty(kit, name)]
+
+
+async def _grow(kit: LocalCluster, name: str) -> None:
+    request = CreatePartitionsRequest([CreatePartitionsTopic(name, PARTITIONS, None)], TIMEOUT * 1000)
+    [result] = (await next(iter(kit.nodes.serving())).client.ask(request)).results
+    if result.error_code:
+        raise KafkaError(result.error_code, result.error_message)
+
+    async def is_served() -> bool | None:
+        are_served = (await kit.brokers.call_all(serves_topic, name)).values()
+        images = (node.broker.image.topics.get(name) for node in kit.nodes.serving())
+        return (all(are_served) and all(image and len(image.partitions) == PARTITIONS for image in images)) or None
+
+    _ = await kit.wait(is_served, lambda: f"not all brokers know the new partitions of {name}", TIMEOUT)

@@ -48,6 +48,8 @@ class RebalanceMidInput(DeliveryMishap):
             return set(self.evicted_groups) <= {group for _, group, _ in owners(self.kit, partition)} or None
 
         await trio.sleep(min(WORK_SECONDS, self.seconds))
+        if self.is_lifted:
+            return
         for node, group, member_id in list(owners(self.kit, partition)):
             self.evicted_groups.append(group)
             await remove_members(node.broker, group, [member_id])

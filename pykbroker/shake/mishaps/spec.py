@@ -20,6 +20,7 @@ class Spec(NamedTuple):
     transactional_id: str | None = None
     nth: int | None = None
     seconds: float | None = None
+    order: str | None = None
 
     @property
     def text(self) -> str:

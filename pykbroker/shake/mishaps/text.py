@@ -26,8 +26,17 @@ def check_names(names: Iterable[str]) -> None:
 def check_selection(leave_out: Iterable[str] | None, also: Iterable[str] | None = None) -> None:
     """Raises ValueError for an invalid entry of the mishaps to leave out, or of those to add."""
     for entry in leave_out or ():
-        parse(entry)
+        parse_exception(entry)
     check_names(name for name in also or () if name != "all")
+
+
+def parse_exception(entry: str) -> Spec:
+    """Parses an entry of the mishaps to leave out, such as "aborted-input topic=orders". Raises ValueError."""
+    spec = parse(entry)
+    if (spec.nth, spec.seconds, spec.order) != (None, None, None):
+        kept = spec._replace(nth=None, seconds=None, order=None).text
+        raise ValueError(f"a mishap is left out for a whole topic or group: write {kept!r} instead of {entry!r}")
+    return spec
 
 
 def kind_of(name: str) -> type[Mishap]:
@@ -70,6 +79,8 @@ def _value(option: str, value: str) -> str | float:
         if not re.fullmatch(r"[0-9]*\.?[0-9]+", value) or not 0.001 <= float(value) <= MAX_SECONDS:
             raise ValueError(f"seconds must be a number from 0.001 to {MAX_SECONDS}, not {value!r}")
         return float(value)
+    if option == "order" and value != "kept":
+        raise ValueError(f"order can only be kept, not {value!r}")
     if value.startswith("#") and position_in(value) is None:
         raise ValueError(f"{option}={value} is not a position: write #1 for the first one that is used")
     return value

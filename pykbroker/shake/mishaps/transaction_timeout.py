@@ -25,7 +25,7 @@ class TransactionTimeout(Mishap):
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
-        yield from ({"transactional_id": name} for name in history.transactional_ids[:1])
+        yield from ({"transactional_id": name} for name in history.transactional_ids)
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         name = request.transactional_id

@@ -6,7 +6,6 @@ from typing import Any
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.shake.mishaps.mishap import MAX_SLOW_TARGETS
 from pykbroker.shake.mishaps.writes import WriteMishap, confirmed_topics, rejection_for
 from pykbroker.shake.observation.history import History
 from pykbroker.text import words
@@ -20,9 +19,7 @@ class WriteOutage(WriteMishap):
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
-        topics, outputs = confirmed_topics(history), history.outputs
-        for topic in ([topic for topic in topics if topic in outputs] or topics)[:MAX_SLOW_TARGETS]:
-            yield {"topic": topic}
+        return ({"topic": topic} for topic in confirmed_topics(history))
 
     def has_only_delayed(self, damage: list[str]) -> bool:
         return not damage and not self.awaits_retry

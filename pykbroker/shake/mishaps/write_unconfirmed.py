@@ -19,6 +19,11 @@ class WriteUnconfirmed(WriteMishap):
         "Enable idempotence in the producer and leave retries to it, or let the consumers and the test accept "
         "duplicates."
     )
+    _is_storage_error = False
+
+    def has_reacted_correctly(self) -> bool:
+        """Sarama does not retry KAFKA_STORAGE_ERROR, so its programs can only stop, as under write-failed."""
+        return self._is_storage_error and self.awaits_retry and self.has_kept_input()
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         return self.due_topic(exchange, request) is not None
@@ -30,7 +35,7 @@ class WriteUnconfirmed(WriteMishap):
             return response  # The mishap has happened meanwhile, or it waits for a write that is stored.
         self.topic, code = topic, ErrorCode.REQUEST_TIMED_OUT
         if request.acks != ACKS_ALL:  # The leader does not wait for followers, so it cannot time out.
-            code = ErrorCode.KAFKA_STORAGE_ERROR
+            code, self._is_storage_error = ErrorCode.KAFKA_STORAGE_ERROR, True
             self.why = "With acks=1, Kafka does this when a disk fails. A lost response has the same effect."
         exchange.rows("Response").put_error(response, Place(topic), KafkaError(code, MESSAGE), ANYWHERE)
         record = f'{ordinal(self.spec.nth or 1)} record for "{topic}"'

@@ -6,21 +6,25 @@ from typing import Any, ClassVar
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.failing import Fail
 from pykbroker.admin.faults.rules import Serve
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.ids import TopicPartition
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.shake.mishaps.mishap import MAX_TARGETS, Mishap
+from pykbroker.shake.mishaps.mishap import Mishap, committed_topics, is_fed_by_test
+from pykbroker.shake.mishaps.spec import Spec
 from pykbroker.shake.observation.history import History
-from pykbroker.shake.observation.recorder import batch_headers, produced
+from pykbroker.shake.observation.recorder import Recorder, batch_headers, produced
 
 ACKS_ALL = -1
 _MAX_BACKOFF_SECONDS = 5.0
 
 
 def confirmed_topics(history: History) -> list[str]:
-    """Returns the topics that clients have written with acks. With acks=0, a producer cannot notice a failure."""
-    return [topic for topic in history.topics if any(write.acks for write in history.accepted_writes(topic))]
+    """Returns the topics that clients have written with acks, outputs first. With acks=0, a failure goes unnoticed."""
+    confirmed = {write.partition.topic for write in history.writes if write.acks and write.error is None}
+    outputs = history.outputs
+    return sorted((topic for topic in history.topics if topic in confirmed), key=lambda topic: topic not in outputs)
 
 
 class WriteMishap(Mishap, Fail):
@@ -32,12 +36,22 @@ class WriteMishap(Mishap, Fail):
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
-        outputs = history.outputs
-        for topic in sorted(confirmed_topics(history), key=lambda topic: topic not in outputs)[:MAX_TARGETS]:
+        for topic in confirmed_topics(history):
             yield {"topic": topic, "nth": 1}
             # An idempotent producer handles a failure of its last write as it handles that of its first.
             if len(writes := history.accepted_writes(topic)) > 1 and not writes[-1].is_idempotent:
                 yield {"topic": topic, "nth": history.written[topic]}
+
+    @classmethod
+    def objection(cls, kit: LocalCluster, spec: Spec) -> str | None:
+        if spec.topic is not None and is_fed_by_test(kit.part(Recorder).history, spec.topic):
+            return f"the producer of {spec.topic} seems to belong to the test"
+        return None
+
+    def excuse(self) -> str | None:
+        if self.topic is not None and is_fed_by_test(self.history, self.topic):
+            return f"The producer of {self.topic} seems to belong to the test, and not to the program."
+        return None
 
     def install(self, **arguments: Any) -> None:
         super().install(**arguments)
@@ -89,6 +103,32 @@ class WriteMishap(Mishap, Fail):
             for header in batch_headers(data)[:1]:
                 if partition.topic == self.topic and header.has_producer_id:
                     yield (partition, header.producer_id, header.producer_epoch), header.base_sequence
+
+    def has_kept_input(self) -> bool:
+        """Returns whether the input of the failed write was read again, or left uncommitted."""
+        ends, history = self.input_ends(), self.history
+        if not ends:
+            return False
+        later = (delivery for delivery in history.deliveries if delivery.tick > self.reached_tick)
+        if any(delivery.start < ends.get(delivery.partition, 0) for delivery in later):
+            return True
+        # The broker does not know which record the write belonged to, so a partial commit may be right.
+        commits = [commit for commit in history.commits if commit.error is None and not commit.is_transactional]
+        return not all(
+            any(commit.offsets.get(partition, -1) >= end for commit in commits) for partition, end in ends.items()
+        )
+
+    def input_ends(self) -> dict[TopicPartition, int]:
+        """Returns the offsets up to which the groups had received input before the failure."""
+        inputs = self.history.subscribed.intersection(self.history.inputs) | committed_topics(self.history)
+        outputs = self.history.outputs
+        return {
+            delivery.partition: delivery.end
+            for delivery in self.history.deliveries
+            if delivery.tick <= self.reached_tick
+            and delivery.partition.topic in inputs
+            and delivery.partition.topic not in outputs
+        }
 
     @property
     def awaits_retry(self) -> bool:

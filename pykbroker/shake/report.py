@@ -134,10 +134,19 @@ def start_report(path: str | os.PathLike[str]) -> Path:
         raise ValueError(f"{os.fspath(path)!r} is not the name of a file: write one such as shake.json")
     file = Path(os.path.expanduser(path)).absolute()
     try:
+        if _is_other_file(file):  # the name was forgotten, so the option has taken the next argument
+            raise ValueError(f"{os.fspath(path)} exists and is no report: write a name such as shake.json")
         _write(file, "")
     except OSError as error:
         raise ValueError(f"cannot write {os.fspath(path)}: {error.strerror}") from None
     return file
+
+
+def _is_other_file(file: Path) -> bool:
+    if file.suffix.lower() == ".json" or not file.is_file():
+        return False
+    with file.open("rb") as stream:
+        return stream.read(1) not in (b"", b"{")
 
 
 def write_report(file: Path, tallies: Mapping[str, Tally]) -> None:

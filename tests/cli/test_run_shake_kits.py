@@ -80,7 +80,7 @@ def test_kits_are_recognized_by_their_topics_in_any_order_and_replayed(run):
     assert code == 1
     assert errors.count("To replay it") == 1, errors
     assert '--mishap "write-unconfirmed topic=bills nth=1 broker=3"' in errors
-    assert errors.endswith("6 runs, 1 broke, 0 unstable, 0 mishaps not reached, 0 tests not shaken\n")
+    assert errors.endswith("7 runs, 1 broke, 0 unstable, 0 mishaps not reached, 0 tests not shaken\n")
 
     code, errors = run(script, "--mishap", "write-unconfirmed topic=bills nth=1 broker=2")
     assert code == 1
@@ -96,6 +96,18 @@ def test_a_mishap_that_hits_the_kit_of_a_test_with_its_own_faults_is_not_blamed(
     _, errors = run(script, *ONE_MISHAP)
     assert "broker=3: not shaken: it injects faults" in errors
     assert "0 broke, 1 unstable" in errors
+
+
+def test_a_test_that_notices_the_mishap_of_another_kit_is_not_blamed(run):
+    def script(command: Command) -> None:
+        with command.kit() as kit:
+            command.test("bills")
+            fault = command.call("POST", f"{kit['path']}/fail", api="Fetch", error="NOT_LEADER_OR_FOLLOWER")
+            command.code = int(fault["id"] != 1)
+
+    _, errors = run(script, *ONE_MISHAP)
+    assert "also when it was repeated without a mishap" in errors
+    assert "0 broke" in errors
 
 
 def test_kits_beyond_the_limit_are_named(run, monkeypatch):

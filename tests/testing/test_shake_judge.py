@@ -208,6 +208,13 @@ def test_an_invalid_broker_is_rejected(option):
         split_broker(f"write-outage {option}")
 
 
+def test_a_source_file_is_not_overwritten_by_the_report(tmp_path):
+    (source := tmp_path / "test_mailer.py").write_text("import mailer")
+    with pytest.raises(ValueError, match="exists and is no report"):
+        start_report(source)
+    assert source.read_text() == "import mailer"
+
+
 def test_a_check_that_could_not_be_made_is_no_finding_but_is_named():
     verdict, _ = judged("PP", judging=Judging(is_strict=True), clean=(Damage("not-checked", "Too many.", "Sorry."),))
     assert (verdict.findings, verdict.left_out) == ([], ["Too many. Sorry."])

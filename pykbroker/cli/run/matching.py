@@ -45,15 +45,15 @@ def names_in(mishap: str) -> set[str]:
     return {name for name in (spec.topic, spec.group) if name is not None and position_in(name) is None}
 
 
-def may_be(birth: Birth, target: Traits, known: Sequence[Traits], mishap: str) -> bool:
+def may_be(birth: Birth, target: Traits, known: Sequence[Traits], names: Iterable[str]) -> bool:
     """Returns whether a new kit gets the mishap that is meant for `target`, one of the `known` kits of the clean run.
 
-    If only `target` has used a name in the mishap, each new kit gets it, because no other can reach it.
+    If only `target` has used one of the mishap's `names`, each new kit gets it, because no other can reach it.
     """
     if not birth.place or not target.birth.place:
         return birth.place == target.birth.place
     others = [kit for kit in known[1:] if kit is not target]
-    if any(all(name not in kit.names for kit in others) for name in names_in(mishap)):
+    if any(all(name not in kit.names for kit in others) for name in names):
         return True
     return (birth.options, birth.rank) == (target.birth.options, target.birth.rank)
 

@@ -25,6 +25,7 @@ from pykbroker.text.words import count
 
 MAX_SHAKEN_KITS = 8  # each mishap of each kit costs a run of the whole command
 _ATTEMPTS = 3  # for a mishap that has hit the kit of another test
+_DECOY = "write-unconfirmed topic=pykbroker.unused"
 _INVISIBLE = "a broker that a Python test starts itself is not visible here: shake it with `pytest --kafka-shake`"
 
 
@@ -73,6 +74,7 @@ class _Shaking:
         self._command, self._setup, self._clean, self._kits = command, setup, clean, kits
         self._known = [kit.traits for kit in kits]
         self._repeats = 0
+        self._is_order_fixed = not any(kit.later_kits for kit in self._known[1:])
 
     def judge(self, program: str, is_strict: bool) -> Verdict[Run]:
         plans, left_out = _limited([kit.plan for kit in self._kits])
@@ -91,19 +93,24 @@ class _Shaking:
 
     def _run(self, step: Step) -> Run:
         if (mishap := step.mishap) is None:
-            run, kits = self._start(step, lambda _: None)
+            # The kits of other tests may get a mishap that they never reach. A test can notice even that.
+            run, kits = self._start(step, lambda birth: None if self._is_order_fixed or not birth.place else _DECOY)
             return run._replace(damage=[damage for kit in kits for damage in kit.damage])
         target = self._known[step.broker]
+
+        def choose(birth: Birth) -> str | None:
+            names = set() if self._is_order_fixed else matching.names_in(mishap)
+            return mishap if matching.may_be(birth, target, self._known, names) else None
+
         for attempt in range(_ATTEMPTS):
             self._repeats += bool(attempt)
-            run, kits = self._start(
-                step, lambda birth: mishap if matching.may_be(birth, target, self._known, mishap) else None
-            )
+            run, kits = self._start(step, choose)
             hit = _with_mishap(kits)
             if all(target in matching.candidates(kit.traits, self._known) for kit in hit):
                 return run.seen_by(hit[0] if hit else None)
             if len(hit) > 1 and not _is_reached(hit[0]):  # each kit had the mishap, so the right one had it too
                 return run.seen_by(hit[0])
+            self._is_order_fixed = False
         assert hit[0].state is not None
         what = "The mishap was not reached, because the kit of another test got it. Run one test at a time."
         return run._replace(state=hit[0].state._replace(reached=False, is_name_unused=False, what=what))

@@ -28,6 +28,7 @@ def import_operations() -> None:
     for module in walk_packages(package.__path__, f"{package.__name__}."):
         import_module(module.name)
     import_module("pykbroker.shake.run")
+    import_module("pykbroker.shake.use")
 
 
 def catalog(*, internal: bool = False) -> dict[str, Entry]:

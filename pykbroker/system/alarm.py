@@ -25,8 +25,11 @@ else:
 
 
 class Alarm:
-    def __init__(self, interrupt: Callable[[], None]) -> None:
-        self._interrupt = interrupt
+    """Another thread calls `is_due_early` with the age of the current after() block, until that is interrupted."""
+
+    def __init__(self, interrupt: Callable[[], None], is_due_early: Callable[[float], bool] = lambda _: False) -> None:
+        self._interrupt, self._is_due_early = interrupt, is_due_early
+        self._age = -inf
         self._lock = threading.Lock()
         self._left = inf
         self._is_due = False
@@ -63,7 +66,7 @@ class Alarm:
     def after(self, seconds: float) -> Iterator[None]:
         """Interrupts the block when it has taken `seconds`, and then repeatedly."""
         with self._lock:
-            self._left = seconds
+            self._left, self._age = seconds, 0.0
         try:
             yield
         finally:
@@ -71,12 +74,15 @@ class Alarm:
 
     def cancel(self) -> None:
         with self._lock:
-            self._left = inf
+            self._left, self._age = inf, -inf
 
     def _watch(self, has_ended: threading.Event) -> None:
         while not has_ended.wait(_TICK_SECONDS):
+            is_early = (age := self._age) > 0 and self._is_due_early(age)
             with self._lock:
+                is_early &= age == self._age  # the block may have ended meanwhile
                 self._left -= _TICK_SECONDS
-                if self._left <= 0:
-                    self._left, self._is_due = _REPEAT_SECONDS, True
+                self._age += _TICK_SECONDS
+                if self._left <= 0 or is_early:
+                    self._left, self._age, self._is_due = _REPEAT_SECONDS, -inf, True
                     _send()

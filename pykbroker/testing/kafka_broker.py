@@ -1,5 +1,6 @@
 """KafkaBroker and its awaitable counterpart. Most of their methods are inherited from api/."""
 
+import sys
 from collections.abc import Iterable, Mapping
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Self
@@ -17,6 +18,7 @@ from pykbroker.testing.api.timing import AsyncTimeMethods, TimeMethods
 from pykbroker.testing.api.waits import AsyncWaitMethods, WaitMethods
 from pykbroker.testing.link import Link, method
 from pykbroker.testing.monkey_patching import patching_library
+from pykbroker.testing.running import keep_report
 from pykbroker.testing.thread_link import ThreadLink
 
 
@@ -142,6 +144,7 @@ class AsyncKafkaBroker(
         return self
 
     async def __aexit__(self, *_: object) -> None:
+        keep_report(self._waiting, sys.exception())  # the thread of close() does not see the exception
         await self.close()
 
     @property

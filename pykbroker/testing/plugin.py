@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Generator, Mapping, Sequence
-from contextlib import nullcontext
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
@@ -31,9 +30,18 @@ _UNSUPPORTED = (
 )
 _new_key: Callable[[], Any] = pytest.StashKey if _IS_SUPPORTED else object
 _ADDRESS: pytest.StashKey[OwnAddress] = _new_key()
-_RUNNING: pytest.StashKey[dict[KafkaBroker, str]] = _new_key()  # broker -> name of its fixture
+_EARLIER: pytest.StashKey[set[object]] = _new_key()  # the brokers that were running before the current test
 _SHAKER: pytest.StashKey[Shaker] = _new_key()
-SHAKE_HELP = "run each passing test that uses the `kafka` fixture again, once for each mishap that Kafka may cause"
+SHAKE_HELP = "run each passing test that uses a broker again, once for each mishap that Kafka may cause"
+SHAKE_OPTIONS: dict[str, dict[str, Any]] = {
+    "--kafka-shake-strict": {"action": "store_true", "help": "turn the warnings of --kafka-shake into failures"},
+    "--kafka-shake-also": {
+        "action": "append",
+        "metavar": "NAME",
+        "help": "add this mishap, which is off by default, to --kafka-shake; `all` adds them all; may be repeated",
+    },
+    "--kafka-shake-report": {"metavar": "FILE", "help": "write the findings of --kafka-shake to this file, as JSON"},
+}
 SHAKE_ARGUMENTS = ("shake", "shake_except", "mishap")  # the marker's arguments that KafkaBroker does not get
 MARKER = (
     "kafka(settings=None, users=None, tls=False, topics=None, ...): Passes these arguments to the "
@@ -58,7 +66,10 @@ sys.meta_path.insert(0, _NoAssertRewriting)
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini(ENV_OPTION, ENV_HELP, type="args")
-    parser.getgroup("pykbroker").addoption("--kafka-shake", action="store_true", help=SHAKE_HELP)
+    group = parser.getgroup("pykbroker")
+    group.addoption("--kafka-shake", action="store_true", help=SHAKE_HELP)
+    for name, arguments in SHAKE_OPTIONS.items():
+        group.addoption(name, **arguments)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -75,6 +86,9 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", MARKER)
+    for name in SHAKE_OPTIONS:
+        if config.getoption(name) not in (None, False) and not config.getoption("kafka_shake"):
+            raise pytest.UsageError(f"{name} has no effect alone: add --kafka-shake")
     if config.getoption("kafka_shake"):
         if not _IS_SUPPORTED:
             raise pytest.UsageError(f"--kafka-shake: {_UNSUPPORTED}")
@@ -101,9 +115,19 @@ def pytest_collection_finish(session: pytest.Session) -> None:
         _load_shaker(session.config)
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    if not _IS_SUPPORTED and _has_mishap(item):
-        pytest.fail(_UNSUPPORTED, pytrace=False)
+    if not _IS_SUPPORTED:
+        if _has_mishap(item):
+            pytest.fail(_UNSUPPORTED, pytrace=False)
+    elif running := _running():
+        item.config.stash[_EARLIER] = set(running.RUNNING)
+        running.LAST_REPORTS.clear()
+
+
+def _running() -> ModuleType | None:
+    """Returns the module that knows the running brokers. It is not loaded unless a test has imported the kit."""
+    return sys.modules.get("pykbroker.testing.running")
 
 
 def _has_mishap(item: pytest.Item) -> bool:
@@ -126,15 +150,19 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     if not _IS_SUPPORTED or outcome.excinfo:  # pytest reports the exception of another plugin's hook
         return
     report = outcome.get_result()
-    if not report.failed or report.when == "teardown":
-        return
-    for broker, fixture in item.config.stash.get(_RUNNING, {}).items():
-        if fixture in getattr(item, "fixturenames", ()):
-            try:
-                seen = broker.report()
-            except Exception as error:  # an exception in a hook would abort the whole run
-                seen = f"no report: {error!r}"
-            report.sections.append((f"What the broker saw ({fixture})", seen))
+    if report.failed and report.when != "teardown" and _running():
+        from pykbroker.testing.failure_report import sections
+
+        report.sections += sections(_values_of(item), item.config.stash.get(_EARLIER, set()))
+
+
+def _values_of(item: pytest.Item) -> dict[str, object]:
+    """Returns the test's fixtures, and then the attributes of its instance, class and module, by name."""
+    values: dict[str, object] = dict(getattr(item, "funcargs", None) or {})
+    cls = getattr(item, "cls", None)
+    for owner in (getattr(item, "_instance", None), *(cls.__mro__ if cls else ()), getattr(item, "module", None)):
+        values |= {name: value for name, value in getattr(owner, "__dict__", {}).items() if name not in values}
+    return values
 
 
 def kafka_fixture(scope: Scope = "module", **options: Any) -> Callable[..., Any]:
@@ -177,12 +205,8 @@ def _broker(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> Gener
     address = request.config.stash.get(_ADDRESS, None)
     if address is not None and request.fixturename == "kafka":
         chosen.setdefault("port", address.port)
-    shaker = request.config.stash.get(_SHAKER, None)
-    with KafkaBroker(**chosen) as broker, shaker.using(broker, request, chosen) if shaker else nullcontext():
-        running = request.config.stash.setdefault(_RUNNING, {})
-        running[broker] = str(request.fixturename)
+    with KafkaBroker(**chosen) as broker:
         yield broker
-        del running[broker]
 
 
 def _marked(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> dict[str, Any]:

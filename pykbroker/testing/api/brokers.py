@@ -7,6 +7,7 @@ from typing import Self
 
 from pykbroker.admin import leaders, lifecycle
 from pykbroker.admin.faults import disks, min_isr
+from pykbroker.testing import running
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.api.fault import Fault
 from pykbroker.testing.link import Face, Link, method
@@ -27,6 +28,11 @@ class BrokerMethods(Face, ABC):
         """
         if self._link is None and id is None:
             self._link = self._open()
+            try:
+                running.note_start(self)
+            except BaseException:
+                self.close()
+                raise
         else:
             self._call(lifecycle.start, id)
         return self
@@ -36,6 +42,12 @@ class BrokerMethods(Face, ABC):
 
         Raises BrokerFailure if a broker has failed with an error that no other call has reported.
         """
+        try:
+            running.note_close(self)
+        finally:
+            self._close_link()
+
+    def _close_link(self) -> None:
         link, self._link = self._link, None
         if link is not None:
             try:

@@ -29,7 +29,7 @@ class TopicMethods(Face):
     def create_topic(
         self,
         name: str | None = None,
-        partitions: int = 1,
+        partitions: int | None = None,
         replicas: int = 1,
         settings: Mapping[str, object] | None = None,
     ) -> str:

@@ -1,8 +1,12 @@
 """`pytest --kafka-shake`: pytest's side of shake/. It is loaded only with the option or a `mishap=` marker.
 
-pytest_hooks  takes over the tests that have a broker of their own, and prints the summary
-shaken_test   makes the runs of one test, and selects the reports that pytest shows
-item_run      one run of a test: its phases, its broker and its time limit
+pytest_hooks  runs the tests, decides when each is shaken, and prints the summary
+shaken_test   makes the runs of one test
+item_run      one run of a test: its phases and its time limit
+run_brokers   the brokers of one run
+stage         gives each broker that starts to the run in progress, and tells which brokers a test has used
+elsewhere     notices brokers in other processes
+outcome       puts the findings in the reports that pytest shows
 internals     all that pytest has no public API for
 markers       reads shake=, shake_except= and mishap=
 progress      the progress line on a terminal

@@ -1,8 +1,10 @@
-"""All that pytest has no public API for: copying a test, listing its fixtures, and extending its traceback."""
+"""All that pytest has no public API for: copying a test, logging it late, and extending its traceback."""
 
-from typing import Any
+from collections.abc import Iterable
+from typing import Any, cast
 
 import pytest
+from _pytest import runner
 from _pytest._code.code import ExceptionChainRepr, ExceptionRepr, ReprEntryNative
 
 
@@ -38,11 +40,43 @@ class Template:
                 vars(copy)[name] = value
         return copy
 
+    def keeping(self, depth: int) -> pytest.Function:
+        """Returns a next test for a teardown that keeps only the `depth` outermost nodes, such as the session."""
+        copy: Any = self.copy()
+        kept = self._item.listchain()[:depth]
+        copy.listchain = lambda: kept
+        return cast("pytest.Function", copy)
 
-def scopes_of_fixtures_from(module: str, item: pytest.Function) -> list[str]:
-    """Returns the scope of each of the test's fixtures that `module` defines."""
-    definitions = item._fixtureinfo.name2fixturedefs.values()
-    return [each.scope for overridden in definitions for each in overridden if each.func.__module__ == module]
+
+def arguments_of(item: pytest.Function) -> list[object]:
+    """Returns the values of the fixtures that the test's function names itself."""
+    return [item.funcargs.get(name) for name in item._fixtureinfo.argnames]
+
+
+def forget_run(item: pytest.Function) -> None:
+    """Lets pytest run the test again."""
+    vars(item)["_request"] = False
+
+
+def run_as_usual(item: pytest.Item, next_item: pytest.Item) -> None:
+    runner.pytest_runtest_protocol(item, next_item)
+
+
+def log(item: pytest.Item, reports: Iterable[pytest.TestReport]) -> None:
+    """Logs the reports of a test, also during a later test, which a worker of pytest-xdist does not expect."""
+    worker: Any = None
+    if hasattr(item.config, "workerinput"):
+        plugins = item.config.pluginmanager.get_plugins()
+        worker = next((plugin for plugin in plugins if type(plugin).__name__ == "WorkerInteractor"), None)
+    current = worker and worker.item_index
+    if worker and item.session.items[current] is not item:
+        worker.item_index = item.session.items.index(item)
+    try:
+        for report in reports:
+            item.ihook.pytest_runtest_logreport(report=report)
+    finally:
+        if worker:
+            worker.item_index = current
 
 
 def explain(failure: pytest.TestReport, lines: list[str], prefix: str = "") -> None:

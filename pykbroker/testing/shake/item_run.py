@@ -1,11 +1,13 @@
-"""One run of a pytest test: its three phases, its broker and its time limit."""
+"""One run of a pytest test: its three phases and its time limit."""
 
 import gc
+import inspect
+import re
 import sys
 import warnings
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext
-from functools import partial
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import partial, wraps
 from math import inf
 from typing import Any, Literal
 
@@ -13,47 +15,36 @@ import pytest
 import trio
 
 from pykbroker.admin import shaken_waits
-from pykbroker.node.shared_server import BrokerFailure
-from pykbroker.shake import operations
+from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
-from pykbroker.shake.plan import MishapPlan, plan_mishaps
-from pykbroker.shake.run import prepare_shaken_run
 from pykbroker.system.alarm import Alarm
-from pykbroker.testing.kafka_broker import KafkaBroker
-from pykbroker.testing.link import method
+from pykbroker.testing.aio import AsyncFace, awaitable
+from pykbroker.testing.shake.run_brokers import RunBrokers
 from pykbroker.text.words import duration
 
 Phase = Literal["setup", "call", "teardown"]
 _SETTLING_SECONDS = 8.0  # the longest time that the waits of a run spend on settle_after_mishap()
+_THREAD_CRASH = re.compile(r'Exception in thread .*(File "[^\n]+", line \d+).*?\n(\w[\w.]*)', re.DOTALL)
 
 
 class ItemRun:
-    """A clean run if `time_limit` is None. Otherwise the run has the waits of a shaken run, and perhaps a mishap."""
+    """Only a test's first run has no `time_limit`. A call that is older than `stuck_after` ends if it is stuck."""
 
     def __init__(
-        self,
-        item: pytest.Function,
-        mishap: str | None = None,
-        time_limit: float | None = None,
-        leave_out: Sequence[str] = (),
+        self, item: pytest.Function, brokers: RunBrokers, time_limit: float | None = None, stuck_after: float = inf
     ) -> None:
-        self.item = item
-        self.mishap = mishap
-        self.is_clean = time_limit is None
-        self._time_limit = time_limit
-        self._leave_out = list(leave_out)
-        self._extra_seconds = 0.0
-        self._is_ending_trio = False
-        self.alarm = Alarm(self._end)
+        self.item, self.brokers = item, brokers
+        self.is_first = time_limit is None
+        self._time_limit, self._stuck_after = time_limit, stuck_after
+        self._is_ending_trio = self._is_hanging = False
+        self._why_stuck: str | None = None
+        self.alarm = Alarm(self._end, self._is_stuck)
+        self.phase: Phase = "setup"
         self.reports: dict[Phase, pytest.TestReport] = {}
         self.calls: dict[Phase, pytest.CallInfo[None]] = {}
         self.warnings: list[str] = []
-        self.brokers = 0
-        self.is_port_fixed = False
         self.has_subtests = False
-        self.plan: MishapPlan | None = None
-        self.no_plan = "it started no broker"  # the reason, if `plan` is None
-        self.state: MishapState | None = None
+        self._place: str | None = None
 
     @property
     def failure(self) -> pytest.TestReport | None:
@@ -63,40 +54,65 @@ class ItemRun:
     def passed(self) -> bool:
         return self.failure is None
 
-    @contextmanager
-    def using(self, broker: KafkaBroker, options: Mapping[str, Any]) -> Iterator[None]:
-        """Prepares a broker that has just started, and reads the outcome from it before it closes."""
-        self.brokers += 1
-        self.is_port_fixed |= bool(options.get("port"))
-        if self.brokers > 1:
-            if self.mishap is not None:
-                pytest.fail("mishap= needs a test with one broker of its own, but this test has several", pytrace=False)
-            yield
-        elif self.is_clean:
-            method(operations.watch_for_mishaps)(broker)
-            yield
-            try:
-                self.plan = method(plan_mishaps)(broker, self._leave_out)
-            except BrokerFailure:
-                raise
-            except RuntimeError as error:  # the test has closed its broker
-                self.no_plan = str(error)
-        else:
-            delay = method(prepare_shaken_run)(broker, self.mishap)
-            self._extra_seconds = delay + shaken_waits.RECOVERY_SECONDS + _SETTLING_SECONDS
-            yield
-            if self.mishap is not None:
-                self.state = method(operations.mishap_state)(broker)
+    @property
+    def seconds(self) -> float:
+        return sum(report.duration for report in self.reports.values())
 
-    def run(self, next_item: pytest.Item | None, *, calls_test: bool = True) -> None:
-        """Sets the test up, calls it, and tears down all that `next_item` does not need. Logs no report."""
+    @property
+    def state(self) -> MishapState | None:
+        return self.brokers.state
+
+    @property
+    def damage(self) -> list[Damage]:
+        return [damage for seen in self.brokers.seen for damage in seen.damage]
+
+    @property
+    def cause(self) -> str | None:
+        """The type and place of the exception. That of a thread comes first, because the test fails only after it."""
+        crash = next(filter(None, map(_THREAD_CRASH.search, self.warnings)), None)
+        if crash:
+            return f"{crash[2]} at {crash[1]}"
+        return f"a hang of {self.item.nodeid}" if self._is_hanging else self._place
+
+    def watching(self) -> AbstractContextManager[None]:
+        """Returns the context in which the time limit applies."""
+        return nullcontext() if self.is_first else self.alarm.watching()
+
+    def set_up_and_call(self) -> None:
+        if self._run_phase("setup", partial(self.item.ihook.pytest_runtest_setup, item=self.item)).passed:
+            self._run_phase("call", self._call)
+
+    def tear_down(self, next_item: pytest.Item | None) -> None:
+        """Tears down the test, and all wider scopes that `next_item` does not need."""
         try:
-            with nullcontext() if self.is_clean else self.alarm.watching():
-                if self._run_phase("setup").passed and calls_test:
-                    self._run_phase("call")
-                self._run_phase("teardown", nextitem=next_item)
+            hook = self.item.ihook.pytest_runtest_teardown
+            self._run_phase("teardown", partial(hook, item=self.item, nextitem=next_item))
         finally:
             self.item.funcargs = {}  # a client that is never closed disconnects when its last reference goes
+
+    def tear_down_more(self, copy: pytest.Function, next_item: pytest.Item | None) -> None:
+        """Ends a class, module or session that tear_down() has kept, and adds the outcome to its report.
+
+        Plugins expect a setup before each teardown, so a `copy` of the test goes through both, without its fixtures.
+        """
+        vars(copy).update(setup=lambda: None, teardown=lambda: None)
+
+        def both() -> None:
+            try:
+                copy.ihook.pytest_runtest_setup(item=copy)
+            except pytest.skip.Exception:  # a skipif marker, which the test's own report has
+                pass
+            finally:
+                copy.ihook.pytest_runtest_teardown(item=copy, nextitem=next_item)
+
+        self.add_to_teardown(copy, both)
+
+    def add_to_teardown(self, copy: pytest.Function, work: Callable[[], None]) -> None:
+        teardown, (call, more) = self.reports["teardown"], self._attempt(copy, "teardown", work)
+        teardown.sections += more.sections
+        teardown.duration += more.duration
+        if more.failed and not teardown.failed:
+            teardown.outcome, teardown.longrepr, self.calls["teardown"] = "failed", more.longrepr, call
 
     def release_frames(self) -> None:
         """Frees the variables of a failed run. Its unclosed clients would otherwise reconnect during later runs."""
@@ -106,14 +122,58 @@ class ItemRun:
         with warnings.catch_warnings(action="ignore", category=ResourceWarning):  # the failure has skipped the close()
             gc.collect()
 
-    def _run_phase(self, phase: Phase, **arguments: pytest.Item | None) -> pytest.TestReport:
-        item = self.item
-        hook = partial(getattr(item.ihook, f"pytest_runtest_{phase}"), item=item, **arguments)
+    def _call(self) -> None:
+        """Calls the test, and lets the clients settle while its fixtures still run the application."""
+        __tracebackhide__ = True
+        try:
+            with self._settling_in_event_loop():
+                self.item.ihook.pytest_runtest_call(item=self.item)
+        except (Exception, pytest.fail.Exception):
+            if self.brokers.step is not None and not self._is_hanging:
+                self.brokers.settle()
+            raise
+        self.brokers.settle()
 
+    @contextmanager
+    def _settling_in_event_loop(self) -> Iterator[None]:
+        """Makes an async test settle before it returns, because the tasks of its fixtures run only until then."""
+        test = self.item.obj
+        if not (self.brokers.seen and inspect.iscoroutinefunction(test)):
+            yield
+            return
+
+        @wraps(test)
+        async def settled(*arguments: Any, **named: Any) -> Any:
+            __tracebackhide__ = True
+            settle = partial(awaitable(RunBrokers.settle), AsyncFace(self.brokers))
+            try:
+                result = await test(*arguments, **named)
+            except Exception:
+                if self.brokers.step is not None:
+                    await settle()
+                raise
+            await settle()
+            return result
+
+        self.item.obj = settled
+        try:
+            yield
+        finally:
+            self.item.obj = test
+
+    def _run_phase(self, phase: Phase, work: Callable[[], None]) -> pytest.TestReport:
+        self.calls[phase], self.reports[phase] = call, report = self._attempt(self.item, phase, work)
+        if report.failed and self.is_first:
+            self.item.ihook.pytest_exception_interact(node=self.item, call=call, report=report)  # for --pdb
+        return report
+
+    def _attempt(
+        self, item: pytest.Function, phase: Phase, work: Callable[[], None]
+    ) -> tuple[pytest.CallInfo[None], pytest.TestReport]:
         def limited() -> None:
             try:
                 with self.alarm.after(self._limit):
-                    hook()
+                    work()
             except trio.TrioInternalError:
                 if not self._is_ending_trio:
                     raise
@@ -121,22 +181,31 @@ class ItemRun:
                 return
             self._fail_as_hanging()
 
+        self.phase, self._why_stuck = phase, None
         call = pytest.CallInfo[None].from_call(limited, phase, reraise=(pytest.exit.Exception, KeyboardInterrupt))
         report: pytest.TestReport = item.ihook.pytest_runtest_makereport(item=item, call=call)
-        self.calls[phase], self.reports[phase] = call, report
-        if report.failed and self.is_clean:
-            item.ihook.pytest_exception_interact(node=item, call=call, report=report)  # for --pdb
-        return report
+        if report.failed and call.excinfo and (crash := getattr(report.longrepr, "reprcrash", None)):
+            self._place = self._place or f"{call.excinfo.typename} at {crash.path}:{crash.lineno}"
+        return call, report
 
     @property
     def _limit(self) -> float:
-        return inf if self._time_limit is None else self._time_limit + self._extra_seconds
+        if self._time_limit is None:
+            return inf
+        return self._time_limit + self.brokers.delay + shaken_waits.RECOVERY_SECONDS + _SETTLING_SECONDS
+
+    def _is_stuck(self, age: float) -> bool:
+        if self.phase != "call" or age < self._stuck_after + self.brokers.delay:
+            return False
+        self._why_stuck = self.brokers.why_stuck()
+        return self._why_stuck is not None
 
     def _end(self) -> None:
         """Ends the code that hangs. The alarm calls it between any two instructions of the main thread."""
         __tracebackhide__ = True
         if "pydevd" in sys.modules:  # the debugger of an IDE may be waiting at a breakpoint
             return
+        self._is_hanging = True
         if trio.lowlevel.in_trio_run() and trio.lowlevel.currently_ki_protected() and not self._is_ending_trio:
             # An exception in Trio's scheduler would break all later Trio tests. One in a callback cancels every task.
             self._is_ending_trio = True
@@ -146,4 +215,5 @@ class ItemRun:
 
     def _fail_as_hanging(self) -> None:
         __tracebackhide__ = True
-        pytest.fail(f"the test hangs, so it was ended after {duration(self._limit)}", pytrace=not self._is_ending_trio)
+        when = f"early: {self._why_stuck}" if self._why_stuck else f"after {duration(self._limit)}"
+        pytest.fail(f"the test hangs, so it was ended {when}", pytrace=not self._is_ending_trio)

@@ -4,7 +4,8 @@ from typing import NamedTuple
 
 import pytest
 
-from pykbroker.shake.mishaps.text import check_names, parse
+from pykbroker.shake.mishaps.text import check_selection
+from pykbroker.shake.target import split_broker
 
 
 class Marked(NamedTuple):
@@ -26,8 +27,8 @@ def read_markers(item: pytest.Item) -> Marked:
     if mishap is not None:
         if not isinstance(mishap, str):
             raise ValueError(f"mishap={mishap!r} is invalid: write one text, as in the report of --kafka-shake")
-        parse(mishap)
-    check_names(leave_out)
+        split_broker(mishap)
+    check_selection(leave_out)
     return Marked(shake, tuple(leave_out), mishap)
 
 

@@ -1,56 +1,44 @@
-"""Takes over the tests that have a broker of their own, and shows the progress and the summary of the shaking."""
+"""Runs the tests in place of pytest, decides when each is shaken, and shows the progress and the summary."""
 
-from collections.abc import Generator, Mapping
-from contextlib import AbstractContextManager, nullcontext
-from functools import partial
+from collections.abc import Generator
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from pykbroker.shake.judge import Verdict
-from pykbroker.shake.report import Tally, summary, tally_of
-from pykbroker.testing.kafka_broker import KafkaBroker
-from pykbroker.testing.shake.internals import scopes_of_fixtures_from
-from pykbroker.testing.shake.item_run import ItemRun
+from pykbroker.shake.judge import Judging
+from pykbroker.shake.mishaps.text import check_selection
+from pykbroker.shake.report import Tally, is_nothing_shaken, start_report, summary, warnings_of, write_report
+from pykbroker.testing.running import WATCHERS
+from pykbroker.testing.shake import internals
 from pykbroker.testing.shake.markers import Marked, read_markers
 from pykbroker.testing.shake.progress import ProgressLine, WorkerProgress
-from pykbroker.testing.shake.shaken_test import TALLY, ShakenTest
-from pykbroker.testing.shake.survivors import Survivors
+from pykbroker.testing.shake.shaken_test import NOT_SHAKEN, TALLY, TIMEOUT, ShakenTest, stop_timer
+from pykbroker.testing.shake.stage import Stage
 
 if TYPE_CHECKING:
     from pytest import TerminalReporter  # noqa: PT013  # only pytest 8.4 and later export it
 
-_FIXTURES = "pykbroker.testing.plugin"
-_TIMEOUT = pytest.StashKey[float]()
-_NOT_SHAKEN = pytest.StashKey[str]()
 _INVALID = pytest.StashKey[str]()
+_STOPPED = "pytest stopped before the tests with shared brokers were shaken"
 
 
 class Shaker:
-    """The pytest plugin for --kafka-shake and for `mishap=`."""
+    """The pytest plugin for --kafka-shake and for `mishap=`. Raises pytest.UsageError for an invalid option."""
 
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
         self._is_shaking: bool = config.getoption("kafka_shake")
-        self._test: ShakenTest | None = None
+        self._runs_tests = not any(config.getoption(name, False) for name in ("collectonly", "setuponly", "help"))
+        self._has_summary = self._is_shaking and self._runs_tests and not hasattr(config, "workerinput")
         self._tallies: dict[str, Tally] = {}
-        self._survivors = Survivors()
         self._line = ProgressLine(config)
-
-    @property
-    def _run(self) -> ItemRun | None:
-        return self._test.current if self._test else None
-
-    def using(
-        self, broker: KafkaBroker, request: pytest.FixtureRequest, options: Mapping[str, Any]
-    ) -> AbstractContextManager[None]:
-        """Returns the context in which a fixture provides its broker."""
-        if request.scope != "function":
-            return nullcontext()
-        if self._run:
-            return self._run.using(broker, options)
-        request.node.stash.setdefault(_NOT_SHAKEN, "it requests its broker with getfixturevalue()")
-        return nullcontext()
+        self._stage = Stage(Judging(config.getoption("kafka_shake_strict")), _also(config), self._line.show)
+        self._report = _report_file(config) if self._has_summary else None
+        self._report_error: str | None = None
+        self._waiting: list[ShakenTest] = []  # they have passed on a shared broker, and are not logged yet
+        if self._is_shaking:
+            config.add_cleanup(self._stage.elsewhere.listen())
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_xdist_setupnodes(self) -> None:
@@ -59,85 +47,145 @@ class Shaker:
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtestloop(self) -> Generator[None, Any, None]:
-        self._survivors.install()
+        self._stage.survivors.install()
+        WATCHERS.append(self._stage)
         yield
-        self._survivors.uninstall()
+        WATCHERS[:] = [watcher for watcher in WATCHERS if watcher is not self._stage]
+        self._stage.survivors.uninstall()
+        for test in self._waiting:
+            test.give_up(_STOPPED)
+            test.log()
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
+        """Any test may start a broker, so all of them run here. Those that use none run once, as usual."""
         if not isinstance(item, pytest.Function) or (marked := self._select(item)) is None:
-            return None
+            return self._run_other(item, nextitem)
         item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
-        self._test = ShakenTest(item, marked, item.stash.get(_TIMEOUT, None), self._survivors)
-        try:
-            if marked.mishap is None:
-                self._test.shake(nextitem, partial(self._show_progress, item.name))
-            else:
-                self._test.replay(marked.mishap, nextitem)
-        finally:
-            self._test = None
-        item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
+        test = ShakenTest(item, marked, self._stage)
+        test.run_first(nextitem, keeps_scopes=bool(self._due(nextitem)))
+        if test.has_failed and marked.mishap is None and _is_rerun(item) and not self._due(nextitem):
+            internals.forget_run(item)
+            return None
+        if test.needs_runs and test.is_shared:
+            self._waiting.append(test)
+        elif test.needs_runs:
+            stop_timer(item)
+            test.run_again()
+        due = self._due(nextitem)
+        self._end(test, due[0].item if due else nextitem)
+        self._shake_due(item, due, nextitem)
         return True
 
+    def _run_other(self, item: pytest.Item, next_item: pytest.Item | None) -> bool | None:
+        """Leaves an item such as a doctest to pytest, unless waiting tests must follow it."""
+        if not (due := self._due(next_item)):
+            return None
+        internals.run_as_usual(item, due[0].item)
+        self._shake_due(item, due, next_item)
+        return True
+
+    def _shake_due(self, after: pytest.Item, due: list[ShakenTest], next_item: pytest.Item | None) -> None:
+        for index, test in enumerate(due, 1):
+            if _is_stopping(after.session):
+                return
+            stop_timer(after)
+            test.item.ihook.pytest_runtest_logstart(nodeid=test.item.nodeid, location=test.item.location)
+            test.run_again()
+            self._waiting.remove(test)
+            self._end(test, due[index].item if index < len(due) else next_item)
+
+    def _end(self, test: ShakenTest, next_item: pytest.Item | None) -> None:
+        test.leave(next_item)
+        if test not in self._waiting:
+            test.log()
+        test.item.ihook.pytest_runtest_logfinish(nodeid=test.item.nodeid, location=test.item.location)
+
+    def _due(self, next_item: pytest.Item | None) -> list[ShakenTest]:
+        """Returns the waiting tests whose brokers no later test needs.
+
+        Those that need new fixtures come last, because ending the session may close any broker.
+        """
+        if next_item is None:
+            return sorted(self._waiting, key=lambda test: (not test.is_bound_to_module, test.needs_new_fixtures))
+        return [test for test in self._waiting if test.item.path != next_item.path and test.is_bound_to_module]
+
     def _select(self, item: pytest.Function) -> Marked | None:
-        """Returns the markers of a test to shake or replay. For another test, stores why pytest runs it as usual."""
-        scopes = scopes_of_fixtures_from(_FIXTURES, item)
-        has_own_marker = any(marker.name == "kafka" for marker in item.own_markers)
-        if not (scopes or has_own_marker) or self._config.getoption("setuponly", False):
+        """Returns the markers of a test that runs here, or None if pytest runs it."""
+        if not self._runs_tests:
             return None
         try:
             marked = read_markers(item)
         except ValueError as error:
-            item.stash[_INVALID], item.stash[_NOT_SHAKEN] = str(error), "its marker is invalid"
-            return None
-        if marked.mishap is not None:
-            if "function" in scopes:
-                return marked
-            item.stash[_INVALID] = "mishap= needs a broker for this test alone: use the fixture kafka or kafka_cluster"
-        elif scopes and not marked.shake:
-            item.stash[_NOT_SHAKEN] = "it is marked shake=False"
-        elif "function" in scopes:
-            return marked if self._is_shaking else None
-        elif scopes:
-            item.stash[_NOT_SHAKEN] = f"it shares its broker with the other tests of its {scopes[0]}"
-        return None
+            item.stash[_INVALID], item.stash[NOT_SHAKEN] = str(error), "its marker is invalid"
+            return Marked(shake=False)
+        return marked if self._is_shaking or marked.mishap is not None else None
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_call(self, item: pytest.Item) -> None:
         if problem := item.stash.get(_INVALID, None):
             pytest.fail(f"@pytest.mark.kafka: {problem}", pytrace=False)
 
-    @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any, None]:
-        report = (yield).get_result()
-        if report.when == "call" and (reason := item.stash.get(_NOT_SHAKEN, None)):
-            setattr(report, TALLY, list(tally_of(Verdict(not_shaken=reason))))
-
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Collects the tallies. With pytest-xdist, they arrive from the workers in the reports."""
         if (tally := getattr(report, TALLY, None)) is not None:
             self._tallies[report.nodeid] = Tally(*tally)
-        if self._run:
-            self._run.has_subtests = True  # the reports of a run's phases are logged only after the last run
+        if run := self._stage.run:
+            run.has_subtests = True  # the reports of a run's phases are logged only after the last run
 
     @pytest.hookimpl(optionalhook=True, tryfirst=True)
     def pytest_timeout_set_timer(self, item: pytest.Item, settings: Any) -> bool | None:
         """Notes the limit of pytest-timeout, and replaces its timer in shaken runs, where it may end the process."""
-        item.stash[_TIMEOUT] = settings.timeout
-        if self._test:
-            self._test.timeout = settings.timeout
-        return True if self._run and not self._run.is_clean else None
+        item.stash[TIMEOUT] = settings.timeout
+        return True if (run := self._stage.run) and not run.is_first else None
 
     def pytest_enter_pdb(self) -> None:
-        if self._run:
-            self._run.alarm.cancel()
+        if run := self._stage.run:
+            run.alarm.cancel()
 
-    def _show_progress(self, test: str, progress: str) -> None:
-        self._line.show(progress and f"{test}: {progress}")
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        if self._report:
+            try:
+                write_report(self._report, self._tallies)
+            except OSError as error:
+                self._report_error = f"--kafka-shake-report: cannot write {self._report}: {error.strerror}"
+        if self._has_summary and (self._report_error or is_nothing_shaken(self._tallies)):
+            session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)
     def pytest_terminal_summary(self, terminalreporter: "TerminalReporter") -> Generator[None, Any, None]:
         yield
-        if self._is_shaking and not self._config.getoption("collectonly"):
-            for line in summary(self._tallies, is_verbose=self._config.getoption("verbose") > 0):
-                terminalreporter.write_line(line)
+        is_verbose = self._config.getoption("verbose") > 0
+        lines = summary(self._tallies, is_verbose=is_verbose) if self._has_summary else warnings_of(self._tallies)
+        for line in filter(None, [self._report_error, *lines]):
+            terminalreporter.write_line(line)
+
+
+def _also(config: pytest.Config) -> list[str]:
+    names: list[str] = config.getoption("kafka_shake_also") or []
+    try:
+        check_selection(None, names)
+    except ValueError as error:
+        raise pytest.UsageError(f"--kafka-shake-also: {error}") from None
+    return names
+
+
+def _report_file(config: pytest.Config) -> Path | None:
+    if (name := config.getoption("kafka_shake_report")) is None:
+        return None
+    if name.partition("::")[0].endswith(".py"):  # the file name was forgotten, and the report would replace a test
+        raise pytest.UsageError(f"--kafka-shake-report: {name} is a Python file: write a name such as shake.json")
+    try:
+        return start_report(name)
+    except ValueError as error:
+        raise pytest.UsageError(f"--kafka-shake-report: {error}") from None
+
+
+def _is_rerun(item: pytest.Item) -> bool:
+    """Returns whether a plugin such as pytest-rerunfailures repeats this test if it fails."""
+    has_plugin = any(map(item.config.pluginmanager.hasplugin, ("rerunfailures", "flaky")))
+    return has_plugin and bool(item.get_closest_marker("flaky") or item.config.getoption("reruns", None))
+
+
+def _is_stopping(session: pytest.Session) -> bool:
+    return bool(session.shouldfail or session.shouldstop)

@@ -1,145 +1,217 @@
-"""Makes the runs of one pytest test, and selects the three reports that pytest shows for it."""
+"""Makes the runs of one pytest test.
 
-import json
+The first run is the one that pytest would make. If it has used a shared broker, the other runs wait until no later
+test needs that broker. Each of them then gets new instances of the fixtures that start a broker.
+"""
+
 import threading
 import warnings
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Iterable
+from math import inf
 
 import pytest
 
-from pykbroker.shake import report as texts
-from pykbroker.shake.judge import Step, Verdict, judge, time_limit, why_not_reached
-from pykbroker.testing.shake.internals import Template, explain
+from pykbroker.shake.judge import NO_CLIENT, Step, drive, judge, stuck_after, time_limit
+from pykbroker.shake.observation.baseline import Baseline
+from pykbroker.shake.report import tally_of
+from pykbroker.shake.target import split_broker
+from pykbroker.shake.verdict import Verdict
+from pykbroker.shake.wording import FAILS_ANYWAY
+from pykbroker.testing.failure_report import broker_in
+from pykbroker.testing.kafka_broker import KafkaBroker
+from pykbroker.testing.link import Face
+from pykbroker.testing.running import RUNNING
+from pykbroker.testing.shake import internals
 from pykbroker.testing.shake.item_run import ItemRun
 from pykbroker.testing.shake.markers import Marked
-from pykbroker.testing.shake.survivors import Survivors
+from pykbroker.testing.shake.outcome import show_failures, show_replay
+from pykbroker.testing.shake.run_brokers import RunBrokers, Selection
+from pykbroker.testing.shake.stage import Stage, Uses
 
 TALLY = "kafka_shake"  # the attribute of a teardown report that has the test's Tally, as a list
-_ASSUMED_CLEAN_SECONDS = 6.0  # for the time limit of a replay, which has no clean run
+TIMEOUT = pytest.StashKey[float]()  # the test's limit from pytest-timeout
+NOT_SHAKEN = pytest.StashKey[str]()  # a reason that is known before the first run has ended
+_ASSUMED_CLEAN_SECONDS = 6.0  # for the time limit of a replay that has no clean run
 
 
 class ShakenTest:
-    """`timeout` is the test's limit from pytest-timeout. `current` is the run in progress."""
+    def __init__(self, item: pytest.Function, marked: Marked, stage: Stage) -> None:
+        self.item, self._marked, self._stage = item, marked, stage
+        self._template = internals.Template(item)
+        self._selection = Selection(list(marked.leave_out), stage.also)
+        self._shown = ItemRun(item, RunBrokers(self._selection, None))  # the run whose reports pytest gets
+        self._shared: list[Face] = []  # the brokers of the first run that outlive the test
+        self._kept: list[Face] = []  # those of them that no teardown closes
+        self._started: list[Face] = []  # by the first run
+        self._baselines: list[Baseline | None] = []
+        self._verdict: Verdict[ItemRun] | None = None  # None for a test that is not counted
+        self._note: str | None = None
+        self._is_torn_down = False
+        self.needs_runs = False
 
-    def __init__(self, item: pytest.Function, marked: Marked, timeout: float | None, survivors: Survivors) -> None:
-        self._item = item
-        self._template = Template(item)
-        self._marked = marked
-        self.timeout = timeout
-        self._survivors = survivors
-        self._warning: str | None = None
-        self.current: ItemRun | None = None
+    @property
+    def has_failed(self) -> bool:
+        return not self._shown.passed
 
-    def shake(self, next_item: pytest.Item | None, show_progress: Callable[[str], None]) -> None:
-        """Runs the test cleanly and then under each mishap, and logs one set of reports."""
-        clean = self.current = ItemRun(self._item, leave_out=self._marked.leave_out)
-        # A copy as the next test keeps the fixtures of wider scopes for the runs that follow.
-        clean.run(self._template.copy())
-        self._stop_timer()
-        limit = self.timeout or time_limit(sum(report.duration for report in clean.reports.values()))
+    @property
+    def is_shared(self) -> bool:
+        return bool(self._shared)
 
+    @property
+    def is_bound_to_module(self) -> bool:
+        """Whether the import of the test's module has started its shared brokers. That module may close them too."""
+        return not self.needs_new_fixtures and all(RUNNING.get(each) == str(self.item.path) for each in self._shared)
+
+    @property
+    def needs_new_fixtures(self) -> bool:
+        return any(broker in self._stage.of_fixtures for broker in self._shared)
+
+    def run_first(self, next_item: pytest.Item | None, *, keeps_scopes: bool) -> None:
+        """Runs the test as pytest would. Wider scopes are kept if it has used a broker, or if `keeps_scopes`."""
+        item, marked, stage, run = self.item, self._marked, self._stage, self._shown
+        if marked.mishap is not None and not RUNNING:
+            stop_timer(item)
+            self._replay(marked.mishap, self._limit(_ASSUMED_CLEAN_SECONDS))
+            return
+        uses, stage.elsewhere.reason = Uses(list(RUNNING)), None
+        with stage.showing(run, uses, is_recording=marked.shake and marked.mishap is None):
+            run.set_up_and_call()
+            names_broker = any(map(broker_in, internals.arguments_of(item)))
+            is_done = not (keeps_scopes or uses.started or uses.used() or marked.mishap)
+            is_done &= run.passed  # another plugin may run a failed test again
+            run.tear_down(next_item if is_done else self._template.keeping(-1))
+            self._is_torn_down = is_done
+            self._finish(run)
+        stage.longest_setup = max(stage.longest_setup, run.reports["setup"].duration)
+        self._shared, self._started = uses.used(), uses.started
+        has_own = any(broker not in RUNNING or broker not in stage.of_fixtures for broker in uses.started)
+        if self._shared or has_own or marked.mishap:
+            reason = item.stash.get(NOT_SHAKEN, None) or self._why_not_shaken(run)
+            self._verdict, self.needs_runs = Verdict(not_shaken=reason), reason is None
+        elif reason := item.stash.get(NOT_SHAKEN, NO_CLIENT if names_broker else stage.elsewhere.reason):
+            self._verdict = Verdict(not_shaken=reason)
+
+    def run_again(self) -> None:
+        """Runs the test under each mishap, or under that of its marker."""
+        first, self.needs_runs = self._shown, False
+        limit = self._limit(first.seconds) + (self._stage.longest_setup if self._shared else 0)
+        with self._stage.showing(first, is_recording=False):
+            self._close(first, self._shared)
+        self._kept = [broker for broker in self._shared if broker in RUNNING]
+        if any(broker in self._started for broker in self._kept):
+            # Only another run tells a broker that starts on first use from one that each run starts and never closes.
+            uses = Uses(self._kept)
+            self._run(None, limit)
+            self._kept = uses.used()
+        if not first.passed:
+            self._verdict = Verdict(not_shaken=FAILS_ANYWAY)
+        elif (mishap := self._marked.mishap) is not None:
+            self._replay(mishap, limit)
+        else:
+            self._verdict = self._shake(first, limit)
+            if failures := self._verdict.failures:
+                show_failures(failures, first)
+
+    def give_up(self, reason: str) -> None:
+        self._verdict, self.needs_runs = Verdict(not_shaken=reason), False
+
+    def leave(self, next_item: pytest.Item | None) -> None:
+        """Ends the classes, modules and session that were kept for more runs, unless `next_item` needs them."""
+        if not self._is_torn_down and (next_item is None or next_item.parent is not self.item.parent):
+            with self._stage.showing(self._shown, is_recording=False):
+                self._shown.tear_down_more(self._template.copy(), next_item)
+
+    def log(self) -> None:
+        reports = self._shown.reports
+        if self._verdict and not any(each.skipped and not hasattr(each, "wasxfail") for each in reports.values()):
+            setattr(reports["teardown"], TALLY, list(tally_of(self._verdict, filter(None, [self._note]))))
+        internals.log(self.item, reports.values())
+
+    def _why_not_shaken(self, run: ItemRun) -> str | None:
+        if not self._marked.shake and self._marked.mishap is None:
+            return "it is marked shake=False"
+        if any(hasattr(report, "wasxfail") for report in run.reports.values()):
+            return "it is marked xfail"
+        if not all(report.passed for report in run.reports.values()):
+            return FAILS_ANYWAY
+        return "it has subtests, which pytest would report once for each run" if run.has_subtests else None
+
+    def _shake(self, first: ItemRun, limit: float) -> Verdict[ItemRun]:
         def run(step: Step) -> ItemRun:
-            show_progress(step.progress)
-            return self._run_again(step.mishap, limit)
+            self._stage.show_progress(f"{self.item.name}: {step.progress}")
+            return self._run(step, limit, stuck_after(clean.reports["call"].duration))
 
-        reason = _why_not_shaken(clean)
-        verdict = judge(clean.plan, run) if clean.plan and not reason else Verdict[ItemRun](not_shaken=reason)
-        show_progress("")
-        shown = clean
-        if finding := verdict.finding:
-            shown = finding.run
-            name = texts.name_of(finding.mishap)
-            lines = [
-                *texts.explanation(texts.CONFIRMED, finding.state),
-                f"To replay it:  @pytest.mark.kafka(mishap={json.dumps(finding.mishap, ensure_ascii=False)})",
-                f'To accept it:  @pytest.mark.kafka(shake_except=["{name}"])',
-            ]
-            _fail_call(shown, clean, lines, name)
-        self._log(shown, next_item, verdict)
+        # What earlier tests have left in a shared broker is not part of the other runs, so it must not shape the plan.
+        clean = self._run(None, limit) if self._shared else first
+        if clean.passed and "call" in clean.reports:
+            seen = clean.brokers.seen
+            self._baselines = [each.baseline for each in seen]
+            plans = [each.plan for each in seen if each.plan]
+            verdict = drive(judge(plans, clean, self.item.nodeid, self._stage.judging), run)
+        else:
+            verdict = Verdict(not_shaken=self._why_not_again(clean))
+        verdict.runs += clean is not first
+        self._stage.show_progress("")
+        return verdict
 
-    def replay(self, mishap: str, next_item: pytest.Item | None) -> None:
-        """Runs the test once under the mishap of its marker."""
-        self._stop_timer()
-        run = self.current = ItemRun(self._item, mishap, self.timeout or time_limit(_ASSUMED_CLEAN_SECONDS))
-        run.run(self._template.copy())
-        state, call = run.state, run.reports.get("call")
-        if (failure := run.failure) and state:
-            if state.reached:
-                explain(failure, texts.explanation(texts.REPLAYED, state), f"under {texts.name_of(mishap)}: ")
-            else:
-                explain(failure, [f"Failed, but not because of the mishap. {state.what}"])
-        elif call and call.passed and not (state and state.reached):
-            call.outcome = "failed"
-            call.longrepr = f"{mishap}: {why_not_reached(state)}"
-        for phase, report in run.reports.items():
-            if report.failed and run.calls[phase].excinfo:
-                self._item.ihook.pytest_exception_interact(node=self._item, call=run.calls[phase], report=report)
-        self._log(run, next_item, Verdict(not_shaken="it replays one mishap"))
+    def _why_not_again(self, run: ItemRun) -> str:
+        crash = getattr(run.failure.longrepr if run.failure else None, "reprcrash", None)
+        error = f" ({crash.message.splitlines()[0][:100]})" if crash and crash.message else ""
+        if self._kept:
+            return f"it fails when it runs again on its shared broker{error}. Start the broker in a fixture"
+        causes = "It may need an earlier test, or keep the address of the first broker"
+        return f"it fails when it runs alone with a new instance of its shared broker{error}. {causes}"
 
-    def _stop_timer(self) -> None:
-        """Stops pytest-timeout's timer for the whole test, because each further run has a limit of its own."""
-        if self.timeout:
-            self._item.config.hook.pytest_timeout_cancel_timer(item=self._item)
+    def _replay(self, mishap: str, limit: float) -> None:
+        text, broker = split_broker(mishap)
+        run = self._shown = self._run(Step(text, mishap, broker), limit, is_replay=True)
+        if run.brokers.seen or any(marker.name == "kafka" for marker in self.item.own_markers):
+            self._verdict = show_replay(run, mishap, is_strict=self._stage.judging.is_strict)
 
-    def _run_again(self, mishap: str | None, limit: float) -> ItemRun:
-        run = self.current = ItemRun(self._template.copy(), mishap, limit)
+    def _limit(self, clean_seconds: float) -> float:
+        return self.item.stash.get(TIMEOUT, None) or time_limit(clean_seconds)
+
+    def _run(self, step: Step | None, limit: float, stuck: float = inf, *, is_replay: bool = False) -> ItemRun:
+        run = ItemRun(self._template.copy(), RunBrokers(self._selection, step, self._baselines), limit, stuck)
         threads = set(threading.enumerate())
-        with warnings.catch_warnings(record=True) as caught:  # pytest would list them once for each run
-            run.run(self._item)
-        run.warnings = [f"{warning.category.__name__}: {warning.message}" for warning in caught]
-        if not run.passed:
-            run.release_frames()
-        self._warning = self._survivors.check(threads, is_port_fixed=run.is_port_fixed) or self._warning
+        # pytest would list the warnings once for each run.
+        with warnings.catch_warnings(record=not is_replay) as caught, self._stage.showing(run):
+            for broker in self._kept:
+                if broker in RUNNING:
+                    run.brokers.add(broker)
+            run.set_up_and_call()
+            run.tear_down(self._template.keeping(-1))
+            started = [seen.broker for seen in run.brokers.seen if seen.broker not in self._kept]
+            self._close(run, started)
+            self._finish(run)
+            if self._kept and not run.passed and not self.is_bound_to_module:
+                # The mishap may have ended a consumer of the module, which the next run needs.
+                run.tear_down_more(self._template.copy(), self._template.keeping(1))
+        run.warnings = [f"{warning.category.__name__}: {warning.message}" for warning in caught or ()]
+        if not is_replay:
+            if not run.passed:
+                run.release_frames()
+            is_port_fixed = any(map(_has_fixed_port, started))
+            self._note = self._stage.survivors.check(threads, is_port_fixed=is_port_fixed) or self._note
         return run
 
-    def _log(self, shown: ItemRun, next_item: pytest.Item | None, verdict: Verdict[ItemRun]) -> None:
-        teardown = shown.reports["teardown"]
-        if next_item is None or next_item.parent is not self._item.parent:
-            wider = self._tear_down_wider_scopes(next_item)
-            teardown.sections += wider.sections
-            teardown.duration += wider.duration
-            if wider.failed and not teardown.failed:
-                teardown.outcome, teardown.longrepr = "failed", wider.longrepr
-        if not any(report.skipped and not hasattr(report, "wasxfail") for report in shown.reports.values()):
-            setattr(teardown, TALLY, list(texts.tally_of(verdict, filter(None, [self._warning]))))
-        for report in shown.reports.values():
-            self._item.ihook.pytest_runtest_logreport(report=report)
+    def _close(self, run: ItemRun, brokers: Iterable[Face]) -> None:
+        """Tears down the class, the module and so on, until the fixtures have closed their `brokers`."""
+        closable = [broker for broker in brokers if broker in self._stage.of_fixtures]
+        for depth in reversed(range(len(self.item.listchain()) - 1)):
+            if any(broker in RUNNING for broker in closable):
+                run.tear_down_more(self._template.copy(), self._template.keeping(depth) if depth else None)
 
-    def _tear_down_wider_scopes(self, next_item: pytest.Item | None) -> pytest.TestReport:
-        """Ends the class, module or session that the runs have kept.
-
-        Plugins expect a setup before each teardown, so a copy of the test without its fixtures goes through both.
-        """
-        empty: Any = self._template.copy()
-        empty.setup = empty.teardown = lambda: None
-        run = self.current = ItemRun(empty, time_limit=self.timeout)
-        run.run(next_item, calls_test=False)
-        return run.reports["teardown"]
+    def _finish(self, run: ItemRun) -> None:
+        if any(seen.is_open for seen in run.brokers.seen):
+            run.add_to_teardown(self._template.copy(), run.brokers.finish)
 
 
-def _why_not_shaken(clean: ItemRun) -> str | None:
-    if any(hasattr(report, "wasxfail") for report in clean.reports.values()):
-        return "it is marked xfail"
-    if not all(report.passed for report in clean.reports.values()):
-        return texts.FAILS_ANYWAY
-    if clean.has_subtests:
-        return "it has subtests, which pytest would report once for each run"
-    if clean.brokers > 1:
-        return "it has several brokers of its own"
-    return None if clean.plan else clean.no_plan
+def _has_fixed_port(broker: Face) -> bool:
+    return isinstance(broker, KafkaBroker) and bool(broker._options.port)  # noqa: SLF001  # it is not for users
 
 
-def _fail_call(run: ItemRun, clean: ItemRun, lines: list[str], name: str) -> None:
-    """Makes the run's first failure that of its call, so that the test is FAILED even if a fixture has raised."""
-    failure = run.failure
-    assert failure is not None
-    explain(failure, lines, f"under {name}: ")
-    call = run.reports.get("call") or clean.reports["call"]
-    longrepr, call.sections = failure.longrepr, list(failure.sections)
-    if run.warnings:  # such as the exception that ended the application's thread
-        call.sections.append(("Warnings under the mishap", "\n".join(dict.fromkeys(run.warnings))))
-    run.reports = {"setup": run.reports["setup"], "call": call, "teardown": run.reports["teardown"]}
-    for report in run.reports.values():
-        report.outcome, report.longrepr = "passed", None
-    call.outcome, call.longrepr = "failed", longrepr
+def stop_timer(item: pytest.Item) -> None:
+    """Stops pytest-timeout's timer for the whole test, because each further run has a limit of its own."""
+    if item.stash.get(TIMEOUT, None):
+        item.config.hook.pytest_timeout_cancel_timer(item=item)

@@ -1,0 +1,30 @@
+"""Finds the brokers of a failed pytest test, for the sections "What the broker saw"."""
+
+from collections.abc import Collection, Iterator, Mapping
+
+from pykbroker.testing.aio import AsyncFace
+from pykbroker.testing.containers import Container
+from pykbroker.testing.link import Face
+from pykbroker.testing.running import LAST_REPORTS, RUNNING, report_of
+
+_TITLE = "What the broker saw"
+
+
+def broker_in(value: object) -> Face | None:
+    """Returns the running broker of a KafkaBroker, of its `.aio`, or of a container."""
+    # type() and not isinstance(), which would evaluate a lazy object or trust a mock.
+    if issubclass(type(value), Container | AsyncFace):
+        value = vars(value).get("_broker") or vars(value).get("_waiting")
+    return next((broker for broker in list(RUNNING) if broker is value), None)
+
+
+def sections(values: Mapping[str, object], earlier: Collection[object]) -> Iterator[tuple[str, str]]:
+    """Yields a title and a text for each broker that is in `values`, or has started since the `earlier` ones."""
+    names = {broker_in(value): name for name, value in reversed(list(values.items()))}
+    for broker in list(RUNNING):
+        if broker in names:
+            yield f"{_TITLE} ({names[broker]})", report_of(broker)
+        elif broker not in earlier:
+            yield _TITLE, report_of(broker)
+    while LAST_REPORTS:
+        yield f"{_TITLE} before it was closed", LAST_REPORTS.popleft()

@@ -1,0 +1,68 @@
+"""Turns the runs of one test into the three reports that pytest shows for it."""
+
+import json
+
+from pykbroker.shake import wording
+from pykbroker.shake.target import name_of
+from pykbroker.shake.verdict import Finding, Verdict
+from pykbroker.testing.shake.internals import explain
+from pykbroker.testing.shake.item_run import ItemRun
+
+
+def show_failures(failures: list[Finding[ItemRun]], first: ItemRun) -> None:
+    """Puts all findings in the report of the first run's call, so that the test is FAILED even if a fixture raised.
+
+    A cause that was explained before has no traceback.
+    """
+    lines = [line for finding in failures for line in (*finding.lines, *_advice(finding))]
+    traced = [(each, failure) for each in failures if not each.same_as and (failure := each.run.failure)]
+    call = first.reports["call"]
+    call.outcome = "failed"
+    if not traced:
+        call.longrepr = "\n".join([_prefix(failures[0]) + lines[0], *lines[1:]])
+        return
+    (shown, failure), *others = traced
+    explain(failure, [*lines, *([f"The run under {shown.mishap}:"] if failures[1:] else [])], _prefix(shown))
+    call.longrepr, call.sections = failure.longrepr, list(failure.sections)
+    first.reports["setup"].sections = list(shown.run.reports["setup"].sections)
+    first.reports["teardown"].sections = list(shown.run.reports["teardown"].sections)
+    if shown.run.warnings:  # such as the exception that ended the application's thread
+        call.sections.append(("Warnings under the mishap", "\n".join(dict.fromkeys(shown.run.warnings))))
+    for finding, failure in others:
+        text = "\n".join([failure.longreprtext, *dict.fromkeys(finding.run.warnings)])
+        call.sections.append((f"The run under {finding.mishap}", text))
+
+
+def _prefix(finding: Finding[ItemRun]) -> str:
+    return f"under {name_of(finding.mishap)}: " if finding.mishap else ""
+
+
+def _advice(finding: Finding[ItemRun]) -> list[str]:
+    if finding.mishap is None:
+        return []
+    return [
+        f"To replay it:  @pytest.mark.kafka(mishap={json.dumps(finding.mishap, ensure_ascii=False)})",
+        f'To accept it:  @pytest.mark.kafka(shake_except=["{name_of(finding.mishap)}"])',
+    ]
+
+
+def show_replay(run: ItemRun, mishap: str, *, is_strict: bool) -> Verdict[ItemRun]:
+    """Explains the outcome of a replay in its reports. The test fails if the mishap was not reached."""
+    state, call = run.state, run.reports.get("call")
+    verdict = Verdict[ItemRun](not_shaken="it replays one mishap", reached=int(bool(state and state.reached)))
+    if (failure := run.failure) and state:
+        if state.reached:
+            explain(failure, wording.explanation(wording.REPLAYED, state), f"under {name_of(mishap)}: ")
+        else:
+            explain(failure, [f"Failed, but not because of the mishap. {state.what}"])
+    elif call and call.passed and not verdict.reached:
+        call.outcome, call.longrepr = "failed", f"{mishap}: {wording.why_not_reached(state)}"
+    elif call and call.passed and run.damage:
+        lines = wording.damaged(run.damage, state)
+        verdict.findings.append(Finding("failure" if is_strict else "warning", mishap, lines, run, None))
+        if is_strict:
+            call.outcome, call.longrepr = "failed", "\n".join(lines)
+    for phase, report in run.reports.items():
+        if report.failed and run.calls[phase].excinfo:
+            run.item.ihook.pytest_exception_interact(node=run.item, call=run.calls[phase], report=report)
+    return verdict

@@ -1,0 +1,107 @@
+"""The brokers of one run: prepares each at its start, and reads the outcome from it before it closes."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from threading import Lock
+from typing import NamedTuple
+
+from pykbroker.shake import operations, run
+from pykbroker.shake.judge import Step
+from pykbroker.shake.observation.baseline import Baseline
+from pykbroker.shake.observation.damage import Damage
+from pykbroker.shake.operations import MishapState
+from pykbroker.shake.plan import MishapPlan, plan_mishaps
+from pykbroker.testing.link import Face, method
+
+
+class Selection(NamedTuple):
+    leave_out: list[str]
+    also: list[str]
+
+
+@dataclass
+class Seen:
+    """One broker of a run. Only a clean run gives `plan` and `baseline`."""
+
+    broker: Face
+    is_open: bool = True  # whether the outcome has not been read yet
+    is_settled: bool = False
+    plan: MishapPlan | None = None
+    baseline: Baseline | None = None
+    damage: list[Damage] = field(default_factory=list)
+
+
+class RunBrokers:
+    """The run is clean if `step` is None. `baselines` are those of the clean run, in the order of its brokers."""
+
+    def __init__(self, selection: Selection, step: Step | None, baselines: Sequence[Baseline | None] = ()) -> None:
+        self._selection, self.step, self._baselines = selection, step, baselines
+        self._lock = Lock()
+        self.seen: list[Seen] = []
+        self.delay = 0.0  # the longest one that the mishap causes, in seconds
+        self.state: MishapState | None = None
+
+    def add(self, broker: Face) -> None:
+        with self._lock:
+            index = len(self.seen)
+            self.seen.append(Seen(broker))
+        if self.step is None:
+            method(operations.watch_for_mishaps)(broker)
+            return
+        mishap = self.step.mishap if index == self.step.broker else None
+        baseline = self._baselines[index] if index < len(self._baselines) else None
+        self.delay = max(self.delay, method(run.prepare_shaken_run)(broker, mishap, baseline))
+        for each in self._open() if self.delay and len(self.seen) > 1 else ():  # the delay spreads to all brokers
+            method(operations.use_shaken_waits)(each.broker, self.delay)
+
+    def settle(self) -> None:
+        """Lets the clients settle, beginning with those that the mishap affects."""
+        for each in sorted(self._open(), key=lambda each: each is not self._target):
+            self._settle(each)
+
+    def why_stuck(self) -> str | None:
+        """Returns a reason only if no broker of the run sees any progress. Any thread may call it."""
+        try:
+            reasons = [method(run.why_stuck)(each.broker) for each in self._open()]
+        except RuntimeError:  # the test has closed the broker meanwhile
+            return None
+        return reasons[0] if reasons and all(reasons) else None
+
+    def remove(self, broker: Face) -> None:
+        """Reads the outcome from a broker that is about to close, if it belongs to this run."""
+        for each in self._open():
+            if each.broker is broker:
+                self._read(each)
+
+    def finish(self) -> None:
+        """Reads the outcome from the brokers that outlive the run, and leaves them as they were before."""
+        for each in self._open():
+            try:
+                self._read(each)
+            finally:
+                method(run.end_shaken_run)(each.broker)
+
+    @property
+    def _target(self) -> Seen | None:
+        step = self.step
+        return self.seen[step.broker] if step and step.mishap and step.broker < len(self.seen) else None
+
+    def _open(self) -> list[Seen]:
+        return [each for each in list(self.seen) if each.is_open]
+
+    def _settle(self, seen: Seen) -> None:
+        if not seen.is_settled:
+            seen.is_settled = True
+            method(run.settle_clients)(seen.broker)
+
+    def _read(self, seen: Seen) -> None:
+        seen.is_open, broker = False, seen.broker
+        self._settle(seen)
+        if self.step is None:
+            seen.plan = method(plan_mishaps)(broker, *self._selection)
+            if seen.plan.not_shaken:  # its own faults explain any damage, and its brokers may be stopped
+                return
+            seen.baseline = method(run.take_baseline)(broker)
+        elif seen is self._target:
+            self.state = method(operations.mishap_state)(broker)
+        seen.damage = method(run.find_damage)(broker)

@@ -1,0 +1,71 @@
+"""What the tests of one pytest process share: the run in progress, and which brokers a test has used."""
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from weakref import WeakSet
+
+from pykbroker.shake.judge import Judging
+from pykbroker.shake.use import count_uses
+from pykbroker.testing.link import Face, method
+from pykbroker.testing.running import RUNNING
+from pykbroker.testing.shake.elsewhere import Elsewhere
+from pykbroker.testing.shake.item_run import ItemRun
+from pykbroker.testing.shake.survivors import Survivors
+
+
+class Uses:
+    """Tells which of its brokers are still running, and were used after they had been added."""
+
+    def __init__(self, brokers: Iterable[Face]) -> None:
+        self._counts = {broker: _count(broker) for broker in brokers}
+        self.started: list[Face] = []
+
+    def add_started(self, broker: Face) -> None:
+        self._counts[broker] = _count(broker)
+        self.started.append(broker)
+
+    def used(self) -> list[Face]:
+        counts = list(self._counts.items())
+        return [broker for broker, count in counts if broker in RUNNING and _count(broker) not in (count, None)]
+
+
+def _count(broker: Face) -> int | None:
+    with suppress(RuntimeError):  # another thread has closed the broker, or it has failed
+        return method(count_uses)(broker)
+    return None
+
+
+class Stage:
+    """The watcher of the running brokers. It gives each broker that starts to the run in progress."""
+
+    def __init__(self, judging: Judging, also: list[str], show_progress: Callable[[str], None]) -> None:
+        self.judging, self.also, self.show_progress = judging, also, show_progress
+        self.survivors, self.elsewhere = Survivors(), Elsewhere()
+        self.of_fixtures: WeakSet[Face] = WeakSet()  # a teardown closes these, and the next setup starts new ones
+        self.longest_setup = 0.0
+        self.run: ItemRun | None = None
+        self._uses: Uses | None = None
+        self._is_recording = False
+
+    @contextmanager
+    def showing(self, run: ItemRun, uses: Uses | None = None, *, is_recording: bool = True) -> Iterator[None]:
+        self.run, self._uses, self._is_recording = run, uses, is_recording
+        try:
+            with run.watching():
+                yield
+        finally:
+            self.run, self._uses, self._is_recording = None, None, False
+
+    def on_start(self, broker: Face) -> None:
+        if (run := self.run) is None:
+            return
+        if run.phase == "setup":
+            self.of_fixtures.add(broker)
+        if self._uses:
+            self._uses.add_started(broker)
+        if self._is_recording:
+            run.brokers.add(broker)
+
+    def on_close(self, broker: Face) -> None:
+        if run := self.run:
+            run.brokers.remove(broker)

@@ -1,0 +1,111 @@
+"""Which mishaps a run gets, and how those that change a topic treat the topics that a test has made."""
+
+import pytest
+from confluent_kafka import KafkaError
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from compat_tests.testing.test_mishaps import SECONDS, bill, fill, member, read, send, stored
+from pykbroker.shake.mishaps.write_failed import is_reported
+from pykbroker.testing import KafkaBroker
+
+pytestmark = pytest.mark.own_broker
+
+
+@pytest.fixture
+def kafka(request):
+    with KafkaBroker(**getattr(request, "param", {})) as broker:
+        yield broker
+
+
+def planned(kafka, name, *selection):
+    return [text.removeprefix(name).strip() for text in kafka.plan_mishaps(*selection).mishaps if text.startswith(name)]
+
+
+def test_every_topic_gets_a_mishap_unless_it_is_left_out(kafka):
+    kafka.watch_for_mishaps()
+    for topic in "abcde":
+        send(kafka, topic, "x")
+    assert planned(kafka, "write-outage") == [f"topic={topic}" for topic in "abcde"]
+    kept = planned(kafka, "write-outage", ["write-outage topic=b", "write-outage topic=#5", "write-rejected topic=a"])
+    assert kept == ["topic=a", "topic=c", "topic=d"]
+    with pytest.raises(ValueError, match="write 'write-rejected topic=a' instead"):
+        kafka.plan_mishaps(["write-rejected topic=a nth=1"])
+    with pytest.raises(ValueError, match="did you mean 'tombstone'"):
+        kafka.plan_mishaps(also=["tombstones"])
+
+
+def test_the_selection_by_group_and_by_request(kafka):
+    kafka.watch_for_mishaps()
+    bill(kafka)
+    assert planned(kafka, "evict-after-commit", ["evict-after-commit group=g"]) == []
+    assert planned(kafka, "evict-after-commit", ["evict-after-commit group=h"]) == ["group=g nth=1"]
+    assert planned(kafka, "tombstone") == planned(kafka, "tombstone", None, ["undecodable-record"]) == []
+    assert planned(kafka, "tombstone", None, ["all"]) == ["topic=orders"]
+    assert "more-partitions nth=1 order=kept" in kafka.plan_mishaps().numbered
+    kafka.records("orders", partition=0)
+    assert (planned(kafka, "more-partitions"), planned(kafka, "transactional-input")) == ([], ["topic=orders nth=2"])
+    assert planned(kafka, "more-partitions", None, ["more-partitions"]) == ["topic=orders order=kept"]
+    kafka.describe_topic("orders")
+    assert planned(kafka, "transactional-input") == []
+
+
+def test_the_producer_that_feeds_a_service_is_left_alone(kafka):
+    kafka.watch_for_mishaps()
+    send(kafka, "orders", "a")
+    with member(kafka) as consumer:
+        send(kafka, "bills", read(consumer, 1))
+    assert planned(kafka, "write-rejected") == ["topic=bills nth=1"]
+    assert "the producer of orders seems to belong to the test" in kafka.plan_mishaps().left_out[0]
+    assert planned(kafka, "write-rejected", None, ["write-rejected"]) == ["topic=bills nth=1", "topic=orders nth=1"]
+
+
+@pytest.mark.parametrize("kafka", [{"topics": {"counted": 1, "used": None, "a": None, "b": None}}], indirect=True)
+def test_an_empty_topic_without_a_count_grows_before_a_client_sees_it(kafka):
+    fill(kafka, "used")
+    kafka.inject_mishap("more-partitions nth=2")
+    topics = AdminClient(kafka.client_config()).list_topics(timeout=SECONDS).topics
+    assert [len(topics[name].partitions) for name in ("counted", "used", "a", "b")] == [1, 1, 1, 3]
+    assert kafka.create_topic("b") == "b"
+
+
+def test_a_bare_more_partitions_also_applies_to_the_topic_of_a_client(kafka):
+    kafka.inject_mishap("more-partitions")
+    fill(kafka)
+    admin = AdminClient(kafka.client_config())
+    admin.create_topics([NewTopic("bills")])["bills"].result(SECONDS)
+    assert [kafka.describe_topic(name).partitions for name in ("orders", "bills")] == [3, 3]
+
+
+@pytest.mark.parametrize("kafka", [{"brokers": 3}], indirect=True)
+def test_the_records_of_the_kit_keep_their_order_across_leaders(kafka):
+    kafka.inject_mishap("more-partitions topic=orders")
+    fill(kafka, values="abcde")
+    with member(kafka) as consumer:
+        assert read(consumer, 5) == "abcde"
+    assert "may rely on the offsets" in kafka.mishap_state().excuse
+
+
+@pytest.mark.parametrize(("text", "offsets", "end"), [("nth=2", [0, 1, 2], 4), ("", [0, 1, 3], 5)])
+def test_commit_markers_follow_the_records_of_this_run(kafka, text, offsets, end):
+    fill(kafka, values="x")
+    kafka.inject_mishap(f"transactional-input {text}")
+    fill(kafka, values="ab")
+    assert [record.offset for record in kafka.records("orders")] == offsets
+    assert kafka.describe_topic("orders").offsets == {0: (0, end)}
+
+
+def test_aborted_input_is_excused_without_a_transactional_producer(kafka):
+    kafka.inject_mishap("aborted-input")
+    fill(kafka)
+    assert "no transactional producer" in kafka.mishap_state().excuse
+
+
+def test_a_failed_write_without_input_is_judged_by_what_the_program_reports(kafka):
+    kafka.inject_mishap("write-failed")
+    assert send(kafka, "bills", "a") == [KafkaError.UNKNOWN]
+    state = kafka.mishap_state()
+    assert (stored(kafka, "bills"), state.has_reacted_correctly) == ("", False)
+    assert is_reported(state.text, state.excuse, str(KafkaError(KafkaError.UNKNOWN)))
+    assert not is_reported(state.text, state.excuse, "assert [] == ['a']")
+    send(kafka, "bills", "a")
+    assert kafka.mishap_state().has_reacted_correctly

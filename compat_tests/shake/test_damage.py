@@ -186,6 +186,20 @@ def test_a_consumer_that_gives_up_before_it_can_learn_of_a_rebalance_is_only_lat
         assert (kafka.mishap_state().is_only_late, method(shaken.find_damage)(kafka)) == (True, [])
 
 
+@pytest.mark.parametrize(("timeout_seconds", "is_only_late"), [(0.1, True), (600, False)])
+def test_a_pause_is_blamed_only_if_the_consumer_has_not_waited(monkeypatch, timeout_seconds, is_only_late):
+    monkeypatch.setattr("pykbroker.shake.observation.blame.TIMEOUT_SECONDS", timeout_seconds)
+    with KafkaBroker() as kafka:
+        method(shaken.prepare_shaken_run)(kafka, "delivery-pause seconds=600")
+        kafka.produce("orders", "a")
+        kafka.produce("orders", "b")
+        with reader(kafka) as consumer:
+            assert consumer.poll(SECONDS).value() == b"a"
+            assert consumer.poll(0.2) is None
+        state = kafka.mishap_state()
+        assert (state.is_only_late, "empty poll" in state.remedy) == (is_only_late, not is_only_late)
+
+
 def test_a_failure_of_the_commit_of_close_is_excused(monkeypatch):
     def read_and_close(mishap, baseline):
         with KafkaBroker() as kafka:

@@ -90,7 +90,7 @@ async def why_stuck(cluster: Cluster) -> str | None:
     """Returns why the run can make no more progress, or None. It does not wait."""
     recorder, mishap = _recorder(cluster), cluster.part(ShakenRun).mishap
     over_at = mishap.reached_at + mishap.seconds if mishap and mishap.what else 0.0
-    seconds = MACHINE.monotonic() - max(recorder.began_at, over_at, *recorder.progress[-1:])
+    seconds = MACHINE.monotonic() - max(over_at, recorder.active_at)
     if seconds < (IDLE_SECONDS if recorder.has_connections else GONE_SECONDS):
         return None
     idle = f"nothing was written, delivered or committed for {words.duration(seconds)}"

@@ -145,6 +145,16 @@ def test_damage_in_a_clean_run(script, expected):
     assert kinds(damage_in_clean_run(evidence(script))) == expected
 
 
+@pytest.mark.parametrize(("first_commit", "expected"), [(2, "commit-one-short"), (3, "")])
+def test_the_position_in_a_partition_that_was_fetched_but_not_polled_is_not_one_short(first_commit, expected):
+    run, other = evidence(f"@0 0-3 c{first_commit}"), TopicPartition("orders", 1)
+    run.stored["orders"].committed.append(Record("orders", 1, 0, None, b"d", [], 1))
+    run.history.deliveries.append(Delivery(10, other, 0, 0, 1, True))
+    run.history.moves.append(Commit(11, "g", {other: 0}, True, False, None))
+    run.offsets["g"][other] = 0
+    assert kinds(damage_in_clean_run(run)) == expected
+
+
 def test_records_that_differ_only_in_headers_are_not_copies():
     script = " ".join(f"x/{number}" for number in range(19))
     assert findings(evidence(f"{script} x/19? x/19")).damage == [

@@ -16,6 +16,7 @@ from pykbroker.shake.observation.history import Commit, Start
 TIMEOUT_SECONDS = 1.6
 _LATE_SECONDS = 1.5  # the time that clients take to catch up after a mishap has ended
 _OWN_TIMEOUT = "If the test sleeps or has a timeout of its own, allow for the delay or use the kit's waits."
+_NOT_RETRIED = "The producer did not try again. Let it retry, or make sure that the program is restarted."
 _REPEATED = "Make the work idempotent, or let the test accept duplicates."
 
 
@@ -24,6 +25,8 @@ def remedy(mishap: Mishap, run: Evidence | None, damage: Sequence[Damage], *, is
         return _OWN_TIMEOUT
     if damage:
         return damage[0].advice
+    if run is not None and mishap.awaits_retry and not run.refused and not any(map(run.copies, run.stored)):
+        return _NOT_RETRIED
     text = mishap.remedy
     attendance = [mishap.history.attendance.get(group) for group in mishap.evicted_groups]
     if run is not None and any(each and each.knows_removal for each in attendance):

@@ -26,6 +26,8 @@ def _short_commits(run: Evidence) -> Iterator[str]:
     """A test may stop its consumer before the last record. So the commits must show the mistake."""
     for group in run.service_groups:
         used = [partition for partition in run.inputs_of(group) if run.delivered(partition)]
+        if any(not run.uncommitted(group, partition) for partition in used):
+            continue  # A consumer with this bug never reaches the end of a partition.
         short = [partition for partition in used if _ends_at_last_record(run, group, partition)]
         is_pattern = len(short) == len(used) > 1 or any(_names_records(run, group, each) for each in short)
         if is_pattern or (len(short) == len(used) == 1 and _has_processed_last(run, group, short[0])):

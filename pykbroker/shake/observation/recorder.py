@@ -37,8 +37,8 @@ class Recorder(Part):
         self._brokers = {node.number: node.broker for node in kit.nodes.serving()}
         self._connections: dict[Session, int] = {}
         self._sessions: set[Session] = set()  # the open ones
-        self.began_at = MACHINE.monotonic()
-        self.progress: list[float] = []  # when records were written or delivered, or offsets were committed
+        self._moved_at = MACHINE.monotonic()
+        self.progress: list[float] = []  # when records were written or delivered
         self.membership = Membership(self.history, self.progress)
         self.closed_at: dict[int, float] = {}  # by connection
         self.ended_at: float | None = None  # when the test ended, and the clients began to settle
@@ -83,6 +83,11 @@ class Recorder(Part):
     @property
     def has_connections(self) -> bool:
         return bool(self._sessions)
+
+    @property
+    def active_at(self) -> float:
+        """When records were last written, delivered or committed, or else when the history began."""
+        return max([self._moved_at, *self.progress[-1:]])
 
     def end_before(self, topic_id: str, partition: int) -> int:
         """Returns the end offset that the partition had when the history began."""
@@ -212,7 +217,7 @@ class Recorder(Part):
             self.history.commits.append(commit)
         if moved:
             self.history.moves.append(commit._replace(offsets=moved))
-            self.progress.append(MACHINE.monotonic())
+            self._moved_at = MACHINE.monotonic()
         if error is None:
             if offsets and (attendance := self.history.attendance.get(group)):
                 records = sum(

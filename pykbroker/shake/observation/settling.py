@@ -56,7 +56,7 @@ def _pause_that_ends(run: Evidence) -> float:
 async def _wait_for_pause(recorder: Recorder, seconds: float, since: float = 0.0) -> None:
     deadline = MACHINE.monotonic() + MAX_QUIET_WAIT_SECONDS
     while recorder.has_connections:
-        ends = min(max(since, *recorder.progress[-1:], recorder.began_at) + seconds, deadline)
+        ends = min(max(since, recorder.active_at) + seconds, deadline)
         if (left := ends - MACHINE.monotonic()) <= 0:
             return
         await trio.sleep(min(left, _CHECK_SECONDS))

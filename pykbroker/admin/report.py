@@ -14,6 +14,7 @@ from pykbroker.admin.groups import describe_group, describe_groups
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
+from pykbroker.admin.registry_rejections import RegistryRejections
 from pykbroker.admin.topics import describe_topics, topic_names
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.state.lag import Lag, Position, positions
@@ -45,6 +46,9 @@ async def report(cluster: Cluster) -> str:
         lines += [*map(_about_topic, topics.values()), *_more(names)] or ["no topics"]
         lines += [await _about_group(cluster, name) for name in groups[:_MAX_LINES]] + _more(groups)
     lines += [f"fault {fault.description}: fired {fault.fired}×" for fault in await faults(cluster)]
+    if rejections := cluster.part(RegistryRejections).last:
+        rejected = [_Run(at, _name(request), _name(why), times) for (request, why), (at, times) in rejections.items()]
+        lines.append("\n  ".join(["the schema registry rejected", *map(_about_run, rejected)]))
     by_client: dict[str, list[_Run]] = {}
     for reported in (await cluster.brokers.call_all(last_requests)).values():
         for client, runs in reported.items():

@@ -1,9 +1,8 @@
 """Finds the brokers of a failed pytest test, for the sections "What the broker saw"."""
 
 from collections.abc import Collection, Iterator, Mapping
+from inspect import getattr_static
 
-from pykbroker.testing.aio import AsyncFace
-from pykbroker.testing.containers import Container
 from pykbroker.testing.link import Face
 from pykbroker.testing.running import LAST_REPORTS, RUNNING, report_of
 
@@ -12,10 +11,9 @@ _TITLE = "What the broker saw"
 
 def broker_in(value: object) -> Face | None:
     """Returns the running broker of a KafkaBroker, of its `.aio`, or of a container."""
-    # type() and not isinstance(), which would evaluate a lazy object or trust a mock.
-    if issubclass(type(value), Container | AsyncFace):
-        value = vars(value).get("_broker") or vars(value).get("_waiting")
-    return next((broker for broker in list(RUNNING) if broker is value), None)
+    # A static look-up runs no code of a lazy object or a mock.
+    candidates = [value, *(getattr_static(value, name, None) for name in ("_broker", "_waiting"))]
+    return next((broker for broker in list(RUNNING) if any(broker is each for each in candidates)), None)
 
 
 def sections(values: Mapping[str, object], earlier: Collection[object]) -> Iterator[tuple[str, str]]:

@@ -18,7 +18,7 @@ from pykbroker.testing.api.timing import AsyncTimeMethods, TimeMethods
 from pykbroker.testing.api.waits import AsyncWaitMethods, WaitMethods
 from pykbroker.testing.link import Link, method
 from pykbroker.testing.monkey_patching import patching_library
-from pykbroker.testing.running import keep_report
+from pykbroker.testing.running import keep_report, options_for_start
 from pykbroker.testing.thread_link import ThreadLink
 
 
@@ -58,11 +58,12 @@ class KafkaBroker(BrokerMethods, TopicMethods, FileMethods, SchemaMethods, WaitM
         )
 
     def _open(self) -> Link:
+        options = options_for_start(self._options)
         if self._has_own_process or patching_library():
             from pykbroker.testing.process_link import ProcessLink
 
-            return ProcessLink(self._options)
-        return ThreadLink(self._options)
+            return ProcessLink(options)
+        return ThreadLink(options)
 
     def __enter__(self) -> Self:
         return self.start()

@@ -6,12 +6,15 @@ import sys
 from collections import deque
 from typing import Protocol
 
+from pykbroker.admin.local.options import Options
 from pykbroker.admin.report import report
 from pykbroker.testing.link import Face, method
 
 
 class Watcher(Protocol):
-    """Is called in the thread that starts or closes the broker, while the broker is serving."""
+    """Is called in the thread that starts or closes the broker. on_start() and on_close() see it serving."""
+
+    def before_start(self, options: Options) -> Options: ...
 
     def on_start(self, broker: Face) -> None: ...
 
@@ -23,6 +26,12 @@ RUNNING: dict[Face, str | None] = {}
 WATCHERS: list[Watcher] = []
 # The reports of brokers that a pytest test has closed while an exception was propagating.
 LAST_REPORTS: deque[str] = deque(maxlen=8)
+
+
+def options_for_start(options: Options) -> Options:
+    for watcher in WATCHERS:
+        options = watcher.before_start(options)
+    return options
 
 
 def note_start(broker: Face) -> None:

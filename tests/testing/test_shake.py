@@ -94,9 +94,6 @@ def test_not_reached(kafka): write(kafka)
 @pytest.mark.kafka(mishap="write-unconfirmd")
 def test_typo(kafka): pass
 
-@pytest.mark.kafka(mishap="write-unconfirmed")
-def test_shared_broker(kafka_session): pass
-
 @pytest.mark.kafka(shake=False)
 def test_unshaken(kafka): assert write(kafka)
 
@@ -106,14 +103,13 @@ def test_survives(kafka):
     assert kafka.extra_wait_seconds() >= 5
 """
     result = run(module.replace("#MARKER", marker).replace("raise OSError", "print").replace('"x"', '"w"') + others)
-    result.assert_outcomes(failed=4, passed=2)
+    result.assert_outcomes(failed=3, passed=2)
     result.stdout.fnmatch_lines(
         [
             "Failed under this mishap:",
             "FAILED *::test_bills - under write-unconfirmed: AssertionError: no bill*",
             "FAILED *::test_not_reached - write-unconfirmed topic=other: The mishap was not reached*",
             "FAILED *::test_typo - *'write-unconfirmd'*",
-            "FAILED *::test_shared_broker - *mishap= needs a broker for this test alone*",
         ]
     )
     result.stdout.no_fnmatch_line("kafka-shake:*")
@@ -190,11 +186,11 @@ def test_without_kafka(): pass
             "*::test_flaky: unstable under write-unconfirmed *: it failed 1 of 2 times",
             "*::test_stateful: unstable under *without a mishap",
             "*::test_opted_out: not shaken: it is marked shake=False",
-            "*::test_session: not shaken: it shares its broker with the other tests of its session",
+            "*::test_session: not shaken: it uses no client",
             "*::test_red: not shaken: it does not pass on a healthy Kafka",
-            "*::test_closes: not shaken: this KafkaBroker is not running*",
+            "*::test_closes: not shaken: it uses no client",
             "*::test_subtests: not shaken: it has subtests*",
-            "kafka-shake: 16 tests, 43 runs, 4 broke, 2 unstable, 0 mishaps not reached, 5 tests not shaken",
+            "kafka-shake: 16 tests, 43 runs, 4 broke, 2 unstable, 0 mishaps not reached, 5 tests not shaken*",
         ]
     )
 

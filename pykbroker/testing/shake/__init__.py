@@ -5,6 +5,7 @@ shaken_test   makes the runs of one test
 item_run      one run of a test: its phases and its time limit
 run_brokers   the brokers of one run
 stage         gives each broker that starts to the run in progress, and tells which brokers a test has used
+same_ports    gives a new broker the ports of the one that it replaces
 elsewhere     notices brokers in other processes
 outcome       puts the findings in the reports that pytest shows
 internals     all that pytest has no public API for

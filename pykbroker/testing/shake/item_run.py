@@ -15,6 +15,7 @@ import pytest
 import trio
 
 from pykbroker.admin import shaken_waits
+from pykbroker.shake.mishaps.write_failed import is_reported
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.system.alarm import Alarm
@@ -39,11 +40,12 @@ class ItemRun:
         self._is_ending_trio = self._is_hanging = False
         self._why_stuck: str | None = None
         self.alarm = Alarm(self._end, self._is_stuck)
-        self.phase: Phase = "setup"
+        self._phase: Phase = "setup"
         self.reports: dict[Phase, pytest.TestReport] = {}
         self.calls: dict[Phase, pytest.CallInfo[None]] = {}
         self.warnings: list[str] = []
-        self.has_subtests = False
+        self.has_subtests = self.has_fixed_port = False
+        self.old_listeners: list[dict[str, str]] = []  # the next brokers that start get these ports
         self._place: str | None = None
 
     @property
@@ -60,7 +62,10 @@ class ItemRun:
 
     @property
     def state(self) -> MishapState | None:
-        return self.brokers.state
+        state, failure = self.brokers.state, self.failure
+        if state and failure and is_reported(state.text, state.excuse, failure.longreprtext):
+            return state._replace(has_reacted_correctly=True)
+        return state
 
     @property
     def damage(self) -> list[Damage]:
@@ -181,7 +186,7 @@ class ItemRun:
                 return
             self._fail_as_hanging()
 
-        self.phase, self._why_stuck = phase, None
+        self._phase, self._why_stuck = phase, None
         call = pytest.CallInfo[None].from_call(limited, phase, reraise=(pytest.exit.Exception, KeyboardInterrupt))
         report: pytest.TestReport = item.ihook.pytest_runtest_makereport(item=item, call=call)
         if report.failed and call.excinfo and (crash := getattr(report.longrepr, "reprcrash", None)):
@@ -195,7 +200,7 @@ class ItemRun:
         return self._time_limit + self.brokers.delay + shaken_waits.RECOVERY_SECONDS + _SETTLING_SECONDS
 
     def _is_stuck(self, age: float) -> bool:
-        if self.phase != "call" or age < self._stuck_after + self.brokers.delay:
+        if self._phase != "call" or age < self._stuck_after + self.brokers.delay:
             return False
         self._why_stuck = self.brokers.why_stuck()
         return self._why_stuck is not None

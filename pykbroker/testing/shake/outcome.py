@@ -19,7 +19,7 @@ def show_failures(failures: list[Finding[ItemRun]], first: ItemRun) -> None:
     call = first.reports["call"]
     call.outcome = "failed"
     if not traced:
-        call.longrepr = "\n".join([_prefix(failures[0]) + lines[0], *lines[1:]])
+        call.longrepr = ("" if failures[0].same_as else _prefix(failures[0])) + "\n".join(lines)
         return
     (shown, failure), *others = traced
     explain(failure, [*lines, *([f"The run under {shown.mishap}:"] if failures[1:] else [])], _prefix(shown))

@@ -121,6 +121,12 @@ class Shaker:
             return Marked(shake=False)
         return marked if self._is_shaking or marked.mishap is not None else None
 
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_runtest_setup(self) -> Generator[None, Any, None]:
+        self._stage.is_setting_up = True
+        yield
+        self._stage.is_setting_up = False
+
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_call(self, item: pytest.Item) -> None:
         if problem := item.stash.get(_INVALID, None):
@@ -173,8 +179,6 @@ def _also(config: pytest.Config) -> list[str]:
 def _report_file(config: pytest.Config) -> Path | None:
     if (name := config.getoption("kafka_shake_report")) is None:
         return None
-    if name.partition("::")[0].endswith(".py"):  # the file name was forgotten, and the report would replace a test
-        raise pytest.UsageError(f"--kafka-shake-report: {name} is a Python file: write a name such as shake.json")
     try:
         return start_report(name)
     except ValueError as error:

@@ -43,6 +43,9 @@ class ShakenTest:
         self._shared: list[Face] = []  # the brokers of the first run that outlive the test
         self._kept: list[Face] = []  # those of them that no teardown closes
         self._started: list[Face] = []  # by the first run
+        self._listeners: list[dict[str, str]] = []  # of the shared brokers that fixtures start
+        self._has_same_ports = False
+        self._more_runs = 0
         self._baselines: list[Baseline | None] = []
         self._verdict: Verdict[ItemRun] | None = None  # None for a test that is not counted
         self._note: str | None = None
@@ -84,6 +87,8 @@ class ShakenTest:
             self._finish(run)
         stage.longest_setup = max(stage.longest_setup, run.reports["setup"].duration)
         self._shared, self._started = uses.used(), uses.started
+        replaced = [each for each in self._shared if each in stage.of_fixtures and isinstance(each, KafkaBroker)]
+        self._listeners = [broker.listeners for broker in replaced]
         has_own = any(broker not in RUNNING or broker not in stage.of_fixtures for broker in uses.started)
         if self._shared or has_own or marked.mishap:
             reason = item.stash.get(NOT_SHAKEN, None) or self._why_not_shaken(run)
@@ -106,6 +111,8 @@ class ShakenTest:
         if not first.passed:
             self._verdict = Verdict(not_shaken=FAILS_ANYWAY)
         elif (mishap := self._marked.mishap) is not None:
+            if self._listeners:
+                self._run_alone(limit)
             self._replay(mishap, limit)
         else:
             self._verdict = self._shake(first, limit)
@@ -142,7 +149,7 @@ class ShakenTest:
             return self._run(step, limit, stuck_after(clean.reports["call"].duration))
 
         # What earlier tests have left in a shared broker is not part of the other runs, so it must not shape the plan.
-        clean = self._run(None, limit) if self._shared else first
+        clean = self._run_alone(limit) if self._shared else first
         if clean.passed and "call" in clean.reports:
             seen = clean.brokers.seen
             self._baselines = [each.baseline for each in seen]
@@ -150,16 +157,30 @@ class ShakenTest:
             verdict = drive(judge(plans, clean, self.item.nodeid, self._stage.judging), run)
         else:
             verdict = Verdict(not_shaken=self._why_not_again(clean))
-        verdict.runs += clean is not first
+        verdict.runs = 1 + self._more_runs
         self._stage.show_progress("")
         return verdict
+
+    def _run_alone(self, limit: float) -> ItemRun:
+        """Makes a clean run, and finds out whether the new brokers need the ports of the shared ones.
+
+        The application may have kept the old address. But a client that was never closed disturbs a broker there.
+        """
+        self._has_same_ports = self._stage.prefers_same_ports
+        run = self._run(None, limit, stuck_after(self._shown.reports["call"].duration))
+        if not run.passed and self._listeners:
+            self._has_same_ports ^= True
+            run = self._run(None, limit, stuck_after(self._shown.reports["call"].duration))
+        if run.passed:
+            self._stage.prefers_same_ports = self._has_same_ports
+        return run
 
     def _why_not_again(self, run: ItemRun) -> str:
         crash = getattr(run.failure.longrepr if run.failure else None, "reprcrash", None)
         error = f" ({crash.message.splitlines()[0][:100]})" if crash and crash.message else ""
         if self._kept:
             return f"it fails when it runs again on its shared broker{error}. Start the broker in a fixture"
-        causes = "It may need an earlier test, or keep the address of the first broker"
+        causes = "It may need an earlier test, or a fixture that cannot be set up twice"
         return f"it fails when it runs alone with a new instance of its shared broker{error}. {causes}"
 
     def _replay(self, mishap: str, limit: float) -> None:
@@ -173,6 +194,8 @@ class ShakenTest:
 
     def _run(self, step: Step | None, limit: float, stuck: float = inf, *, is_replay: bool = False) -> ItemRun:
         run = ItemRun(self._template.copy(), RunBrokers(self._selection, step, self._baselines), limit, stuck)
+        self._more_runs += 1
+        run.old_listeners = list(self._listeners) if self._has_same_ports else []
         threads = set(threading.enumerate())
         # pytest would list the warnings once for each run.
         with warnings.catch_warnings(record=not is_replay) as caught, self._stage.showing(run):
@@ -191,8 +214,8 @@ class ShakenTest:
         if not is_replay:
             if not run.passed:
                 run.release_frames()
-            is_port_fixed = any(map(_has_fixed_port, started))
-            self._note = self._stage.survivors.check(threads, is_port_fixed=is_port_fixed) or self._note
+            if not self._kept:  # otherwise the threads may belong to wider fixtures, which are still in use
+                self._note = self._stage.survivors.check(threads, is_port_fixed=run.has_fixed_port) or self._note
         return run
 
     def _close(self, run: ItemRun, brokers: Iterable[Face]) -> None:
@@ -205,10 +228,6 @@ class ShakenTest:
     def _finish(self, run: ItemRun) -> None:
         if any(seen.is_open for seen in run.brokers.seen):
             run.add_to_teardown(self._template.copy(), run.brokers.finish)
-
-
-def _has_fixed_port(broker: Face) -> bool:
-    return isinstance(broker, KafkaBroker) and bool(broker._options.port)  # noqa: SLF001  # it is not for users
 
 
 def stop_timer(item: pytest.Item) -> None:

@@ -1,15 +1,18 @@
 """What the tests of one pytest process share: the run in progress, and which brokers a test has used."""
 
+import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from weakref import WeakSet
 
+from pykbroker.admin.local.options import Options
 from pykbroker.shake.judge import Judging
 from pykbroker.shake.use import count_uses
 from pykbroker.testing.link import Face, method
 from pykbroker.testing.running import RUNNING
 from pykbroker.testing.shake.elsewhere import Elsewhere
 from pykbroker.testing.shake.item_run import ItemRun
+from pykbroker.testing.shake.same_ports import with_ports_of
 from pykbroker.testing.shake.survivors import Survivors
 
 
@@ -42,7 +45,9 @@ class Stage:
         self.judging, self.also, self.show_progress = judging, also, show_progress
         self.survivors, self.elsewhere = Survivors(), Elsewhere()
         self.of_fixtures: WeakSet[Face] = WeakSet()  # a teardown closes these, and the next setup starts new ones
+        self.is_setting_up = False
         self.longest_setup = 0.0
+        self.prefers_same_ports = False  # whether the last test with a shared broker has needed them
         self.run: ItemRun | None = None
         self._uses: Uses | None = None
         self._is_recording = False
@@ -56,11 +61,19 @@ class Stage:
         finally:
             self.run, self._uses, self._is_recording = None, None, False
 
+    def before_start(self, options: Options) -> Options:
+        if (run := self.run) is None:
+            return options
+        if run.old_listeners:
+            options = with_ports_of(run.old_listeners.pop(0), options)
+        run.has_fixed_port |= bool(options.port or re.search(r":[1-9]", options.settings.get("listeners", "")))
+        return options
+
     def on_start(self, broker: Face) -> None:
+        if self.is_setting_up:
+            self.of_fixtures.add(broker)
         if (run := self.run) is None:
             return
-        if run.phase == "setup":
-            self.of_fixtures.add(broker)
         if self._uses:
             self._uses.add_started(broker)
         if self._is_recording:

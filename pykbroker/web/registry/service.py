@@ -3,13 +3,14 @@
 import re
 import sys
 from collections.abc import Awaitable, Callable
-from functools import partial
+from contextlib import suppress
 from importlib import import_module
 from typing import Any, Final
 from urllib.parse import quote
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
+from pykbroker.admin.registry_rejections import RegistryRejections
 from pykbroker.network.listener import plain_host
 from pykbroker.pending import in_thread
 from pykbroker.request import ANONYMOUS
@@ -44,6 +45,14 @@ class RegistryService:
         return self._paths.fullmatch(request.path) is not None
 
     async def check(self, request: Request) -> None:
+        try:
+            await self._check(request)
+        except HttpError as error:
+            with suppress(HttpError):  # the path names no kit, which this client must not learn
+                await self._note(request, error.response.status, str(error))
+            raise
+
+    async def _check(self, request: Request) -> None:
         scheme, credentials = _authorization(request)
         has_basic = self._token is not None and scheme == "basic"
         try:
@@ -58,8 +67,19 @@ class RegistryService:
 
     async def answer(self, request: Request) -> Response:
         principal = await self._principal(request)
-        call = partial(self._run, request, _request, principal=principal, host=plain_host(request.client_host))
+
+        async def call(**arguments: Any) -> Any:
+            host = plain_host(request.client_host)
+            status, body = await self._run(request, _request, principal=principal, host=host, **arguments)
+            if status >= 400:
+                await self._note(request, status, body["message"])
+            return status, body
+
         return await respond(request, self._part(request, "path"), call)
+
+    async def _note(self, request: Request, status: int, message: str) -> None:
+        path = self._part(request, "path") or "/"
+        await self._run(request, _note_rejection, method=request.method, path=path, status=status, message=message)
 
     async def _principal(self, request: Request) -> str | None:
         """Returns the principal for ACLs, or None for a caller that may use the whole HTTP API, which bypasses them."""
@@ -118,6 +138,10 @@ async def _request(cluster: Cluster, **arguments: Any) -> Any:
     from pykbroker.admin.registry import request_as
 
     return await request_as(cluster, **arguments)
+
+
+async def _note_rejection(cluster: Cluster, **arguments: Any) -> None:
+    cluster.part(RegistryRejections).add(**arguments)
 
 
 def _percent_encoded(text: str) -> str:

@@ -1,0 +1,30 @@
+"""The requests that a cluster's schema registry has rejected, for the report of a failed test."""
+
+from typing import NamedTuple
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.node.advanceable_clock import MACHINE
+
+_MAX_KEPT, _MAX_CHARACTERS = 12, 300
+
+
+class Rejected(NamedTuple):
+    """`at` is the time of the last of the equal requests."""
+
+    at: float
+    repeats: int
+
+
+class RegistryRejections:
+    def __init__(self, _: Cluster) -> None:
+        self.last: dict[tuple[str, str], Rejected] = {}  # by request and response, the oldest first
+
+    def add(self, method: str, path: str, status: int, message: str) -> None:
+        key = f"{method} {path}"[:_MAX_CHARACTERS], f"{status} {message}"[:_MAX_CHARACTERS]
+        earlier = self.last.pop(key, None)
+        self.last[key] = Rejected(MACHINE.monotonic(), earlier.repeats + 1 if earlier else 1)
+        if len(self.last) > _MAX_KEPT:
+            del self.last[next(iter(self.last))]
+
+    async def clear(self) -> None:
+        self.last.clear()

@@ -216,6 +216,18 @@ def test_a_failure_of_the_commit_of_close_is_excused(monkeypatch):
     assert "that of close()" in read_and_close("evict-before-commit", read_and_close(None, None)).excuse
 
 
+@pytest.mark.parametrize("commits", [False, True])
+def test_a_program_that_stops_at_a_refused_write_is_excused_unless_it_commits(commits):
+    with KafkaBroker() as kafka:
+        method(shaken.prepare_shaken_run)(kafka, "write-outage topic=bills seconds=600")
+        kafka.produce("orders", "a")
+        with reader(kafka, **{"enable.auto.commit": commits}) as consumer:
+            producer = Producer({**kafka.client_config(), "log_level": 0, "retries": 0})
+            producer.produce("bills", consumer.poll(SECONDS).value())
+            producer.flush(SECONDS)
+        assert ("a restart" in (kafka.mishap_state().excuse or "")) != commits
+
+
 def test_a_broker_is_shaken_again_without_its_earlier_records():
     with KafkaBroker() as kafka:
         producer, baseline = Producer({**kafka.client_config(), "log_level": 0, "retry.backoff.ms": 10}), None

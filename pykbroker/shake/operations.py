@@ -96,6 +96,7 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
         return state._replace(remedy=mishap.remedy, is_name_unused=mishap.is_name_unused)
     found = findings(run) if run else Findings([NOT_FOLLOWED], [])
     damage = damage_under_mishap(run, mishap.evicted_groups) if run else []
+    excuse = blame.excuse(mishap, run, damage) if run else None
     is_only_late = run is not None and blame.is_only_late(mishap, run, damage, found)
     others = [each.text for each in damage if not each.text.startswith(tuple(found.damage))]
     return state._replace(
@@ -103,7 +104,7 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
         records=[*mishap.findings(), *found.damage, *others, *found.unfinished],
         is_only_late=is_only_late,
         is_batch_cut=mishap.is_batch_cut,
-        excuse=mishap.excuse() or (blame.excuse(mishap, run, damage) if run else None),
+        excuse=mishap.excuse() or excuse,
         has_reacted_correctly=mishap.has_reacted_correctly(),
     )
 

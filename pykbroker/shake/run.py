@@ -59,9 +59,10 @@ async def take_baseline(cluster: Cluster) -> Baseline:
     history = (recorder := _recorder(cluster)).history
     run = await gather_evidence(recorder, None)
     topics = {topic: run.checksums(topic) for topic in history.topics} if run else {}
+    finished = list(filter(run.has_committed_all, run.service_groups)) if run else []
     groups = {
-        name: Stay(history.absences.get(name), name in history.absent_in_waits, attendance.commits_at_close)
-        for name, attendance in history.attendance.items()
+        name: Stay(history.absences.get(name), name in history.absent_in_waits, each.commits_at_close, name in finished)
+        for name, each in history.attendance.items()
     }
     return Baseline(topics, groups if recorder.ended_at else {}, run.outputs if run else [])
 

@@ -155,6 +155,20 @@ def test_the_position_in_a_partition_that_was_fetched_but_not_polled_is_not_one_
     assert kinds(damage_in_clean_run(run)) == expected
 
 
+@pytest.mark.parametrize(
+    ("delivered_at", "absences", "expected"),
+    [(0, {}, "partition-uncommitted"), (10, {}, ""), (0, {"g": 0}, "")],
+    ids=["forgotten", "received after the last commit", "stopped by the test"],
+)
+def test_a_partition_without_a_commit(delivered_at, absences, expected):
+    run, other = evidence("@0 0-3 c3", "@0 0-3 c3", stay=Stay(None, False, False, True)), TopicPartition("orders", 1)
+    run.stored["orders"].committed.append(Record("orders", 1, 0, None, b"d", [], 1))
+    run.history.starts.append(Start(0, "g", other, 0))
+    run.history.deliveries.append(Delivery(delivered_at, other, 0, 0, 1, True))
+    run.history.absences = absences
+    assert kinds(damage_under_mishap(run)) == expected
+
+
 def test_records_that_differ_only_in_headers_are_not_copies():
     script = " ".join(f"x/{number}" for number in range(19))
     assert findings(evidence(f"{script} x/19? x/19")).damage == [

@@ -17,6 +17,7 @@ class Stay(NamedTuple):
     absent_seconds: float | None
     is_absent_in_wait: bool
     commits_at_close: bool = False
+    has_committed_all: bool = False
 
 
 class Baseline(NamedTuple):

@@ -15,6 +15,8 @@ from pykbroker.shake.observation.history import Commit, Start
 # A client that gives up after waiting this long has a timeout. One that gives up sooner takes a pause for the end.
 TIMEOUT_SECONDS = 1.6
 _LATE_SECONDS = 1.5  # the time that clients take to catch up after a mishap has ended
+_RESPONSE_SECONDS = 0.25  # A consumer that is removed at a commit learns of it within this time.
+_BACKOFF_SECONDS = 1.25  # the longest usual pause between two attempts of a producer
 _OWN_TIMEOUT = "If the test sleeps or has a timeout of its own, allow for the delay or use the kit's waits."
 _NOT_RETRIED = "The producer did not try again. Let it retry, or make sure that the program is restarted."
 _REPEATED = "Make the work idempotent, or let the test accept duplicates."
@@ -49,10 +51,10 @@ def is_only_late(mishap: Mishap, run: Evidence, damage: Sequence[Damage], found:
         return False
     if not mishap.kit.part(ShakenWaits).is_used and mishap.has_only_delayed(found.damage):
         return True
-    if run.refused and not run.outputs:
-        return False  # The producer has given up, and no input is left from which the records could be written again.
     recorder = mishap.recorder
     gave_up_at = min(recorder.ended_at or MACHINE.monotonic(), _consumers_closed_at(mishap))
+    if run.refused and not (run.outputs and recorder.refused_at > gave_up_at - _BACKOFF_SECONDS):
+        return False  # The producer has given up, or there is no input from which the records could be written again.
     if not mishap.reached_at < gave_up_at < mishap.reached_at + mishap.seconds + _LATE_SECONDS:
         return False
     evicted = [each for group, each in run.history.attendance.items() if group in mishap.evicted_groups]
@@ -62,7 +64,8 @@ def is_only_late(mishap: Mishap, run: Evidence, damage: Sequence[Damage], found:
         run.delivered(each) != run.readable[each] for each in list(run.readable) if each.topic in run.inputs
     )
     is_held = is_unread or bool(run.refused) or any(time > gave_up_at for time in recorder.progress[-1:])
-    if is_held and evicted and all((each.learned_at or inf) > gave_up_at for each in evicted):
+    unaware_until = max(gave_up_at, mishap.reached_at + _RESPONSE_SECONDS)
+    if is_held and evicted and all((each.learned_at or inf) > unaware_until for each in evicted):
         return True  # A consumer cannot react before it has learned of its removal.
     last_progress = max((time for time in recorder.progress if time < gave_up_at), default=0.0)
     waited = gave_up_at - max(last_progress, mishap.reached_at)
@@ -78,11 +81,13 @@ def _consumers_closed_at(mishap: Mishap) -> float:
 
 
 def excuse(mishap: Mishap, run: Evidence, damage: Sequence[Damage]) -> str | None:
-    """Returns why the failure of a test whose consumer was removed may be no bug.
+    """Returns why the failure of the test may be no bug.
 
     The broker can tell that an exact count has failed only if the output is like the clean run's. Other
     effects of a program are hidden from it.
     """
+    if not damage and _has_stopped_at_refusal(run):
+        return "the program has not committed the input of the refused write, so a restart would make up for it"
     if damage or not (mishap.evicted_groups and run.baseline):
         return None
     if _has_stopped(mishap) and all(_has_failed_to_close(run, group) for group in mishap.evicted_groups):
@@ -110,3 +115,12 @@ def _has_failed_to_close(run: Evidence, group: str) -> bool:
     tried = {partition: offset for commit in failed for partition, offset in commit.offsets.items()}
     left = ((partition, offset) for partition in run.inputs_of(group) for offset in run.uncommitted(group, partition))
     return bool(tried) and all(offset < tried.get(partition, 0) for partition, offset in left)
+
+
+def _has_stopped_at_refusal(run: Evidence) -> bool:
+    if not (run.refused and run.outputs and run.service_groups):
+        return False
+    tick = run.refused[0].write.tick
+    has_continued = any(write.tick > tick and not write.error for write in run.history.writes)
+    has_committed = any(move.tick > tick for move in run.history.moves)
+    return not (has_continued or has_committed or any(map(run.has_committed_all, run.service_groups)))

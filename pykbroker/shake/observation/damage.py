@@ -44,7 +44,8 @@ def damage_of(kind: str, texts: Iterable[str], advice: str) -> list[Damage]:
 
 def damage_under_mishap(run: Evidence, evicted_groups: Collection[str] = ()) -> list[Damage]:
     """Returns the damage, with causes before their effects."""
-    return [*_left_group(run, evicted_groups), *_skipped_input(run), *lost_output(run), *_written_twice(run)]
+    consumers = [*_left_group(run, evicted_groups), *_skipped_input(run), *_forgotten_partitions(run)]
+    return [*consumers, *lost_output(run), *_written_twice(run)]
 
 
 # Output that was written twice
@@ -192,10 +193,41 @@ def _has_left_by_itself(run: Evidence, group: str, is_evicted: bool) -> bool:
     return not clean.is_absent_in_wait and (is_absent_in_wait or seconds > clean.absent_seconds + ABSENT_SECONDS)
 
 
+def _is_output_complete(run: Evidence) -> bool:
+    counts = {topic: len(run.clean_topics[topic]) for topic in run.outputs if run.clean_topics.get(topic)}
+    return bool(counts) and all(len(run.checksums(each)) >= counts[each] and not run.missing(each) for each in counts)
+
+
+def _forgotten_partitions(run: Evidence) -> list[Damage]:
+    def texts(group: str) -> Iterator[str]:
+        moves = [move for move in run.history.moves if move.group == group]
+        done = {
+            each.topic: each for each in run.inputs_of(group) if run.readable[each] and not run.uncommitted(group, each)
+        }
+        for partition in run.inputs_of(group):
+            if moves and partition.topic in done and not any(partition in move.offsets for move in moves):
+                earlier = (each for each in run.history.deliveries if each.tick < moves[-1].tick)
+                if run.delivered(partition) and any(each.partition == partition for each in earlier):
+                    yield (
+                        f"Group {words.name(group)} has committed all of {done[partition.topic]}, but nothing of "
+                        f"{partition}, whose records it had received by then."
+                    )
+
+    def has_had_time(group: str) -> bool:
+        """A consumer that the test has stopped may just not have reached the partition."""
+        clean = run.clean_groups.get(group)
+        is_done = group not in run.history.absences or _is_output_complete(run)
+        return clean is not None and clean.has_committed_all and is_done
+
+    found = (text for group in filter(has_had_time, run.service_groups) for text in texts(group))
+    return damage_of(
+        "partition-uncommitted", found, "Commit the offsets of every partition that a batch has records of."
+    )
+
+
 def _skipped_input(run: Evidence) -> list[Damage]:
-    compared = [topic for topic in run.outputs if run.clean_topics.get(topic)]
-    if compared and all(len(run.checksums(t)) >= len(run.clean_topics[t]) and not run.missing(t) for t in compared):
-        return []  # The output is complete, so the service knows by itself what it has processed.
+    if _is_output_complete(run):
+        return []  # The service knows by itself what it has processed.
     advice = (
         "After a rebalance, resume at the committed offset, and set auto.offset.reset=earliest for a group that has "
         "none. Another position is right only if the program stores it together with its results."

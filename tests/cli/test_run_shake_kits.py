@@ -24,8 +24,8 @@ ONE_MISHAP = ["--shake", "--shake-except", ",".join(set(NAMES) - {"write-unconfi
 class Command:
     """Calls the HTTP API as a test in another language would."""
 
-    def __init__(self, url: str, number: int) -> None:
-        self._url, self.number, self.code = url, number, 0
+    def __init__(self, url: str, number: int, unattended: foreground.Unattended | None) -> None:
+        self._url, self.number, self.unattended, self.code = url, number, unattended, 0
 
     def call(self, method: str, path: str, **arguments):
         request = Request(self._url + path, json.dumps(arguments).encode(), {"Content-Type": "application/json"})
@@ -59,8 +59,8 @@ def run(monkeypatch, capsys):
     def run(script, *options: str) -> tuple[int, str]:
         numbers = count()
 
-        def start(_command, environ, *_) -> foreground.Exit:
-            script(command := Command(environ["PYKBROKER_HTTP_URL"], next(numbers)))
+        def start(_command, environ, _on_start, unattended) -> foreground.Exit:
+            script(command := Command(environ["PYKBROKER_HTTP_URL"], next(numbers), unattended))
             return foreground.Exit(command.code, False, False)
 
         monkeypatch.setattr(foreground, "run", start)
@@ -108,6 +108,26 @@ def test_a_test_that_notices_the_mishap_of_another_kit_is_not_blamed(run):
     _, errors = run(script, *ONE_MISHAP)
     assert "also when it was repeated without a mishap" in errors
     assert "0 broke" in errors
+
+
+def test_a_run_is_stuck_only_if_it_is_old_and_all_its_used_kits_are(run, monkeypatch):
+    reasons, seen = [], []
+
+    async def why_stuck(_cluster) -> str | None:
+        return reasons.pop()
+
+    def script(command: Command) -> None:
+        command.test("bills")
+        if command.unattended:
+            for _ in range(2):
+                servers = command.call("POST", "/api/kits")["bootstrap_servers"]
+                Producer({"bootstrap.servers": servers}).list_topics()
+            reasons.extend(["idle", "idle", "idle", None])
+            seen.extend(command.unattended.is_stuck(age) for age in (1, 10**6, 10**6))
+
+    monkeypatch.setattr("pykbroker.cli.run.kits.why_stuck", why_stuck)
+    run(script, *ONE_MISHAP)
+    assert seen == [False, False, True]
 
 
 def test_kits_beyond_the_limit_are_named(run, monkeypatch):

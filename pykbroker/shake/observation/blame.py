@@ -16,7 +16,6 @@ from pykbroker.shake.observation.history import Commit, Start
 TIMEOUT_SECONDS = 1.6
 _LATE_SECONDS = 1.5  # the time that clients take to catch up after a mishap has ended
 _RESPONSE_SECONDS = 0.25  # A consumer that is removed at a commit learns of it within this time.
-_BACKOFF_SECONDS = 1.25  # the longest usual pause between two attempts of a producer
 _OWN_TIMEOUT = "If the test sleeps or has a timeout of its own, allow for the delay or use the kit's waits."
 _NOT_RETRIED = "The producer did not try again. Let it retry, or make sure that the program is restarted."
 _REPEATED = "Make the work idempotent, or let the test accept duplicates."
@@ -47,14 +46,12 @@ def _has_stopped(mishap: Mishap) -> bool:
 
 def is_only_late(mishap: Mishap, run: Evidence, damage: Sequence[Damage], found: Findings) -> bool:
     """Returns whether the mishap has done no more than delay the clients beyond a timeout of the test's own."""
-    if not mishap.seconds or damage:
+    if not mishap.seconds or damage or run.refused:
         return False
     if not mishap.kit.part(ShakenWaits).is_used and mishap.has_only_delayed(found.damage):
         return True
     recorder = mishap.recorder
     gave_up_at = min(recorder.ended_at or MACHINE.monotonic(), _consumers_closed_at(mishap))
-    if run.refused and not (run.outputs and recorder.refused_at > gave_up_at - _BACKOFF_SECONDS):
-        return False  # The producer has given up, or there is no input from which the records could be written again.
     if not mishap.reached_at < gave_up_at < mishap.reached_at + mishap.seconds + _LATE_SECONDS:
         return False
     evicted = [each for group, each in run.history.attendance.items() if group in mishap.evicted_groups]
@@ -63,7 +60,7 @@ def is_only_late(mishap: Mishap, run: Evidence, damage: Sequence[Damage], found:
     is_unread = any(
         run.delivered(each) != run.readable[each] for each in list(run.readable) if each.topic in run.inputs
     )
-    is_held = is_unread or bool(run.refused) or any(time > gave_up_at for time in recorder.progress[-1:])
+    is_held = is_unread or any(time > gave_up_at for time in recorder.progress[-1:])
     unaware_until = max(gave_up_at, mishap.reached_at + _RESPONSE_SECONDS)
     if is_held and evicted and all((each.learned_at or inf) > unaware_until for each in evicted):
         return True  # A consumer cannot react before it has learned of its removal.

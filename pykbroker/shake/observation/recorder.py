@@ -40,7 +40,6 @@ class Recorder(Part):
         self._moved_at = MACHINE.monotonic()
         self.progress: list[float] = []  # when records were written or delivered
         self.membership = Membership(self.history, self.progress)
-        self.refused_at = 0.0  # when a write last got an error
         self.closed_at: dict[int, float] = {}  # by connection
         self.ended_at: float | None = None  # when the test ended, and the clients began to settle
         # What a broker that several tests share had before.
@@ -187,9 +186,7 @@ class Recorder(Part):
             error = "a closed connection" if exchange.is_broken else _error_name(codes.get(partition, 0))
             records = sum(header.record_count for header in headers)
             history.written[partition.topic] += 0 if error else records
-            if error:
-                self.refused_at = MACHINE.monotonic()
-            else:
+            if not error:
                 self.progress.append(MACHINE.monotonic())
             history.writes.append(
                 Write(

@@ -1,12 +1,12 @@
 """Diagnoses for consumers that get no records or get them late, and similar healthy cases."""
 
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewPartitions
-from kafka import KafkaConsumer
+from kafka import KafkaAdminClient, KafkaConsumer
 
 pytestmark = pytest.mark.own_broker
 QUICK_HEARTBEATS = {"group.consumer.heartbeat.interval.ms": 30, "group.consumer.min.heartbeat.interval.ms": 30}
@@ -98,12 +98,14 @@ def test_missing_topic_is_reported_until_it_exists(kafka, app, topic, remedy):
     assert events_of(kafka, "unknown_topic")[0].ended
 
 
-def test_single_lookup_of_a_missing_topic_is_not_reported(kafka):
-    admin = AdminClient(kafka.client_config() | {"allow.auto.create.topics": False})
-    assert admin.list_topics("order", timeout=30).topics["order"].error
-    kafka.events()
-    kafka.clock.advance(seconds=6)
-    assert not events_of(kafka, "unknown_topic")
+def test_brief_lookups_of_a_missing_topic_are_not_reported(kafka):
+    # Not librdkafka: one of its background retries may arrive after the clock has advanced.
+    with closing(KafkaAdminClient(**kafka.client_kwargs())) as admin:
+        for _ in range(3):
+            assert admin.describe_topics(["order"])[0]["error_code"]
+        kafka.events()
+        kafka.clock.advance(seconds=6)
+        assert not events_of(kafka, "unknown_topic")
 
 
 def test_typo_that_auto_created_a_topic_is_reported(kafka, app):

@@ -198,7 +198,7 @@ def test_without_kafka(): pass
 def test_a_hanging_run_is_ended_and_surviving_threads_are_reported(run, pytester):
     pytester.makeini("[pytest]\npykbroker_env = SERVERS\ntimeout = 100\ntimeout_method = thread")
     module = f"""{PRELUDE}
-import threading, trio
+import asyncio, threading, trio
 from pykbroker.system.alarm import Alarm
 
 limits, after = [], Alarm.after
@@ -227,17 +227,32 @@ def test_hangs_in_trio(kafka):
         with after(limits[-1][0], 0.01):
             await trio.sleep_forever()
 
+@pytest.mark.asyncio
+@pytest.mark.kafka(mishap="write-unconfirmed")
+async def test_hangs_in_asyncio(kafka):
+    write(kafka)
+    try:
+        with after(limits[-1][0], 0.01):
+            await asyncio.Event().wait()
+    finally:
+        await asyncio.sleep(0)
+        print("the clients were closed")
+
 def test_trio_still_works():
     trio.run(trio.sleep, 0)
 """
-    result = run(module, "--kafka-shake", *NO_ASYNC)
-    result.assert_outcomes(failed=2, passed=1)
+    result = run(module, "--kafka-shake", "-p", "no:trio", "-p", "no:anyio", "-p", "no:hypothesispytest")
+    result.assert_outcomes(failed=3, passed=1)
     result.stdout.fnmatch_lines(
         [
             "Passes on a healthy Kafka, but failed 3 of 3 times under this mishap:",
             "E * the test hangs, so it was ended after *",
             "*_ test_hangs_in_trio _*",
             "*the test hangs, so it was ended after *",
+            "*_ test_hangs_in_asyncio _*",
+            "*the test hangs, so it was ended after *",
+            "*Captured stdout call*",
+            "the clients were closed",
             "*::test_hangs: warning: threads outlived a run and can reach the brokers of later runs*: poller. *",
         ]
     )

@@ -170,3 +170,21 @@ def test_unknown_schema(container):
             "* s ago  GET /schemas/ids/7: 404 *",
         ]
     )
+
+
+def test_damage_is_a_warning_unless_strict(run, pytester):
+    module = f"""{PRELUDE}
+@pytest.mark.kafka(topics=["audit"], shake_except=["write-unconfirmed topic=audit"])
+def test_duplicate(kafka):
+    write(kafka, retries=3)
+    producer = Producer(kafka.client_config())
+    producer.produce("audit", b"1")
+    producer.flush(30)
+"""
+    options = ("--kafka-shake", "--kafka-shake-report", "shake.json", *NO_ASYNC)
+    result = run(module, *options)
+    assert (result.ret, verdicts(pytester)) == (0, {"test_duplicate": "warned"})
+    result.stdout.fnmatch_lines(["*test_duplicate: warning: *", "kafka-shake: 1 test, 2 runs, *"])
+    result = run(module, "--kafka-shake-strict", *options)
+    assert (result.ret, verdicts(pytester)) == (1, {"test_duplicate": "broke"})
+    result.stdout.fnmatch_lines([f'To replay it: *"{MISHAP}")'])

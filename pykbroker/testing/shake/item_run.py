@@ -1,5 +1,6 @@
 """One run of a pytest test: its three phases and its time limit."""
 
+import asyncio
 import gc
 import inspect
 import re
@@ -20,6 +21,7 @@ from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.system.alarm import Alarm
 from pykbroker.testing.aio import AsyncFace, awaitable
+from pykbroker.testing.loop_thread import running_loop
 from pykbroker.testing.shake.run_brokers import RunBrokers
 from pykbroker.text.words import duration
 
@@ -38,6 +40,7 @@ class ItemRun:
         self.is_first = time_limit is None
         self._time_limit, self._stuck_after = time_limit, stuck_after
         self._is_ending_trio = self._is_hanging = False
+        self._task: asyncio.Task[Any] | None = None  # of an asyncio test, while it runs
         self._why_stuck: str | None = None
         self.alarm = Alarm(self._end, self._is_stuck)
         self._phase: Phase = "setup"
@@ -143,7 +146,7 @@ class ItemRun:
     def _settling_in_event_loop(self) -> Iterator[None]:
         """Makes an async test settle before it returns, because the tasks of its fixtures run only until then."""
         test = self.item.obj
-        if not (self.brokers.seen and inspect.iscoroutinefunction(test)):
+        if not ((self.brokers.seen or not self.is_first) and inspect.iscoroutinefunction(test)):
             yield
             return
 
@@ -151,12 +154,19 @@ class ItemRun:
         async def settled(*arguments: Any, **named: Any) -> Any:
             __tracebackhide__ = True
             settle = partial(awaitable(RunBrokers.settle), AsyncFace(self.brokers))
+            self._task = asyncio.current_task() if running_loop() == "asyncio" else None
             try:
                 result = await test(*arguments, **named)
+            except asyncio.CancelledError:
+                if self._is_hanging:
+                    self._fail_as_hanging()
+                raise
             except Exception:
                 if self.brokers.step is not None:
                     await settle()
                 raise
+            finally:
+                self._task = None
             await settle()
             return result
 
@@ -211,7 +221,11 @@ class ItemRun:
         if "pydevd" in sys.modules:  # the debugger of an IDE may be waiting at a breakpoint
             return
         self._is_hanging = True
-        if trio.lowlevel.in_trio_run() and trio.lowlevel.currently_ki_protected() and not self._is_ending_trio:
+        if (task := self._task) is not None:
+            # An exception in the loop would leave the test's task pending, and its clients open, during the teardown.
+            self._task = None
+            task.get_loop().call_soon_threadsafe(task.cancel)
+        elif trio.lowlevel.in_trio_run() and trio.lowlevel.currently_ki_protected() and not self._is_ending_trio:
             # An exception in Trio's scheduler would break all later Trio tests. One in a callback cancels every task.
             self._is_ending_trio = True
             trio.lowlevel.current_trio_token().run_sync_soon(self._fail_as_hanging)

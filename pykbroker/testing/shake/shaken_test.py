@@ -81,7 +81,6 @@ class ShakenTest:
             run.set_up_and_call()
             names_broker = any(map(broker_in, internals.arguments_of(item)))
             is_done = not (keeps_scopes or uses.started or uses.used() or marked.mishap)
-            is_done &= run.passed  # another plugin may run a failed test again
             run.tear_down(next_item if is_done else self._template.keeping(-1))
             self._is_torn_down = is_done
             self._finish(run)

@@ -53,7 +53,7 @@ def is_consumed(kafka):
     return True
 
 
-def passes(name, client, feed, *, has_bug):
+def passes(name, client, feed, *, has_bug, is_shaken=True):
     """Returns whether the service's ordinary test passes, and the mishap's state."""
     service, mishap, _ = CASES[name]
     done, polls, deadline = [], count(), monotonic() + TIMEOUT
@@ -67,7 +67,7 @@ def passes(name, client, feed, *, has_bug):
 
     heartbeats = {"group.consumer.heartbeat.interval.ms": 100, "group.consumer.min.heartbeat.interval.ms": 100}
     with KafkaBroker(settings=heartbeats) as kafka:
-        kafka.inject_mishap(mishap)
+        kafka.inject_mishap(mishap if is_shaken else "small-fetches topic=unused")
         feed(kafka)
         service(kafka, CLIENTS[client], is_stopping, done, has_bug=has_bug)
         return has_passed(), kafka.mishap_state()
@@ -80,6 +80,8 @@ class TestBugShapes:
         has_passed, state = passes(name, client, feed, has_bug=True)
         assert (state.reached, has_passed, state.has_reacted_correctly) == (True, False, False)
         assert state.excuse is None or feed is feed_with_a_client
+        if IS_COMPLETE:
+            assert passes(name, client, feed, has_bug=True, is_shaken=False)[0]
 
     @pytest.mark.parametrize("_round", ROUNDS)
     def test_the_correct_service_is_spared(self, name, client, feed, _round):

@@ -109,3 +109,13 @@ def test_a_failed_write_without_input_is_judged_by_what_the_program_reports(kafk
     assert not is_reported(state.text, state.excuse, "assert [] == ['a']")
     send(kafka, "bills", "a")
     assert kafka.mishap_state().has_reacted_correctly
+
+
+def test_a_storage_error_that_is_not_retried_must_leave_its_input_uncommitted(kafka):
+    kafka.inject_mishap("write-unconfirmed topic=bills")
+    fill(kafka, values="a")
+    with member(kafka) as consumer:
+        assert send(kafka, "bills", read(consumer, 1), acks=1, retries=0)
+        assert kafka.mishap_state().has_reacted_correctly
+        consumer.commit(asynchronous=False)
+    assert not kafka.mishap_state().has_reacted_correctly

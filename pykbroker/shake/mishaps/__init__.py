@@ -3,12 +3,12 @@
 A test first runs cleanly while its history is recorded. The history gives the mishaps to try, one in each further run.
 To add a mishap, write a subclass of Mishap that is named like its module, and add the mishap to NAMES.
 
-spec, text  a mishap with its options, and its text form
-mishap      the base class, a fault rule with a reason and a remedy
-writes      the base class of the mishaps that fail Produce requests
-delivery    the base class of the mishaps that hold records back from Fetch responses
+spec, text     a mishap with its options, and its text form
+mishap         the base class, a fault rule with a reason and a remedy
+writes         the base class of the mishaps that fail Produce requests
+delivery       the base class of the mishaps that hold records back from Fetch responses
 arrival_order  delivers the partitions of a topic in the order of their writes
-inputs      the base class of the mishaps that add to an input topic
+inputs         the base class of the mishaps that add to an input topic
 """
 
 NAMES = (

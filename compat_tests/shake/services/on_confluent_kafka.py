@@ -31,9 +31,10 @@ def messages(consumer, stopping):
             yield message
 
 
-def commit(consumer, message):
+def commit(consumer, *message):
+    """Commits the message, or without one the position in each partition."""
     try:
-        consumer.commit(message, asynchronous=False)
+        consumer.commit(*message, asynchronous=False)
     except KafkaException as error:
         if error.args[0].code() not in LOST_MEMBERSHIP:
             raise
@@ -73,11 +74,11 @@ def pack(settings, stopping):
     producer, parcel = producer_for(settings, {"enable.idempotence": True}), []
     with consumer_for(settings, "packing") as consumer:
         consumer.subscribe(["orders"], on_revoke=lambda *_: parcel.clear())
-        for last in messages(consumer, stopping):
-            parcel.append(int(last.value()))
+        for order in messages(consumer, stopping):
+            parcel.append(int(order.value()))
             if len(parcel) == 3:
                 write(producer, "parcels", json.dumps(parcel))
-                commit(consumer, last)
+                commit(consumer)
                 parcel.clear()
 
 

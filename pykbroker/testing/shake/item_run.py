@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial, wraps
 from math import inf
+from pathlib import Path
 from typing import Any, Literal
 
 import pytest
@@ -80,7 +81,7 @@ class ItemRun:
         crash = next(filter(None, map(_THREAD_CRASH.search, self.warnings)), None)
         if crash:
             return f"{crash[2]} at {crash[1]}"
-        return f"a hang of {self.item.nodeid}" if self._is_hanging else self._place
+        return self._place
 
     def watching(self) -> AbstractContextManager[None]:
         """Returns the context in which the time limit applies."""
@@ -157,9 +158,9 @@ class ItemRun:
             self._task = asyncio.current_task() if running_loop() == "asyncio" else None
             try:
                 result = await test(*arguments, **named)
-            except asyncio.CancelledError:
+            except asyncio.CancelledError as error:
                 if self._is_hanging:
-                    self._fail_as_hanging()
+                    raise pytest.fail.Exception(self._hanging).with_traceback(error.__traceback__) from None
                 raise
             except Exception:
                 if self.brokers.step is not None:
@@ -199,9 +200,19 @@ class ItemRun:
         self._phase, self._why_stuck = phase, None
         call = pytest.CallInfo[None].from_call(limited, phase, reraise=(pytest.exit.Exception, KeyboardInterrupt))
         report: pytest.TestReport = item.ihook.pytest_runtest_makereport(item=item, call=call)
-        if report.failed and call.excinfo and (crash := getattr(report.longrepr, "reprcrash", None)):
-            self._place = self._place or f"{call.excinfo.typename} at {crash.path}:{crash.lineno}"
+        if report.failed and call.excinfo and self._place is None:
+            if self._is_hanging:
+                self._place = f"a hang at {self._own_line(call.excinfo) or item.nodeid}"
+            elif crash := getattr(report.longrepr, "reprcrash", None):
+                self._place = f"{call.excinfo.typename} at {crash.path}:{crash.lineno}"
         return call, report
+
+    def _own_line(self, error: pytest.ExceptionInfo[BaseException]) -> str | None:
+        """Returns the innermost line of the project, because all hangs end in the same few lines of libraries."""
+        root, kit = str(self.item.config.rootpath), str(Path(__file__).parents[2])
+        places = [f"{entry.path}:{entry.lineno}" for entry in reversed(error.traceback)]
+        own = (each for each in places if each.startswith(root) and not each.startswith(kit))
+        return next((each for each in own if "site-packages" not in each), None)
 
     @property
     def _limit(self) -> float:
@@ -234,5 +245,9 @@ class ItemRun:
 
     def _fail_as_hanging(self) -> None:
         __tracebackhide__ = True
+        pytest.fail(self._hanging, pytrace=not self._is_ending_trio)
+
+    @property
+    def _hanging(self) -> str:
         when = f"early: {self._why_stuck}" if self._why_stuck else f"after {duration(self._limit)}"
-        pytest.fail(f"the test hangs, so it was ended {when}", pytrace=not self._is_ending_trio)
+        return f"the test hangs, so it was ended {when}"

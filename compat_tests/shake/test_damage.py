@@ -213,7 +213,7 @@ def test_a_failure_of_the_commit_of_close_is_excused(monkeypatch):
             return kafka.mishap_state() if mishap else method(shaken.take_baseline)(kafka)
 
     monkeypatch.setattr("pykbroker.shake.observation.history._CLOSE_SECONDS", SECONDS)
-    assert "that of close()" in read_and_close("evict-before-commit", read_and_close(None, None)).excuse
+    assert "that of close()" in read_and_close("evict-before-commit", read_and_close(None, None)).dismissal
 
 
 @pytest.mark.parametrize("commits", [False, True])

@@ -76,11 +76,12 @@ class _Trial(Generic[R]):
         self._usual_damage = {damage.kind for damage in clean.damage}
         self._reported_damage: dict[tuple[str, str], Origin] = {}  # by kind and advice
         self._own_causes: dict[Hashable, Origin] = {}
-        self._has_random_names = False
+        self._has_random_names = self._accepts_redelivery = False
         self._passes_again: bool | None = None  # the result of the last control run
 
     def steps(self, plans: Sequence[MishapPlan]) -> Generator[Step, R, Verdict[R]]:
         verdict = self._verdict
+        self._accepts_redelivery = any(plan.accepts_redelivery for plan in plans)
         if damage := self._damage_of(self._clean):
             self._add(self._warning, None, wording.damaged(damage, None), self._clean)
         todo = [
@@ -114,7 +115,10 @@ class _Trial(Generic[R]):
             self._has_random_names, mishap = True, numbered
             result = yield from self._run(mishap, f"{place} {with_broker(mishap, broker)}", broker)
         text, state = with_broker(mishap, broker), result.state
-        if state and state.reached and (result.passed or state.has_reacted_correctly):
+        is_redelivery = name_of(text) == "evict-after-commit" and state is not None and state.has_only_redelivered
+        if is_redelivery and self._accepts_redelivery:
+            self._verdict.reached += 1
+        elif state and state.reached and (result.passed or state.has_reacted_correctly):
             self._verdict.reached += 1
             if result.passed:
                 self._report_damage(text, state, result)
@@ -126,7 +130,7 @@ class _Trial(Generic[R]):
     def _confirm(self, mishap: str, broker: int, result: R, place: str) -> Generator[Step, R, None]:
         """Repeats a run that has failed, and adds a finding or says why the test is unstable."""
         text, failures, origin = with_broker(mishap, broker), 0, None
-        while (state := result.state) and state.reached and not _is_acceptable(result) and not state.is_only_late:
+        while (state := result.state) and state.reached and not _is_acceptable(result) and not _dismissal(state):
             failures += 1
             if (origin := self._origin_of(text, result)) or failures == FAILURES_NEEDED:
                 break
@@ -134,8 +138,8 @@ class _Trial(Generic[R]):
         if _is_acceptable(result):
             self._unstable(text, f"it failed {failures} of {failures + 1} times")
             return
-        if state and state.is_only_late:
-            self._unstable(text, "it failed, but the records were only late. Use the kit's waits or a longer timeout")
+        if state and (reason := _dismissal(state)):
+            self._unstable(text, f"it failed, but {reason}")
             return
         if not (origin and self._passes_again):
             control = yield from self._run(None, f"{place} checking without a mishap")
@@ -199,6 +203,12 @@ class _Trial(Generic[R]):
 
 def _is_acceptable(result: R) -> bool:
     return result.passed or bool(result.state and result.state.reached and result.state.has_reacted_correctly)
+
+
+def _dismissal(state: MishapState) -> str | None:
+    if state.is_only_late:
+        return "the records were only late. Use the kit's waits or a longer timeout"
+    return state.dismissal
 
 
 def _cause_of(result: R) -> Hashable | None:

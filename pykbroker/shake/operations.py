@@ -31,6 +31,8 @@ class MishapState(NamedTuple):
     a timeout of the test or its program explains a failure. `is_batch_cut`: a client's batch was
     delivered in parts, as if its records had been sent separately. Kafka itself never does that. `excuse` says why a
     failure is only a warning. `has_reacted_correctly`: the program did what it should, even if its test fails.
+    `dismissal` says why a failure says nothing about the program. `has_only_redelivered`: the broker saw duplicates and
+    no other damage.
     """
 
     text: str
@@ -45,6 +47,8 @@ class MishapState(NamedTuple):
     is_batch_cut: bool = False
     excuse: str | None = None
     has_reacted_correctly: bool = False
+    dismissal: str | None = None
+    has_only_redelivered: bool = False
 
 
 class ShakenRun:
@@ -106,6 +110,8 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
         is_batch_cut=mishap.is_batch_cut,
         excuse=mishap.excuse() or excuse,
         has_reacted_correctly=mishap.has_reacted_correctly(),
+        dismissal=blame.dismissal(mishap, run, damage) if run else None,
+        has_only_redelivered=run is not None and blame.has_only_redelivered(run, damage),
     )
 
 

@@ -18,12 +18,14 @@ class MishapPlan(NamedTuple):
     """`mishaps` are the texts to try, in order. `numbered` has the same ones with positions in place of all names.
 
     `not_shaken` says why no mishap can be tried. `left_out` says why single ones are missing.
+    `accepts_redelivery`: the test leaves out evict-before-commit, and so accepts the duplicates of evict-after-commit.
     """
 
     mishaps: list[str]
     not_shaken: str | None
     numbered: list[str]
     left_out: list[str]
+    accepts_redelivery: bool = False
 
 
 def kit_of(cluster: Cluster) -> LocalCluster:
@@ -69,7 +71,7 @@ async def plan_mishaps(
             plan.mishaps.append(named.text)
             plan.numbered.append(numbered.text)
     if plan.mishaps:
-        return plan
+        return plan._replace(accepts_redelivery=any(each.name == "evict-before-commit" for each in exceptions))
     return plan._replace(not_shaken="all its mishaps are left out" if has_any else "no mishap applies to its requests")
 
 

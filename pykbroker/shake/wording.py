@@ -28,7 +28,7 @@ def confirmed(failures: int, state: MishapState) -> list[str]:
 def repeated(mishap: str, state: MishapState, origin: Origin, test: str) -> list[str]:
     """Returns the lines for a failure whose cause has been explained before."""
     where = f"under {origin.mishap}" if origin.test == test else f"{origin.test} under {origin.mishap}"
-    return _indented(f"Failed under {mishap}, in the same way as {where}:", state.what, *state.records)
+    return _indented(f"Failed under {mishap}, in the same way as {where}:", state.what)
 
 
 def damaged(damage: Sequence[Damage], state: MishapState | None) -> list[str]:

@@ -33,7 +33,8 @@ def judged(
 
     P passes and F fails. In lower case, the run does not reach the mishap; u does not even use its topic. L fails
     although the records were only late, and C fails after a batch was cut. D passes with damage. E fails with an
-    excuse, and R although the program has reacted correctly. X and Y fail with one cause, Y with damage too.
+    excuse, and R although the program has reacted correctly. X and Y fail with one cause, Y with damage too. T fails
+    because of the test's own consumer, and A because records were delivered again.
     """
     letters, mishaps = list(script), []
 
@@ -43,6 +44,9 @@ def judged(
         state = MishapState(step.mishap, letter.isupper(), 0, "what", "why", "remedy", [], letter == "u", letter == "L")
         excuse = "it hit the test's own producer" if letter == "E" else None
         state = state._replace(is_batch_cut=letter == "C", excuse=excuse, has_reacted_correctly=letter == "R")
+        state = state._replace(
+            dismissal="it is the test's" if letter == "T" else None, has_only_redelivered=letter == "A"
+        )
         damage, cause = (TWICE,) if letter in "DY" else (), "KeyError" if letter in "XYE" else None
         return Run(letter in "PpuD", state if step.mishap else None, damage, cause)
 
@@ -53,6 +57,12 @@ def judged(
 
 def found(verdict: Verdict[Run]) -> list[tuple[str, str | None, bool]]:
     return [(finding.level, finding.mishap, finding.same_as is not None) for finding in verdict.findings]
+
+
+@pytest.mark.parametrize(("is_accepted", "script", "count"), [(True, "A", 0), (True, "FFFp", 1), (False, "AAAp", 1)])
+def test_leaving_out_evict_before_commit_accepts_the_duplicates_of_evict_after_commit(is_accepted, script, count):
+    plan = MishapPlan(["evict-after-commit"], None, ["evict-after-commit"], [], is_accepted)
+    assert len(judged(script, plan)[0].findings) == count
 
 
 def test_a_mishap_is_blamed_after_three_failures_and_a_pass_without_it():
@@ -66,6 +76,7 @@ def test_a_mishap_is_blamed_after_three_failures_and_a_pass_without_it():
     [
         ("FPP", "it failed 1 of 2 times"),
         ("LP", "it failed, but the records were only late"),
+        ("TP", "it failed, but it is the test's"),
         ("FFLP", "it failed, but the records were only late"),
         ("FFPP", "it failed 2 of 3 times"),
         ("FFpP", "it failed 2 of 3 times"),

@@ -7,7 +7,7 @@ from math import inf
 from pykbroker.admin.shaken_waits import ShakenWaits
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.shake.mishaps.mishap import Mishap
-from pykbroker.shake.observation.damage import AFTER_LEAVING, Damage
+from pykbroker.shake.observation.damage import AFTER_LEAVING, WRITTEN_TWICE, Damage
 from pykbroker.shake.observation.evidence import Evidence
 from pykbroker.shake.observation.findings import Findings
 from pykbroker.shake.observation.history import Commit, Start
@@ -83,24 +83,38 @@ def excuse(mishap: Mishap, run: Evidence, damage: Sequence[Damage]) -> str | Non
     The broker can tell that an exact count has failed only if the output is like the clean run's. Other
     effects of a program are hidden from it.
     """
-    if not damage and _has_stopped_at_refusal(run):
+    if damage:
+        return None
+    if _has_stopped_at_refusal(run):
         return "the program has not committed the input of the refused write, so a restart would make up for it"
-    if damage or not (mishap.evicted_groups and run.baseline):
-        return None
-    if _has_stopped(mishap) and all(_has_failed_to_close(run, group) for group in mishap.evicted_groups):
-        return "the commit that failed was probably that of close(), which a consumer cannot repeat"
-    if not run.outputs or any(
-        Counter(run.checksums(each)) != Counter(run.clean_topics.get(each)) for each in run.outputs
-    ):
-        return None
     services = [group for group in mishap.evicted_groups if group in run.service_groups]
-    if not services:
-        return "the removed consumer reads only output, so it probably belongs to the test"
-    if run.redelivered and not _has_stopped(mishap) and all(map(run.has_committed_all, services)):
+    has_recovered = bool(services) and not _has_stopped(mishap) and all(map(run.has_committed_all, services))
+    if has_recovered and run.redelivered and _has_clean_output(run):
         return (
             "the output is the same as in the clean run, so the test probably counts records that were delivered again"
         )
     return None
+
+
+def dismissal(mishap: Mishap, run: Evidence, damage: Sequence[Damage]) -> str | None:
+    """Returns why the failure of the test says nothing about the program."""
+    if damage or not (mishap.evicted_groups and run.baseline):
+        return None
+    if _has_stopped(mishap) and all(_has_failed_to_close(run, group) for group in mishap.evicted_groups):
+        return "the commit that failed was probably that of close(), which a consumer cannot repeat"
+    if _has_clean_output(run) and not set(mishap.evicted_groups) & set(run.service_groups):
+        return "the removed consumer reads only output, so it probably belongs to the test"
+    return None
+
+
+def has_only_redelivered(run: Evidence, damage: Sequence[Damage]) -> bool:
+    return bool(run.redelivered) and all(each.kind == WRITTEN_TWICE for each in damage)
+
+
+def _has_clean_output(run: Evidence) -> bool:
+    return bool(run.baseline and run.outputs) and all(
+        Counter(run.checksums(each)) == Counter(run.clean_topics.get(each)) for each in run.outputs
+    )
 
 
 def _has_failed_to_close(run: Evidence, group: str) -> bool:

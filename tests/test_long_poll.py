@@ -46,7 +46,10 @@ async def test_polls_of_an_idle_broker_expire_exactly_at_their_deadlines(autojum
 async def test_other_work_and_fetches_with_records_go_before_empty_fetches(mock_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
         polls = Polls(nursery)
-        empty = [polls.start(1) for _ in range(40)]
+        empty = []
+        for _ in range(40):
+            empty.append(polls.start(1))
+            await wait_all_tasks_blocked()  # Trio starts the tasks of one round in a random order
         with_records = polls.start(1, lambda: False)
         await wait_all_tasks_blocked()
         mock_clock.jump(1)

@@ -249,7 +249,6 @@ def test_a_broker_is_shaken_again_without_its_earlier_records():
 
 def test_a_run_is_stuck_only_after_its_mishap_is_over(monkeypatch):
     monkeypatch.setattr(shaken, "IDLE_SECONDS", 0)
-    monkeypatch.setattr(shaken, "GONE_SECONDS", 0)
     with KafkaBroker() as kafka:
         method(shaken.prepare_shaken_run)(kafka, "write-outage seconds=600")
         assert method(shaken.why_stuck)(kafka).startswith("no client is connected, and nothing was written")

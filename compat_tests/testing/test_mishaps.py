@@ -155,7 +155,7 @@ def test_records_count_as_only_late_until_the_test_uses_a_wait_of_the_kit(kafka,
     with member(kafka) as consumer:
         consumer.commit(consumer.poll(SECONDS), asynchronous=False)
         send(kafka, "bills", read(consumer, 1))
-    assert kafka.mishap_state().records == ["Group g has not committed offset 1 of orders."]
+    assert kafka.mishap_state().records == ["Group g has not committed the record at offset 1 of orders."]
     assert kafka.mishap_state().is_only_late
     assert "timeout of its own" in kafka.mishap_state().remedy
     kafka.wait_for_records("bills")
@@ -171,7 +171,7 @@ def test_an_outage_loses_the_records_of_a_producer_that_gives_up(kafka):
         consumer.commit(asynchronous=False)
     assert kafka.mishap_state().records == [
         "2 records for bills (key 'a', 'b') were rejected with NOT_ENOUGH_REPLICAS, and never written.",
-        "orders-0 offset 2 was committed, and nothing was written after it.",
+        "After that rejection, group g committed orders through the record at offset 1.",
     ]
 
 
@@ -191,7 +191,7 @@ def test_an_evicted_member_cannot_commit_and_gets_the_record_again(kafka, protoc
         assert read(consumer, 1) == "b"
         consumer.commit(asynchronous=False)
     assert kafka.mishap_state().records == [
-        "Group g got UNKNOWN_MEMBER_ID for its commit of orders-0 offset 2.",
+        "Group g got UNKNOWN_MEMBER_ID when it tried to commit orders through the record at offset 1.",
         "Offset 1 of orders was delivered twice to the same consumer.",
     ]
 
@@ -209,7 +209,7 @@ def test_an_evicted_member_cannot_commit_in_a_transaction(kafka):
                 [TopicPartition("orders", 0, 1)], consumer.consumer_group_metadata(), SECONDS
             )
         producer.abort_transaction(SECONDS)
-    assert "Group g has not committed offset 0 of orders." in kafka.mishap_state().records
+    assert "Group g has not committed the record at offset 0 of orders." in kafka.mishap_state().records
 
 
 async def test_settling_waits_until_the_evicted_group_has_committed(kafka, monkeypatch):

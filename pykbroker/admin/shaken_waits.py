@@ -22,6 +22,7 @@ class ShakenWaits:
         self.forgiven: dict[str, dict[TopicPartition, int]] = {}
         self.settle: Callable[[Cluster], Awaitable[None]] | None = None
         self.on_return: Callable[[], Awaitable[None]] | None = None  # called by settle(), also in the clean run
+        self.copies: Callable[[str], Awaitable[list[tuple[int, int]]]] | None = None  # see unexpected_copies()
 
 
 @operation(deprecated=True)
@@ -29,6 +30,16 @@ async def extra_wait_seconds(cluster: Cluster) -> float:
     """Returns how much longer each wait lasts because of use_shaken_waits(), or 0."""
     delay = mishap_delay(cluster)
     return 0.0 if delay is None else delay + RECOVERY_SECONDS
+
+
+@operation(public=False)
+async def unexpected_copies(cluster: Cluster, topic: str) -> list[tuple[int, int]]:
+    """Returns the partition and offset of each duplicate that a mishap has caused, while more records may follow.
+
+    A wait does not count them, because it would return before the last record that its test expects.
+    """
+    copies = cluster.part(ShakenWaits).copies
+    return await copies(topic) if copies else []
 
 
 def mishap_delay(cluster: Cluster) -> float | None:

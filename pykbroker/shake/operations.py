@@ -14,7 +14,7 @@ from pykbroker.shake.mishaps.mishap import Mishap
 from pykbroker.shake.mishaps.text import kind_of, parse
 from pykbroker.shake.observation import blame
 from pykbroker.shake.observation.baseline import Baseline
-from pykbroker.shake.observation.damage import damage_under_mishap
+from pykbroker.shake.observation.damage import damage_under_mishap, groups_that_left
 from pykbroker.shake.observation.evidence import Evidence
 from pykbroker.shake.observation.findings import Findings, findings
 from pykbroker.shake.observation.inspection import NOT_FOLLOWED, gather_evidence
@@ -80,7 +80,15 @@ async def inject_mishap(cluster: Cluster, text: str) -> MishapState:
     assert isinstance(mishap, Mishap)
     injected.mishap = mishap
     _watch(kit)
+    kit.part(ShakenWaits).copies = partial(_copies, injected, mishap)
     return _state(mishap, None)
+
+
+async def _copies(shaken: ShakenRun, mishap: Mishap, topic: str) -> list[tuple[int, int]]:
+    if mishap.what is None or not mishap.recorder.has_connections:
+        return []
+    run = await gather_evidence(mishap.recorder, shaken.baseline)
+    return [(record.partition, record.offset) for record in run.surplus(topic)] if run else []
 
 
 @operation(deprecated=True)
@@ -98,7 +106,7 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
     state = MishapState(mishap.spec.text, mishap.what is not None, mishap.seconds, what, mishap.why, "", [], False)
     if not state.reached:
         return state._replace(remedy=mishap.remedy, is_name_unused=mishap.is_name_unused)
-    found = findings(run) if run else Findings([NOT_FOLLOWED], [])
+    found = findings(run, groups_that_left(run, mishap.evicted_groups)) if run else Findings([NOT_FOLLOWED], [])
     damage = damage_under_mishap(run, mishap.evicted_groups) if run else []
     excuse = blame.excuse(mishap, run, damage) if run else None
     is_only_late = run is not None and blame.is_only_late(mishap, run, damage, found)

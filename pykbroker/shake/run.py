@@ -4,11 +4,21 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.registry import Faults
 from pykbroker.admin.groups import describe_groups
 from pykbroker.admin.operation import operation
-from pykbroker.admin.shaken_waits import ShakenWaits, settling
+from pykbroker.admin.shaken_waits import RECOVERY_SECONDS, ShakenWaits, settling
 from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.shake.mishaps.write_failed import NO_INPUT
 from pykbroker.shake.observation.baseline import Baseline, Stay
 from pykbroker.shake.observation.clean_run import damage_in_clean_run
-from pykbroker.shake.observation.damage import LEFT_GROUP, NEVER_WRITTEN, Damage, damage_under_mishap
+from pykbroker.shake.observation.damage import (
+    LEFT_GROUP,
+    NEVER_WRITTEN,
+    UNREPORTED_LOSS,
+    Damage,
+    damage_under_mishap,
+    lost_output,
+    unreported_loss,
+)
+from pykbroker.shake.observation.early_commits import early_commits
 from pykbroker.shake.observation.inspection import NOT_FOLLOWED, gather_evidence
 from pykbroker.shake.observation.recorder import Recorder
 from pykbroker.shake.observation.settling import absent_groups, wait_for_clients
@@ -21,8 +31,8 @@ from pykbroker.shake.operations import (
 from pykbroker.shake.plan import kit_of
 from pykbroker.text import words
 
-IDLE_SECONDS = 8.0  # longer than the intervals of automatic commits and of heartbeats
-GONE_SECONDS = 4.0
+# A test's own deadline gives a better message. The usual one is 10 s, and the kit's waits add RECOVERY_SECONDS.
+IDLE_SECONDS = 11.0 + RECOVERY_SECONDS
 
 
 def _recorder(cluster: Cluster) -> Recorder:
@@ -74,15 +84,19 @@ async def find_damage(cluster: Cluster) -> list[Damage]:
     if (mishap := shaken.mishap) is None:
         if recorder.has_faults or recorder.has_changed_brokers or recorder.has_advanced_clock:
             return []  # The test expects whatever its own faults cause.
-    elif mishap.what is None or mishap.excuse():
+    elif mishap.what is None or mishap.excuse() not in (None, NO_INPUT):
         return []
     if (run := await gather_evidence(recorder, shaken.baseline)) is None:
         return [Damage("not-checked", NOT_FOLLOWED, "Only the test's own assertions were checked.")]
     if mishap is None:
         return damage_in_clean_run(run)
+    if mishap.excuse():
+        return [] if mishap.has_reacted_correctly() else unreported_loss(run)
     damage = damage_under_mishap(run, mishap.evicted_groups)
+    if not lost_output(run):
+        damage += [*unreported_loss(run), *early_commits(run)]
     # A program that reports an error may stop, and need not write the record again.
-    allowed = (LEFT_GROUP, NEVER_WRITTEN) if mishap.has_reacted_correctly() else ()
+    allowed = (LEFT_GROUP, NEVER_WRITTEN, UNREPORTED_LOSS) if mishap.has_reacted_correctly() else ()
     return [each for each in damage if each.kind not in allowed]
 
 
@@ -92,7 +106,7 @@ async def why_stuck(cluster: Cluster) -> str | None:
     recorder, mishap = _recorder(cluster), cluster.part(ShakenRun).mishap
     over_at = mishap.reached_at + mishap.seconds if mishap and mishap.what else 0.0
     seconds = MACHINE.monotonic() - max(over_at, recorder.active_at)
-    if seconds < (IDLE_SECONDS if recorder.has_connections else GONE_SECONDS):
+    if seconds < IDLE_SECONDS:
         return None
     idle = f"nothing was written, delivered or committed for {words.duration(seconds)}"
     if not recorder.has_connections:

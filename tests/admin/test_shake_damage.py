@@ -7,9 +7,11 @@ import pytest
 from pykbroker.ids import TopicPartition
 from pykbroker.record.builder import build_batch
 from pykbroker.serde.record import Record
+from pykbroker.shake.mishaps.write_failed import unless_reported
 from pykbroker.shake.observation.baseline import Baseline, Stay, by_current_name
 from pykbroker.shake.observation.clean_run import damage_in_clean_run
-from pykbroker.shake.observation.damage import damage_under_mishap
+from pykbroker.shake.observation.damage import damage_under_mishap, unreported_loss
+from pykbroker.shake.observation.early_commits import early_commits
 from pykbroker.shake.observation.evidence import Evidence, Stored
 from pykbroker.shake.observation.findings import findings
 from pykbroker.shake.observation.history import Attendance, Commit, Delivery, History, Start, Write, note_use
@@ -174,6 +176,70 @@ def test_records_that_differ_only_in_headers_are_not_copies():
     assert findings(evidence(f"{script} x/19? x/19")).damage == [
         "Offsets 19 and 20 of bills have the same key, value and headers, written twice."
     ]
+
+
+@pytest.mark.parametrize(
+    ("script", "clean", "is_early"),
+    [
+        pytest.param("@0 0-3 b c2 a c c3", None, True, id="past a record in flight"),
+        pytest.param("@0 0-3 y c2 x c1 z c3", None, True, id="other values, and the commit is taken back"),
+        pytest.param("@0 0-3 a! c c3 a b", CLEAN, True, id="only a mishap makes it show"),
+        pytest.param("@0 0-3 b a c2 c c3", CLEAN, False, id="waits for the record in flight"),
+        pytest.param("@0 0-3 a b c @0 0-3 c3 a b c", CLEAN, False, id="only copies are late"),
+        pytest.param("@0 0-3 a b c c3 c1", CLEAN, False, id="a late retry of a commit"),
+        pytest.param("@0 0-3 c1 b c2 c x c3", None, False, id="one input gives nothing, and one gives two"),
+        pytest.param("@0 0-3 t2 a b c t3", None, False, id="in a transaction"),
+    ],
+)
+def test_a_commit_that_is_ahead_of_the_output(script, clean, is_early):
+    assert kinds(early_commits(evidence(script, clean))) == ("output-after-commit" if is_early else "")
+
+
+@pytest.mark.parametrize(
+    ("script", "clean", "is_lost"),
+    [
+        pytest.param("a!", "a", True, id="the only write"),
+        pytest.param("a b!", "a b", True, id="the last write"),
+        pytest.param("a b!", None, True, id="in a replay"),
+        pytest.param("a b! b", "a b", False, id="sent again"),
+        pytest.param("@0 0-3 a c1 b!", CLEAN, False, id="its input is uncommitted"),
+    ],
+)
+def test_a_refused_record_without_input(script, clean, is_lost):
+    assert kinds(unreported_loss(evidence(script, clean))) == ("unreported-loss" if is_lost else "")
+
+
+@pytest.mark.parametrize(
+    ("output", "is_named"),
+    [
+        ("", False),
+        ("delivery failed: Unknown broker error", True),
+        ("ERROR    shop:shop.py:3 lost: UnknownError", True),
+        ("ERROR    asyncio:base_events.py:1 Future exception was never retrieved\nUnknownError", False),
+        ("%3|1.0|MSGFAIL|rdkafka#producer-1| Unknown broker error", False),
+    ],
+)
+def test_only_the_program_itself_can_report_a_refused_record(output, is_named):
+    run = evidence("a!")
+    run.history.writes[0] = run.history.writes[0]._replace(error="UNKNOWN_SERVER_ERROR")
+    assert kinds(unless_reported(unreported_loss(run), output)) == ("" if is_named else "unreported-loss")
+
+
+def test_a_sentence_about_a_commit_names_the_last_record_that_it_covers():
+    run = evidence("@0 0-3 a! b c c3", CLEAN)
+    run.history.commits = run.history.moves
+    assert "After that rejection, group g committed orders through the record at offset 2." in findings(run).damage
+
+
+def test_what_a_group_has_not_committed_is_said_once():
+    run = evidence("@0 0-3 c2")
+    run.history.commits, run.history.groups = run.history.moves, ["g"]
+    assert findings(run).unfinished == ["Group g has not committed the record at offset 2 of orders."]
+    assert findings(run, ["g"]).unfinished == []
+
+
+def test_only_copies_beyond_those_of_the_clean_run_are_surplus():
+    assert [each.offset for each in evidence("@0 0-3 a? a b b b", "@0 0-3 a b b").surplus("bills")] == [1, 4]
 
 
 def test_random_names_are_paired_in_order_of_use():

@@ -246,11 +246,11 @@ def test_trio_still_works():
     result.stdout.fnmatch_lines(
         [
             "Passes on a healthy Kafka, but failed 3 of 3 times under this mishap:",
-            "E * the test hangs, so it was ended after *",
+            "E * the run was ended at its time limit of *",
             "*_ test_hangs_in_trio _*",
-            "*the test hangs, so it was ended after *",
+            "*the run was ended at its time limit of *",
             "*_ test_hangs_in_asyncio _*",
-            "*the test hangs, so it was ended after *",
+            "*the run was ended at its time limit of *",
             "*Captured stdout call*",
             "the clients were closed",
             "*::test_hangs: warning: threads outlived a run and can reach the brokers of later runs*: poller. *",

@@ -41,3 +41,24 @@ def test_wait_for_records_includes_records_that_arrive_while_clients_settle(shak
     shaken.use_shaken_waits()
     shaken.produce("bills", b"first")
     assert [record.value for record in shaken.wait_for_records("bills", 1, where)] == [b"first", b"late"]
+
+
+@pytest.mark.parametrize("where", [None, lambda record: record.value != b"other"])
+def test_a_duplicate_does_not_complete_the_count_of_a_wait(monkeypatch, where):
+    calls = []
+
+    async def settle(cluster):
+        async def copies(topic):
+            calls.append(topic)
+            if len(calls) == 1:  # only a wait that goes on can see this record
+                await OPERATIONS["produce"](cluster, topic, b"slow")
+            return [(0, 1)]
+
+        cluster.part(shaken_waits.ShakenWaits).copies = copies
+
+    monkeypatch.setattr(operations, "settle_after_mishap", settle)
+    with KafkaBroker() as kafka:
+        kafka.use_shaken_waits()
+        for _ in range(2):
+            kafka.produce("bills", b"fast")
+        assert [record.value for record in kafka.wait_for_records("bills", 2, where)] == [b"fast", b"fast", b"slow"]

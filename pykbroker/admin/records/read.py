@@ -10,7 +10,7 @@ from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records.reader import ABORTED, PartitionReader
 from pykbroker.admin.records.scanner import MAX_PIECE_WORK, Scanner
-from pykbroker.admin.shaken_waits import extended, settle
+from pykbroker.admin.shaken_waits import extended, settle, unexpected_copies
 from pykbroker.admin.topics import PartitionChoices, no_such_topic
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
@@ -185,8 +185,18 @@ async def wait_for_records(cluster: Cluster, topic: str, count: int = 1, timeout
         hidden = await TopicReader(cluster, topic, committed=False).catch_up() - present
         return f"{problem}; {hidden} more are aborted or wait for the end of a transaction" if hidden > 0 else problem
 
+    async def has_originals() -> bool | None:
+        present = await reader.catch_up()
+        copies = len(await unexpected_copies(cluster, topic))
+        return not copies or present - copies >= count or None
+
     found = await cluster.wait(find, missing, await extended(cluster, timeout))
-    return (await find() or found) if await settle(cluster) else found
+    if not await settle(cluster):
+        return found
+    if count and not await has_originals():
+        await cluster.within(timeout, has_originals)
+        await settle(cluster)
+    return await find() or found
 
 
 @operation

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pykbroker.cli.run.kits import ShakenKit, ShakenKits
 from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.shake.judge import stuck_after, time_limit
-from pykbroker.shake.mishaps.write_failed import is_reported
+from pykbroker.shake.mishaps.write_failed import is_reported, unless_reported
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.system.foreground import Unattended
@@ -42,11 +42,16 @@ class Run(NamedTuple):
         return "\n".join([str(self.outcome.exit_code), *(_VARYING.sub("#", line) for line in lines)])
 
     @property
+    def error(self) -> str | None:
+        lines = self.output.strip().splitlines()
+        return f"the command {self.ending}" + (f", and its last line was: {lines[-1].strip()}" if lines else "")
+
+    @property
     def ending(self) -> str:
         if not self.outcome.has_timed_out:
             return f"exited with code {self.outcome.exit_code}"
-        reason = f": {self.stuck.rstrip('.')}" if self.stuck else ""
-        return f"hung, and was ended after {duration(self.outcome.seconds)}{reason}"
+        reason = f"no client made progress: {self.stuck.rstrip('.')}" if self.stuck else "it reached its time limit"
+        return f"was ended after {duration(self.outcome.seconds)}, because {reason}"
 
     def seen_by(self, kit: ShakenKit | None) -> "Run":
         if kit is None:
@@ -54,7 +59,7 @@ class Run(NamedTuple):
         state = kit.state
         if state and is_reported(state.text, state.excuse, self.output):
             state = state._replace(has_reacted_correctly=True)
-        return self._replace(state=state, damage=kit.damage)
+        return self._replace(state=state, damage=unless_reported(kit.damage, self.output))
 
 
 def run_unattended(command: Sequence[str], setup: Setup, kits: ShakenKits, clean_seconds: float) -> Run:

@@ -4,22 +4,14 @@ from collections.abc import Iterator
 
 from pykbroker.ids import TopicPartition
 from pykbroker.shake.observation.damage import Damage, damage_of
+from pykbroker.shake.observation.early_commits import early_commits
 from pykbroker.shake.observation.evidence import Evidence, partition_of
-from pykbroker.shake.observation.findings import were
-from pykbroker.shake.observation.history import Commit
 from pykbroker.text import words
 
 
 def damage_in_clean_run(run: Evidence) -> list[Damage]:
     one_short = "Commit the offset of the next record to read, which is the last processed offset plus one."
-    too_early = (
-        "A crash between the two loses that output, unless the program has stored it elsewhere. Commit only after the "
-        "output was written. With automatic commits, store an offset only then."
-    )
-    return [
-        *damage_of("commit-one-short", _short_commits(run), one_short),
-        *damage_of("output-after-commit", _late_output(run), too_early),
-    ]
+    return [*damage_of("commit-one-short", _short_commits(run), one_short), *early_commits(run, is_clean=True)]
 
 
 def _short_commits(run: Evidence) -> Iterator[str]:
@@ -39,12 +31,8 @@ def _short_commits(run: Evidence) -> Iterator[str]:
                 )
 
 
-def _moves(run: Evidence, group: str, partition: TopicPartition) -> list[Commit]:
-    return [move for move in run.history.moves if move.group == group and partition in move.offsets]
-
-
 def _ends_at_last_record(run: Evidence, group: str, partition: TopicPartition) -> bool:
-    last, moves = max(run.readable[partition]), _moves(run, group, partition)
+    last, moves = max(run.readable[partition]), run.moves(group, partition)
     if not moves or run.offsets.get(group, {}).get(partition) != last:
         return False
     earlier = (each for each in run.history.deliveries if each.partition == partition and each.tick < moves[-1].tick)
@@ -54,7 +42,7 @@ def _ends_at_last_record(run: Evidence, group: str, partition: TopicPartition) -
 def _names_records(run: Evidence, group: str, partition: TopicPartition) -> bool:
     """Returns whether the group has committed the offset of its first record, or twice that of a response's last."""
     deliveries = [each for each in run.history.deliveries if each.partition == partition]
-    moves = [move for move in _moves(run, group, partition) if move.tick > deliveries[0].tick]
+    moves = [move for move in run.moves(group, partition) if move.tick > deliveries[0].tick]
     offsets = [move.offsets[partition] for move in moves]
     ends = {each.end for each in deliveries}
     is_each_last = len(offsets) > 1 and all(offset + 1 in ends and offset not in ends for offset in offsets)
@@ -63,7 +51,7 @@ def _names_records(run: Evidence, group: str, partition: TopicPartition) -> bool
 
 def _has_processed_last(run: Evidence, group: str, partition: TopicPartition) -> bool:
     """Returns whether each input record had its output when the group sent its last commit."""
-    tick, inputs = _moves(run, group, partition)[-1].tick, run.stored[partition.topic].committed
+    tick, inputs = run.moves(group, partition)[-1].tick, run.stored[partition.topic].committed
     *_, last = (record for record in inputs if partition_of(record) == partition)
     for topic in run.outputs:
         writes = run.history.accepted_writes(topic)
@@ -71,30 +59,3 @@ def _has_processed_last(run: Evidence, group: str, partition: TopicPartition) ->
             # Two outputs could both belong to the first of two records.
             return len(inputs) != 2 or bool(last.value and last.value in (written[-1].value or b""))
     return False
-
-
-def _late_output(run: Evidence) -> Iterator[str]:
-    for topic in run.outputs:
-        if (commit := _commit_of_all(run, topic)) is None:
-            continue
-        # With acks=0, the broker may get a write after a commit that was sent later.
-        late = [write for write in run.history.accepted_writes(topic) if write.tick > commit.tick and write.acks]
-        if count := sum(write.record_count for write in late):
-            records = f"{words.count(count, 'record')} {were(count)} written to {topic}"
-            yield f"{records} after group {words.name(commit.group)} had committed all its input."
-
-
-def _commit_of_all(run: Evidence, output: str) -> Commit | None:
-    """Returns the commit after which no record that could cause this output was left uncommitted."""
-    sources = {each for each in list(run.deliveries) if each.topic != output and run.delivered(each)}
-    covering = []
-    for partition in sources:
-        last = max(run.readable[partition])
-        groups = [group for group, partitions in run.partitions_by_group.items() if partition in partitions]
-        for group in groups or [""]:
-            moves = (move for move in _moves(run, group, partition) if move.offsets[partition] > last)
-            # The offsets of a transaction count only together with its output.
-            if (move := next(moves, None)) is None or move.is_transactional:
-                return None
-            covering.append(move)
-    return max(covering, key=lambda move: move.tick, default=None)

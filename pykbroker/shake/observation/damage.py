@@ -14,7 +14,7 @@ from pykbroker.shake.observation.findings import (
 from pykbroker.text import words
 
 WRITTEN_TWICE, NEVER_WRITTEN, COMMITTED_UNWRITTEN = "written-twice", "never-written", "committed-unwritten"
-LEFT_GROUP, SKIPPED_INPUT = "left-group", "skipped-input"
+LEFT_GROUP, SKIPPED_INPUT, UNREPORTED_LOSS = "left-group", "skipped-input", "unreported-loss"
 ABSENT_SECONDS = 3.0  # A consumer that is away for this much longer than in the clean run was not closed by the test.
 AFTER_RETRY = "Enable idempotence in the producer and leave retries to it, or let the consumers accept duplicates."
 AFTER_REDELIVERY = (
@@ -98,6 +98,14 @@ def lost_output(run: Evidence) -> list[Damage]:
     return damage + damage_of(NEVER_WRITTEN, about_refused(gaps), "Let the producer retry, and check delivery reports.")
 
 
+def unreported_loss(run: Evidence) -> list[Damage]:
+    """Returns the refused records that no uncommitted input would bring back. Only an error report excuses them."""
+    has_input = set(run.outputs) if run.service_groups else set()
+    lost = (sent for sent in _given_up(run) if sent.write.partition.topic not in has_input)
+    advice = "Check each delivery report, also that of the last write. Write the record again, or report the error."
+    return damage_of(UNREPORTED_LOSS, about_refused(lost), advice)
+
+
 def _given_up(run: Evidence) -> list[Sent]:
     """Returns the refused records that no other record has replaced, in their topic or in a dead-letter topic."""
 
@@ -134,9 +142,9 @@ def _commit_of(run: Evidence, sent: Sent) -> str | None:
         is_ahead = run.is_one_to_one(topic) and committed > len(run.checksums(topic))
         if is_open and not is_ahead:
             return None
-        done[group] = [f"{each} offset {offsets[each]}" for each in partitions if each in offsets]
+        done[group] = [run.covered_by(each, offsets[each]) for each in partitions if each in offsets]
     texts = (
-        f"Group {words.name(group)} has committed {', '.join(at)} all the same." for group, at in done.items() if at
+        f"Nevertheless, group {words.name(group)} has committed {', '.join(at)}." for group, at in done.items() if at
     )
     return next(texts, None)
 
@@ -167,15 +175,21 @@ def _overtaken(run: Evidence, refused: list[Sent]) -> list[Sent]:
 
 def _left_group(run: Evidence, evicted_groups: Collection[str]) -> list[Damage]:
     def texts(group: str) -> Iterator[str]:
-        left = [run.at(each, offsets) for each in run.inputs_of(group) if (offsets := run.uncommitted(group, each))]
+        left = [
+            run.records_at(each, offsets) for each in run.inputs_of(group) if (offsets := run.uncommitted(group, each))
+        ]
         if left:
             yield (
                 f"The consumer of group {words.name(group)} left the group and did not return, without having "
                 f"committed {' and '.join(left[:2])}{' and more' if left[2:] else ''}."
             )
 
-    groups = [group for group in run.service_groups if _has_left_by_itself(run, group, group in evicted_groups)]
+    groups = groups_that_left(run, evicted_groups)
     return damage_of(LEFT_GROUP, (text for group in groups for text in texts(group)), AFTER_LEAVING)
+
+
+def groups_that_left(run: Evidence, evicted_groups: Collection[str]) -> list[str]:
+    return [group for group in run.service_groups if _has_left_by_itself(run, group, group in evicted_groups)]
 
 
 def _has_left_by_itself(run: Evidence, group: str, is_evicted: bool) -> bool:

@@ -1,7 +1,7 @@
 """All that is known about a run: its history, what the logs and groups have stored, and the clean run."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple
@@ -11,7 +11,7 @@ from pykbroker.ids import TopicPartition
 from pykbroker.record.reader import iterate_records
 from pykbroker.serde.record import Record
 from pykbroker.shake.observation.baseline import Baseline, Stay, by_current_name, checksum
-from pykbroker.shake.observation.history import History, Write
+from pykbroker.shake.observation.history import Commit, History, Write
 
 Content = tuple[bytes | None, bytes | None]  # key and value
 _MAX_RANGES = 4
@@ -124,6 +124,9 @@ class Evidence:
         """The groups that read input. A group that reads only output usually belongs to the test."""
         return [group for group in self.partitions_by_group if self.inputs_of(group)]
 
+    def moves(self, group: str, partition: TopicPartition) -> list[Commit]:
+        return [move for move in self.history.moves if move.group == group and partition in move.offsets]
+
     def uncommitted(self, group: str, partition: TopicPartition) -> list[int]:
         """Returns the offsets of the records that the group would read if it started now."""
         committed = self.offsets.get(group, {}).get(partition, 0)
@@ -189,10 +192,28 @@ class Evidence:
         most = max(clean.values(), default=1)  # for values with random parts
         return [records for records in equal.values() if len(records) > clean.get(checksum(records[0]), most)]
 
+    def surplus(self, topic: str) -> list[Record]:
+        """Returns the copies that the topic would not have without the mishap."""
+        clean = Counter(self.clean_topics.get(topic, ()))
+        return [record for each in self.copies(topic) for record in each[clean[checksum(each[0])] or 1 :]]
+
     def at(self, partition: TopicPartition, offsets: Iterable[int]) -> str:
         """Returns "offsets 1 and 2 of bills". The partition is named only if the topic has several."""
+        return f"{_offsets(offsets)} of {self._name(partition)}"
+
+    def records_at(self, partition: TopicPartition, offsets: Collection[int]) -> str:
+        """Is for sentences about commits, where a bare offset could also mean the position after a record."""
+        return f"the record{'' if len(offsets) == 1 else 's'} at {self.at(partition, offsets)}"
+
+    def covered_by(self, partition: TopicPartition, position: int) -> str:
+        """Returns what a commit of this position covers."""
+        last = max((offset for offset in self.readable.get(partition, ()) if offset < position), default=None)
+        name = self._name(partition)
+        return f"{name} up to position {position}" if last is None else f"{name} through the record at offset {last}"
+
+    def _name(self, partition: TopicPartition) -> str:
         topic = self.stored.get(partition.topic)
-        return f"{_offsets(offsets)} of {partition.topic if topic and topic.partitions == 1 else partition}"
+        return partition.topic if topic and topic.partitions == 1 else str(partition)
 
     def places(self, records: Iterable[Record]) -> str:
         places: dict[TopicPartition, list[int]] = defaultdict(list)

@@ -1,7 +1,7 @@
 """Says what happened to the records of a run. Each sentence is a fact that the history or the logs show."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import NamedTuple
 
@@ -20,7 +20,8 @@ class Findings(NamedTuple):
     unfinished: list[str]
 
 
-def findings(run: Evidence) -> Findings:
+def findings(run: Evidence, left_groups: Collection[str] = ()) -> Findings:
+    """The warning about `left_groups` says already what they have not committed."""
     damage = sentences(
         about_copies(run, [records for topic in run.stored for records in run.copies(topic)]),
         reordered(run),
@@ -31,7 +32,7 @@ def findings(run: Evidence) -> Findings:
         _rejected_commits(run),
         _delivered_again(run),
     )
-    return Findings(damage, sentences(_never_delivered(run), _left_uncommitted(run)))
+    return Findings(damage, sentences(_never_delivered(run), _left_uncommitted(run, left_groups)))
 
 
 def sentences(*kinds: Iterator[str]) -> list[str]:
@@ -105,7 +106,7 @@ def _committed_after_loss(run: Evidence) -> Iterator[str]:
         commits = [commit for commit in run.history.accepted_commits(group) if commit.tick > since]
         for partition, offset in run.offsets.get(group, {}).items():
             if any(commit.offsets.get(partition) == offset for commit in commits):
-                yield f"{partition} offset {offset} was committed, and nothing was written after it."
+                yield f"After that rejection, group {words.name(group)} committed {run.covered_by(partition, offset)}."
 
 
 def _about_uncommitted(run: Evidence, records: Iterable[Record], ending: str) -> Iterator[str]:
@@ -134,7 +135,8 @@ def uncommitted_delivered(run: Evidence) -> Iterator[str]:
 
 def _rejected_commits(run: Evidence) -> Iterator[str]:
     texts = (
-        f"Group {words.name(commit.group)} got {commit.error} for its commit of {partition} offset {offset}."
+        f"Group {words.name(commit.group)} got {commit.error} when it tried to commit "
+        f"{run.covered_by(partition, offset)}."
         for commit in run.history.commits
         if commit.error
         for partition, offset in commit.offsets.items()
@@ -157,12 +159,12 @@ def _never_delivered(run: Evidence) -> Iterator[str]:
             yield sentence(f"{run.at(partition, offsets)} {were(len(offsets))} never delivered")
 
 
-def _left_uncommitted(run: Evidence) -> Iterator[str]:
-    for group in run.history.groups:
+def _left_uncommitted(run: Evidence, left_groups: Collection[str]) -> Iterator[str]:
+    for group in (group for group in run.history.groups if group not in left_groups):
         commits = (commit for commit in run.history.commits if commit.group == group)
         for partition in dict.fromkeys(partition for commit in commits for partition in commit.offsets):
             if left := run.delivered(partition).intersection(run.uncommitted(group, partition)):
-                yield f"Group {words.name(group)} has not committed {run.at(partition, left)}."
+                yield f"Group {words.name(group)} has not committed {run.records_at(partition, left)}."
 
 
 def sentence(text: str) -> str:

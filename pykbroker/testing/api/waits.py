@@ -51,6 +51,10 @@ class WaitMethods(Face):
                     settled = self._wait(read.wait_for_records, topic, 0, 0)
                     late = [record for record in settled if record.offset >= offsets.get(record.partition, 0)]
                     found += filter(is_match, with_schemas(self._call, late))
+                    offsets |= {record.partition: record.offset + 1 for record in late}
+                    copies = set(map(tuple, self._call(shaken_waits.unexpected_copies, topic)))
+                    if left and sum((record.partition, record.offset) not in copies for record in found) < count:
+                        continue
                 for notice in notices():
                     warnings.warn(f"where={where!r}: {notice}", stacklevel=2)
                 return found

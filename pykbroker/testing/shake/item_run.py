@@ -17,7 +17,7 @@ import pytest
 import trio
 
 from pykbroker.admin import shaken_waits
-from pykbroker.shake.mishaps.write_failed import is_reported
+from pykbroker.shake.mishaps.write_failed import is_reported, unless_reported
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.system.alarm import Alarm
@@ -73,7 +73,8 @@ class ItemRun:
 
     @property
     def damage(self) -> list[Damage]:
-        return [damage for seen in self.brokers.seen for damage in seen.damage]
+        output = "\n\n".join(text for report in self.reports.values() for _, text in report.sections)
+        return unless_reported((damage for seen in self.brokers.seen for damage in seen.damage), output)
 
     @property
     def cause(self) -> str | None:
@@ -82,6 +83,11 @@ class ItemRun:
         if crash:
             return f"{crash[2]} at {crash[1]}"
         return self._place
+
+    @property
+    def error(self) -> str | None:
+        crash = getattr(self.failure.longrepr if self.failure else None, "reprcrash", None)
+        return crash.message.splitlines()[0] if crash and crash.message else None
 
     def watching(self) -> AbstractContextManager[None]:
         """Returns the context in which the time limit applies."""
@@ -249,5 +255,6 @@ class ItemRun:
 
     @property
     def _hanging(self) -> str:
-        when = f"early: {self._why_stuck}" if self._why_stuck else f"after {duration(self._limit)}"
-        return f"the test hangs, so it was ended {when}"
+        if self._why_stuck:
+            return f"the run was ended because no client made progress: {self._why_stuck}"
+        return f"the run was ended at its time limit of {duration(self._limit)}"

@@ -35,6 +35,11 @@ _SHAKER: pytest.StashKey[Shaker] = _new_key()
 SHAKE_HELP = "run each passing test that uses a broker again, once for each mishap that Kafka may cause"
 SHAKE_OPTIONS: dict[str, dict[str, Any]] = {
     "--kafka-shake-strict": {"action": "store_true", "help": "turn the warnings of --kafka-shake into failures"},
+    "--kafka-shake-except": {
+        "action": "append",
+        "metavar": "NAME",
+        "help": 'leave this mishap out of --kafka-shake, or a part, as in "write-outage topic=audit"; may be repeated',
+    },
     "--kafka-shake-also": {
         "action": "append",
         "metavar": "NAME",

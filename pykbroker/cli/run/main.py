@@ -3,6 +3,7 @@
 import re
 import sys
 from argparse import REMAINDER, ArgumentTypeError, Namespace
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -228,27 +229,20 @@ def _mishap(text: str) -> str:
 
 
 def _left_out(text: str) -> list[str]:
-    entries = _entries(text)
-    _check_selection(entries, [])
-    return entries
+    from pykbroker.shake.mishaps.text import read_left_out
+
+    return _selection(read_left_out, text)
 
 
 def _added(text: str) -> list[str]:
-    entries = _entries(text)
-    _check_selection([], entries)
-    return entries
+    from pykbroker.shake.mishaps.text import read_added
+
+    return _selection(read_added, text)
 
 
-def _entries(text: str) -> list[str]:
-    """Splits at the commas that are outside quotes."""
-    return [entry.strip() for entry in re.split(r""",(?=(?:[^'"]|'[^']*'|"[^"]*")*$)""", text)]
-
-
-def _check_selection(leave_out: list[str], also: list[str]) -> None:
-    from pykbroker.shake.mishaps.text import check_selection
-
+def _selection(read: Callable[[list[str]], list[str]], text: str) -> list[str]:
     try:
-        check_selection(leave_out, also)
+        return read([text])
     except ValueError as error:
         raise ArgumentTypeError(str(error)) from None
 

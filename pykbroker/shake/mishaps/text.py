@@ -30,6 +30,23 @@ def check_selection(leave_out: Iterable[str] | None, also: Iterable[str] | None 
     check_names(name for name in also or () if name != "all")
 
 
+def read_left_out(values: Iterable[str]) -> list[str]:
+    """Returns the entries in the values of --shake-except. Raises ValueError."""
+    check_selection(entries := _entries(values))
+    return entries
+
+
+def read_added(values: Iterable[str]) -> list[str]:
+    """Returns the names in the values of --shake-also. Raises ValueError."""
+    check_selection(None, names := _entries(values))
+    return names
+
+
+def _entries(values: Iterable[str]) -> list[str]:
+    """Splits at the commas that are outside quotes."""
+    return [entry.strip() for text in values for entry in re.split(r""",(?=(?:[^'"]|'[^']*'|"[^"]*")*$)""", text)]
+
+
 def parse_exception(entry: str) -> Spec:
     """Parses an entry of the mishaps to leave out, such as "aborted-input topic=orders". Raises ValueError."""
     spec = parse(entry)

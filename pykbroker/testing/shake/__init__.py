@@ -7,6 +7,7 @@ run_brokers   the brokers of one run
 stage         gives each broker that starts to the run in progress, and tells which brokers a test has used
 same_ports    gives a new broker the ports of the one that it replaces
 elsewhere     notices brokers in other processes
+held_reports  keeps the reports of waiting tests if a worker of pytest-xdist dies
 outcome       puts the findings in the reports that pytest shows
 internals     all that pytest has no public API for
 markers       reads shake=, shake_except= and mishap=

@@ -4,7 +4,6 @@ from collections.abc import Iterable
 from typing import Any, cast
 
 import pytest
-from _pytest import runner
 from _pytest._code.code import ExceptionChainRepr, ExceptionRepr, ReprEntryNative
 
 
@@ -59,7 +58,12 @@ def forget_run(item: pytest.Function) -> None:
 
 
 def run_as_usual(item: pytest.Item, next_item: pytest.Item) -> None:
-    runner.pytest_runtest_protocol(item, next_item)
+    """Runs the test with the protocol of pytest, or of a plugin that replaces it. The wrappers are already active."""
+    for each in reversed(item.ihook.pytest_runtest_protocol.get_hookimpls()):
+        if each.plugin_name != "kafka-shake" and not (each.hookwrapper or getattr(each, "wrapper", False)):
+            arguments = {"item": item, "nextitem": next_item}
+            if each.function(*(arguments[name] for name in each.argnames)) is not None:
+                return
 
 
 def log(item: pytest.Item, reports: Iterable[pytest.TestReport]) -> None:

@@ -1,18 +1,20 @@
 """Runs the tests in place of pytest, decides when each is shaken, and shows the progress and the summary."""
 
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from pykbroker.shake.judge import Judging
-from pykbroker.shake.mishaps.text import check_selection
+from pykbroker.shake.mishaps.text import read_added, read_left_out
 from pykbroker.shake.report import Tally, is_nothing_shaken, start_report, summary, warnings_of, write_report
 from pykbroker.testing.running import WATCHERS
 from pykbroker.testing.shake import internals
+from pykbroker.testing.shake.held_reports import HeldReports
 from pykbroker.testing.shake.markers import Marked, read_markers
 from pykbroker.testing.shake.progress import ProgressLine, WorkerProgress
+from pykbroker.testing.shake.run_brokers import Selection
 from pykbroker.testing.shake.shaken_test import NOT_SHAKEN, TALLY, TIMEOUT, ShakenTest, stop_timer
 from pykbroker.testing.shake.stage import Stage
 
@@ -20,7 +22,6 @@ if TYPE_CHECKING:
     from pytest import TerminalReporter  # noqa: PT013  # only pytest 8.4 and later export it
 
 _INVALID = pytest.StashKey[str]()
-_STOPPED = "pytest stopped before the tests with shared brokers were shaken"
 
 
 class Shaker:
@@ -33,15 +34,17 @@ class Shaker:
         self._has_summary = self._is_shaking and self._runs_tests and not hasattr(config, "workerinput")
         self._tallies: dict[str, Tally] = {}
         self._line = ProgressLine(config)
-        self._stage = Stage(Judging(config.getoption("kafka_shake_strict")), _also(config), self._line.show)
+        selection = Selection(_read(config, "except", read_left_out), _read(config, "also", read_added))
+        self._stage = Stage(Judging(config.getoption("kafka_shake_strict")), selection, self._line.show)
         self._report = _report_file(config) if self._has_summary else None
         self._report_error: str | None = None
-        self._waiting: list[ShakenTest] = []  # they have passed on a shared broker, and are not logged yet
+        self._held: list[ShakenTest] = []  # they have had their first run, and are not logged yet
         if self._is_shaking:
             config.add_cleanup(self._stage.elsewhere.listen())
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_xdist_setupnodes(self) -> None:
+        self._config.pluginmanager.register(HeldReports(self._config))
         if self._is_shaking:
             self._config.pluginmanager.register(WorkerProgress(self._line, self._tallies.values()))
 
@@ -52,8 +55,7 @@ class Shaker:
         yield
         WATCHERS[:] = [watcher for watcher in WATCHERS if watcher is not self._stage]
         self._stage.survivors.uninstall()
-        for test in self._waiting:
-            test.give_up(_STOPPED)
+        for test in self._held:
             test.log()
 
     @pytest.hookimpl(tryfirst=True)
@@ -64,17 +66,22 @@ class Shaker:
         item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
         test = ShakenTest(item, marked, self._stage)
         test.run_first(nextitem, keeps_scopes=bool(self._due(nextitem)))
-        if test.has_failed and marked.mishap is None and _is_rerun(item) and not self._due(nextitem):
+        if test.has_failed and marked.mishap is None and _is_rerun(item):
             internals.forget_run(item)
-            return None
-        if test.needs_runs and test.is_shared:
-            self._waiting.append(test)
-        elif test.needs_runs:
+            return self._run_other(item, nextitem)
+        self._held.append(test)
+        if test.needs_runs or self._due(nextitem):
+            test.hold()
+        if test.needs_runs and not test.is_shared:
             stop_timer(item)
             test.run_again()
+            test.hold()
         due = self._due(nextitem)
-        self._end(test, due[0].item if due else nextitem)
-        self._shake_due(item, due, nextitem)
+        test.leave(self._following(due, nextitem))
+        self._shake_due(item, due, nextitem, test)
+        if not test.needs_runs or test.has_failed:  # a failed teardown ends the waiting
+            self._log(test)
+        item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
         return True
 
     def _run_other(self, item: pytest.Item, next_item: pytest.Item | None) -> bool | None:
@@ -85,30 +92,47 @@ class Shaker:
         self._shake_due(item, due, next_item)
         return True
 
-    def _shake_due(self, after: pytest.Item, due: list[ShakenTest], next_item: pytest.Item | None) -> None:
+    def _shake_due(
+        self, after: pytest.Item, due: list[ShakenTest], next_item: pytest.Item | None, last: ShakenTest | None = None
+    ) -> None:
+        """`last` is the test of `after`. It is not logged yet, because it gets the errors of its scopes' teardown."""
         for index, test in enumerate(due, 1):
-            if _is_stopping(after.session):
+            if self._is_stopping(after.session):
                 return
             stop_timer(after)
-            test.item.ihook.pytest_runtest_logstart(nodeid=test.item.nodeid, location=test.item.location)
-            test.run_again()
-            self._waiting.remove(test)
-            self._end(test, due[index].item if index < len(due) else next_item)
+            item = test.item
+            if test is not last:
+                item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
+            test.run_again(last)
+            test.hold()
+            test.leave(self._following(due[index:], next_item), last)
+            if test is not last:
+                self._log(test)
+                item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
 
-    def _end(self, test: ShakenTest, next_item: pytest.Item | None) -> None:
-        test.leave(next_item)
-        if test not in self._waiting:
-            test.log()
-        test.item.ihook.pytest_runtest_logfinish(nodeid=test.item.nodeid, location=test.item.location)
+    def _following(self, due: list[ShakenTest], next_item: pytest.Item | None) -> pytest.Item | None:
+        if self._is_stopping(self._held[0].item.session):
+            return None
+        return due[0].item if due else next_item
+
+    def _is_stopping(self, session: pytest.Session) -> bool:
+        """Also counts the failures that pytest has not been told yet."""
+        failures, limit = sum(test.has_failed for test in self._held), self._config.getoption("maxfail")
+        return bool(session.shouldfail or session.shouldstop or (limit and session.testsfailed + failures >= limit))
+
+    def _log(self, test: ShakenTest) -> None:
+        self._held.remove(test)
+        test.log()
 
     def _due(self, next_item: pytest.Item | None) -> list[ShakenTest]:
         """Returns the waiting tests whose brokers no later test needs.
 
         Those that need new fixtures come last, because ending the session may close any broker.
         """
+        waiting = [test for test in self._held if test.needs_runs]
         if next_item is None:
-            return sorted(self._waiting, key=lambda test: (not test.is_bound_to_module, test.needs_new_fixtures))
-        return [test for test in self._waiting if test.item.path != next_item.path and test.is_bound_to_module]
+            return sorted(waiting, key=lambda test: (not test.is_bound_to_module, test.needs_new_fixtures))
+        return [test for test in waiting if test.item.path != next_item.path and test.is_bound_to_module]
 
     def _select(self, item: pytest.Function) -> Marked | None:
         """Returns the markers of a test that runs here, or None if pytest runs it."""
@@ -167,13 +191,11 @@ class Shaker:
             terminalreporter.write_line(line)
 
 
-def _also(config: pytest.Config) -> list[str]:
-    names: list[str] = config.getoption("kafka_shake_also") or []
+def _read(config: pytest.Config, name: str, read: Callable[[list[str]], list[str]]) -> list[str]:
     try:
-        check_selection(None, names)
+        return read(config.getoption(f"kafka_shake_{name}") or [])
     except ValueError as error:
-        raise pytest.UsageError(f"--kafka-shake-also: {error}") from None
-    return names
+        raise pytest.UsageError(f"--kafka-shake-{name}: {error}") from None
 
 
 def _report_file(config: pytest.Config) -> Path | None:
@@ -189,7 +211,3 @@ def _is_rerun(item: pytest.Item) -> bool:
     """Returns whether a plugin such as pytest-rerunfailures repeats this test if it fails."""
     has_plugin = any(map(item.config.pluginmanager.hasplugin, ("rerunfailures", "flaky")))
     return has_plugin and bool(item.get_closest_marker("flaky") or item.config.getoption("reruns", None))
-
-
-def _is_stopping(session: pytest.Session) -> bool:
-    return bool(session.shouldfail or session.shouldstop)

@@ -6,7 +6,7 @@ test needs that broker. Each of them then gets new instances of the fixtures tha
 
 import threading
 import warnings
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from math import inf
 
 import pytest
@@ -22,6 +22,7 @@ from pykbroker.testing.kafka_broker import KafkaBroker
 from pykbroker.testing.link import Face
 from pykbroker.testing.running import RUNNING
 from pykbroker.testing.shake import internals
+from pykbroker.testing.shake.held_reports import send_copies
 from pykbroker.testing.shake.item_run import ItemRun
 from pykbroker.testing.shake.markers import Marked
 from pykbroker.testing.shake.outcome import show_failures, show_replay
@@ -31,6 +32,8 @@ from pykbroker.testing.shake.stage import Stage, Uses
 TALLY = "kafka_shake"  # the attribute of a teardown report that has the test's Tally, as a list
 TIMEOUT = pytest.StashKey[float]()  # the test's limit from pytest-timeout
 NOT_SHAKEN = pytest.StashKey[str]()  # a reason that is known before the first run has ended
+_STOPPED = "pytest stopped before it was shaken"
+_WORKER_STOPPED = "its worker stopped before it was shaken"
 _ASSUMED_CLEAN_SECONDS = 6.0  # for the time limit of a replay that has no clean run
 
 
@@ -38,7 +41,7 @@ class ShakenTest:
     def __init__(self, item: pytest.Function, marked: Marked, stage: Stage) -> None:
         self.item, self._marked, self._stage = item, marked, stage
         self._template = internals.Template(item)
-        self._selection = Selection(list(marked.leave_out), stage.also)
+        self._selection = Selection([*stage.selection.leave_out, *marked.leave_out], stage.selection.also)
         self._shown = ItemRun(item, RunBrokers(self._selection, None))  # the run whose reports pytest gets
         self._shared: list[Face] = []  # the brokers of the first run that outlive the test
         self._kept: list[Face] = []  # those of them that no teardown closes
@@ -95,12 +98,12 @@ class ShakenTest:
         elif reason := item.stash.get(NOT_SHAKEN, NO_CLIENT if names_broker else stage.elsewhere.reason):
             self._verdict = Verdict(not_shaken=reason)
 
-    def run_again(self) -> None:
-        """Runs the test under each mishap, or under that of its marker."""
-        first, self.needs_runs = self._shown, False
+    def run_again(self, last: "ShakenTest | None" = None) -> None:
+        """Runs the test under each mishap, or under that of its marker. `last` is the test that it has waited for."""
+        first = self._shown
         limit = self._limit(first.seconds) + (self._stage.longest_setup if self._shared else 0)
-        with self._stage.showing(first, is_recording=False):
-            self._close(first, self._shared)
+        for depth in self._depths_to_close(self._shared):
+            self._end_scopes(depth, last)
         self._kept = [broker for broker in self._shared if broker in RUNNING]
         if any(broker in self._started for broker in self._kept):
             # Only another run tells a broker that starts on first use from one that each run starts and never closes.
@@ -115,23 +118,45 @@ class ShakenTest:
             self._replay(mishap, limit)
         else:
             self._verdict = self._shake(first, limit)
-            if failures := self._verdict.failures:
-                show_failures(failures, first)
+            if self._verdict.failures:
+                show_failures(self._verdict, first)
+        self.needs_runs = False
 
-    def give_up(self, reason: str) -> None:
-        self._verdict, self.needs_runs = Verdict(not_shaken=reason), False
-
-    def leave(self, next_item: pytest.Item | None) -> None:
+    def leave(self, next_item: pytest.Item | None, last: "ShakenTest | None" = None) -> None:
         """Ends the classes, modules and session that were kept for more runs, unless `next_item` needs them."""
-        if not self._is_torn_down and (next_item is None or next_item.parent is not self.item.parent):
-            with self._stage.showing(self._shown, is_recording=False):
-                self._shown.tear_down_more(self._template.copy(), next_item)
+        if self._is_torn_down:
+            return
+        needed = self._depth_shared_with(next_item)
+        own = max(needed, self._depth_shared_with(last.item if last else None))
+        if own < len(self.item.listchain()) - 1:
+            self._end_scopes(own, last)
+        if needed < own:
+            self._end_scopes(needed, last)
+
+    def _depth_shared_with(self, other: pytest.Item | None) -> int:
+        return sum(scope in other.listchain() for scope in self.item.listchain()[:-1]) if other else 0
+
+    def _end_scopes(self, depth: int, last: "ShakenTest | None") -> None:
+        """Keeps the `depth` outermost scopes. An error goes to the scope's last test, as it does without shaking."""
+        run = last._shown if last and depth < self._depth_shared_with(last.item) else self._shown  # noqa: SLF001  # same class
+        with self._stage.showing(run, is_recording=False):
+            run.tear_down_more(self._template.copy(), self._template.keeping(depth) if depth else None)
+
+    def hold(self) -> None:
+        """Prepares for the death of this process before log()."""
+        send_copies(self.item.config, self._reports(_WORKER_STOPPED))
 
     def log(self) -> None:
+        internals.log(self.item, self._reports(_STOPPED))
+
+    def _reports(self, why_unfinished: str) -> Iterable[pytest.TestReport]:
         reports = self._shown.reports
-        if self._verdict and not any(each.skipped and not hasattr(each, "wasxfail") for each in reports.values()):
-            setattr(reports["teardown"], TALLY, list(tally_of(self._verdict, filter(None, [self._note]))))
-        internals.log(self.item, reports.values())
+        verdict = self._verdict
+        if self.needs_runs:
+            verdict = Verdict(not_shaken=FAILS_ANYWAY if self.has_failed else why_unfinished)
+        if verdict and not any(each.skipped and not hasattr(each, "wasxfail") for each in reports.values()):
+            setattr(reports["teardown"], TALLY, list(tally_of(verdict, filter(None, [self._note]))))
+        return reports.values()
 
     def _why_not_shaken(self, run: ItemRun) -> str | None:
         if not self._marked.shake and self._marked.mishap is None:
@@ -164,19 +189,21 @@ class ShakenTest:
         """Makes a clean run, and finds out whether the new brokers need the ports of the shared ones.
 
         The application may have kept the old address. But a client that was never closed disturbs a broker there.
+        The old ports get two attempts, because the first may receive what a producer has queued while they were closed.
         """
-        self._has_same_ports = self._stage.prefers_same_ports
-        run = self._run(None, limit, stuck_after(self._shown.reports["call"].duration))
-        if not run.passed and self._listeners:
-            self._has_same_ports ^= True
+        attempts = [True, True, False] if self._stage.prefers_same_ports else [False, True, True]
+        for has_same_ports in attempts if self._listeners else attempts[:1]:
+            self._has_same_ports = has_same_ports
             run = self._run(None, limit, stuck_after(self._shown.reports["call"].duration))
-        if run.passed:
-            self._stage.prefers_same_ports = self._has_same_ports
+            if run.passed:
+                self._stage.prefers_same_ports = self._has_same_ports
+                break
         return run
 
     def _why_not_again(self, run: ItemRun) -> str:
-        crash = getattr(run.failure.longrepr if run.failure else None, "reprcrash", None)
-        error = f" ({crash.message.splitlines()[0][:100]})" if crash and crash.message else ""
+        error = f" ({run.error[:100]})" if run.error else ""
+        if run.failure and run.failure.when == "teardown":
+            return f"a teardown fails when it runs again{error}"
         if self._kept:
             return f"it fails when it runs again on its shared broker{error}. Start the broker in a fixture"
         causes = "It may need an earlier test, or a fixture that cannot be set up twice"
@@ -204,7 +231,8 @@ class ShakenTest:
             run.set_up_and_call()
             run.tear_down(self._template.keeping(-1))
             started = [seen.broker for seen in run.brokers.seen if seen.broker not in self._kept]
-            self._close(run, started)
+            for depth in self._depths_to_close(started):
+                run.tear_down_more(self._template.copy(), self._template.keeping(depth) if depth else None)
             self._finish(run)
             if self._kept and not run.passed and not self.is_bound_to_module:
                 # The mishap may have ended a consumer of the module, which the next run needs.
@@ -217,12 +245,12 @@ class ShakenTest:
                 self._note = self._stage.survivors.check(threads, is_port_fixed=run.has_fixed_port) or self._note
         return run
 
-    def _close(self, run: ItemRun, brokers: Iterable[Face]) -> None:
-        """Tears down the class, the module and so on, until the fixtures have closed their `brokers`."""
+    def _depths_to_close(self, brokers: Iterable[Face]) -> Iterator[int]:
+        """Yields the depth of the class, the module and so on, until the fixtures have closed their `brokers`."""
         closable = [broker for broker in brokers if broker in self._stage.of_fixtures]
         for depth in reversed(range(len(self.item.listchain()) - 1)):
             if any(broker in RUNNING for broker in closable):
-                run.tear_down_more(self._template.copy(), self._template.keeping(depth) if depth else None)
+                yield depth
 
     def _finish(self, run: ItemRun) -> None:
         if any(seen.is_open for seen in run.brokers.seen):

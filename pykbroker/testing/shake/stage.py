@@ -12,6 +12,7 @@ from pykbroker.testing.link import Face, method
 from pykbroker.testing.running import RUNNING
 from pykbroker.testing.shake.elsewhere import Elsewhere
 from pykbroker.testing.shake.item_run import ItemRun
+from pykbroker.testing.shake.run_brokers import Selection
 from pykbroker.testing.shake.same_ports import with_ports_of
 from pykbroker.testing.shake.survivors import Survivors
 
@@ -41,8 +42,8 @@ def _count(broker: Face) -> int | None:
 class Stage:
     """The watcher of the running brokers. It gives each broker that starts to the run in progress."""
 
-    def __init__(self, judging: Judging, also: list[str], show_progress: Callable[[str], None]) -> None:
-        self.judging, self.also, self.show_progress = judging, also, show_progress
+    def __init__(self, judging: Judging, selection: Selection, show_progress: Callable[[str], None]) -> None:
+        self.judging, self.selection, self.show_progress = judging, selection, show_progress
         self.survivors, self.elsewhere = Survivors(), Elsewhere()
         self.of_fixtures: WeakSet[Face] = WeakSet()  # a teardown closes these, and the next setup starts new ones
         self.is_setting_up = False

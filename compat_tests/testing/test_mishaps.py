@@ -419,7 +419,8 @@ def test_the_plan_is_derived_from_a_run_without_mishaps(kafka):
     kafka.committed("g", "orders")
     plan = kafka.plan_mishaps()
     assert "aborted-input topic=orders" not in plan.mishaps
-    assert plan.left_out[0].startswith("aborted-input was left out, because it changes the offsets of orders")
+    names = "aborted-input, more-partitions and transactional-input"
+    assert plan.left_out[0].startswith(f"{names} were left out, because the test reads the offsets of orders")
 
 
 def test_only_a_topic_without_a_partition_count_gets_more_partitions(kafka):

@@ -5,9 +5,11 @@ from dataclasses import dataclass, field
 from typing import Generic, NamedTuple
 
 from pykbroker.shake import wording
-from pykbroker.shake.observation.damage import Damage
+from pykbroker.shake.mishaps.feeders import PRODUCER_STOPPED, Doubt, objection_to
+from pykbroker.shake.observation.damage import NEVER_WRITTEN, WRITTEN_TWICE, Damage
+from pykbroker.shake.observation.history import note_use
 from pykbroker.shake.operations import MishapState
-from pykbroker.shake.plan import MishapPlan
+from pykbroker.shake.plan import MishapPlan, left_out_lines
 from pykbroker.shake.target import name_of, with_broker
 from pykbroker.shake.verdict import Finding, Level, Origin, R, Verdict
 from pykbroker.text.words import count
@@ -17,6 +19,7 @@ FAILURES_NEEDED = 3
 MIN_TIME_LIMIT, TIME_LIMIT_FACTOR = 30.0, 5
 NO_CLIENT = "it uses no client"
 _NOT_CHECKED = "not-checked"  # the kind of a Damage that only says that the broker could not look for any
+_OF_PRODUCERS = (WRITTEN_TWICE, NEVER_WRITTEN)
 
 
 class Step(NamedTuple):
@@ -74,7 +77,10 @@ class _Trial(Generic[R]):
         self._verdict = Verdict[R]()
         self._warning: Level = "failure" if judging.is_strict else "warning"
         self._usual_damage = {damage.kind for damage in clean.damage}
-        self._reported_damage: dict[tuple[str, str], Origin] = {}  # by kind and advice
+        self._reported_damage: dict[tuple[str, str], Origin] = {}  # that of failures, by kind and advice
+        self._warnings: dict[Hashable, int] = {}  # the index of the finding for each damage or cause
+        self._doubt: Doubt | None = None  # about the mishap that is being tried
+        self._objections: dict[str, list[str]] = {}
         self._own_causes: dict[Hashable, Origin] = {}
         self._has_random_names = self._accepts_redelivery = False
         self._passes_again: bool | None = None  # the result of the last control run
@@ -94,12 +100,17 @@ class _Trial(Generic[R]):
         if not todo:
             verdict.not_shaken = _why_not_shaken(plans)
         for number, (broker, named, numbered) in enumerate(todo, 1):
+            self._doubt = (plans[broker].doubts or {}).get(named)
             yield from self._try(broker, named, numbered, f"{number}/{len(todo)}")
             if self._passes_again is False:
                 if untried := len(todo) - number:
                     reason = "because the test fails when it is repeated. Reset the state that it leaves behind"
                     verdict.left_out.append(f"left out {count(untried, 'more mishap')}, {reason}")
                 break
+        verdict.left_out += left_out_lines(self._objections)
+        for index, finding in enumerate(verdict.findings):
+            if finding.others:
+                verdict.findings[index] = finding._replace(lines=[*finding.lines, wording.also_under(finding.others)])
         if todo and not verdict.reached and not verdict.unstable:
             verdict.not_shaken = "none of its mishaps was reached"
         return verdict
@@ -118,6 +129,9 @@ class _Trial(Generic[R]):
         is_redelivery = name_of(text) == "evict-after-commit" and state is not None and state.has_only_redelivered
         if is_redelivery and self._accepts_redelivery:
             self._verdict.reached += 1
+        elif (doubt := self._doubt) and doubt.is_likely and self._shows_only_the_producer(result):
+            self._verdict.reached += 1
+            note_use(self._objections.setdefault(objection_to(doubt.topic), []), name_of(text))
         elif state and state.reached and (result.passed or state.has_reacted_correctly):
             self._verdict.reached += 1
             if result.passed:
@@ -126,6 +140,12 @@ class _Trial(Generic[R]):
             self._verdict.not_reached.append(f"{text}: {wording.why_not_reached(state)}")
         else:
             yield from self._confirm(mishap, broker, result, place)
+
+    def _shows_only_the_producer(self, result: R) -> bool:
+        """Returns whether the producer has duplicated or given up a write, and no assertion has seen a duplicate."""
+        if result.passed:
+            return bool(damage := self._new_damage(result)) and all(each.kind in _OF_PRODUCERS for each in damage)
+        return result.state is not None and PRODUCER_STOPPED in result.state.records
 
     def _confirm(self, mishap: str, broker: int, result: R, place: str) -> Generator[Step, R, None]:
         """Repeats a run that has failed, and adds a finding or says why the test is unstable."""
@@ -151,18 +171,20 @@ class _Trial(Generic[R]):
             self._verdict.unstable.append(f"{text}: it failed before the mishap was reached")
         elif state.is_batch_cut:
             self._unstable(text, "it failed, but a producer's batch was cut")
-            if not any(wording.CUT_BATCH in finding.lines for finding in self._verdict.findings):
-                self._add(self._warning, text, [wording.CUT_BATCH], result)
+            self._warn(["cut batch"], text, self._failure_lines(text, state, result, is_warning=True), result)
         else:
             self._blame(text, state, result, origin)
 
     def _blame(self, text: str, state: MishapState, result: R, origin: Origin | None) -> None:
         self._verdict.reached += 1
-        level = self._warning if state.excuse else "failure"
         if origin:
-            self._add(level, text, wording.repeated(text, state, origin, self._test), result, origin)
+            lines = wording.repeated(text, state, origin, self._test)
         else:
-            self._add(level, text, wording.confirmed(FAILURES_NEEDED, state), result)
+            lines = self._failure_lines(text, state, result, is_warning=bool(state.excuse))
+        if state.excuse:
+            self._warn([_cause_of(result) or text], text, lines, result, origin)
+        else:
+            self._add("failure", text, lines, result, origin)
         first = origin or Origin(self._test, text)
         for damage in result.damage:
             self._reported_damage.setdefault((damage.kind, damage.advice), Origin(self._test, text))
@@ -170,21 +192,41 @@ class _Trial(Generic[R]):
             self._own_causes.setdefault(cause, first)
             self._judging.causes.setdefault((name_of(text), cause), first)
 
+    def _failure_lines(self, text: str, state: MishapState, result: R, *, is_warning: bool) -> list[str]:
+        """A warning has no traceback, so it names the error."""
+        error = wording.failed_with(result.error) if is_warning else []
+        return [*wording.confirmed(FAILURES_NEEDED, state), *error, *self._doubt_lines(text)]
+
+    def _doubt_lines(self, text: str) -> list[str]:
+        return [wording.doubted(text, self._doubt.topic)] if self._doubt else []
+
     def _origin_of(self, text: str, result: R) -> Origin | None:
         """Another test's cause counts only under the same mishap, because tests share helpers that can fail."""
         cause = _cause_of(result)
         return self._own_causes.get(cause) or self._judging.causes.get((name_of(text), cause))
 
     def _report_damage(self, text: str, state: MishapState, result: R) -> None:
-        if not (damage := [each for each in self._damage_of(result) if each.kind not in self._usual_damage]):
-            return
-        if all((each.kind, each.advice) in self._reported_damage for each in damage):
-            origin = self._reported_damage[damage[0].kind, damage[0].advice]
-            self._add(self._warning, text, wording.damaged_again(text, damage, origin), result, origin)
-            return
-        self._add(self._warning, text, wording.damaged(damage, state), result)
-        for each in damage:
-            self._reported_damage.setdefault((each.kind, each.advice), Origin(self._test, text))
+        damage = {(each.kind, each.advice): each for each in self._new_damage(result)}
+        new = [each for key, each in damage.items() if key not in self._warnings]
+        origins = [self._reported_damage.get((each.kind, each.advice)) for each in new]
+        if origins and all(origins) and (origin := origins[0]):
+            self._warn(list(damage), text, wording.damaged_again(text, new, origin), result, origin)
+        else:
+            self._warn(list(damage), text, [*wording.damaged(new, state), *self._doubt_lines(text)], result)
+
+    def _warn(
+        self, causes: Sequence[Hashable], text: str, lines: list[str], run: R, origin: Origin | None = None
+    ) -> None:
+        """Adds the mishap to the warnings that have one of the causes. The other causes get one new warning."""
+        findings, new_index = self._verdict.findings, len(self._verdict.findings)
+        for index in {self._warnings.setdefault(cause, new_index) for cause in causes}:
+            if index == new_index:
+                self._add(self._warning, text, lines, run, origin)
+            else:
+                findings[index] = findings[index]._replace(others=(*findings[index].others, text))
+
+    def _new_damage(self, result: R) -> list[Damage]:
+        return [each for each in self._damage_of(result) if each.kind not in self._usual_damage]
 
     def _damage_of(self, result: R) -> list[Damage]:
         """Returns the run's damage. A check that could not be made is noted as left out instead."""

@@ -1,15 +1,18 @@
 """Plans the mishaps to try, from the history of a clean run."""
 
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
 from pykbroker.shake.mishaps import NAMES, OFF_BY_DEFAULT
+from pykbroker.shake.mishaps.feeders import Doubt
 from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec
 from pykbroker.shake.mishaps.text import check_selection, kind_of, parse_exception
 from pykbroker.shake.observation.history import note_use
 from pykbroker.shake.observation.recorder import Recorder
+from pykbroker.text.words import listed
 
 _ALSO = "--kafka-shake-also {0} (run: --shake-also {0})"
 
@@ -19,6 +22,7 @@ class MishapPlan(NamedTuple):
 
     `not_shaken` says why no mishap can be tried. `left_out` says why single ones are missing.
     `accepts_redelivery`: the test leaves out evict-before-commit, and so accepts the duplicates of evict-after-commit.
+    `doubts` has the entries of `mishaps` that may hit the test's own producer.
     """
 
     mishaps: list[str]
@@ -26,6 +30,7 @@ class MishapPlan(NamedTuple):
     numbered: list[str]
     left_out: list[str]
     accepts_redelivery: bool = False
+    doubts: dict[str, Doubt] | None = None
 
 
 def kit_of(cluster: Cluster) -> LocalCluster:
@@ -52,6 +57,8 @@ async def plan_mishaps(
     if plan.not_shaken:
         return plan
     exceptions, also, has_any = [parse_exception(entry) for entry in leave_out or ()], also or [], False
+    objections: dict[str, list[str]] = {}
+    doubts: dict[str, Doubt] = {}
     for name in NAMES:
         if name in OFF_BY_DEFAULT and name not in also and "all" not in also:
             continue
@@ -65,14 +72,25 @@ async def plan_mishaps(
             if any(_covers(exception, spec) or _covers(exception, numbered) for exception in exceptions):
                 continue
             if name not in also and (objection := kind.objection(kit, spec)):
-                note = f"{name} was left out, because {objection}. To include it, add {_ALSO.format(name)}"
-                note_use(plan.left_out, note)
+                note_use(objections.setdefault(objection, []), name)
                 continue
             plan.mishaps.append(named.text)
             plan.numbered.append(numbered.text)
+            if doubt := kind.doubt(kit.part(Recorder).history, spec):
+                doubts[named.text] = doubt._replace(is_likely=doubt.is_likely and name not in also)
+    plan = plan._replace(left_out=left_out_lines(objections), doubts=doubts)
     if plan.mishaps:
         return plan._replace(accepts_redelivery=any(each.name == "evict-before-commit" for each in exceptions))
     return plan._replace(not_shaken="all its mishaps are left out" if has_any else "no mishap applies to its requests")
+
+
+def left_out_lines(names_by_objection: Mapping[str, Sequence[str]]) -> list[str]:
+    return [
+        f"{listed(names)} were left out, because {objection}. To include one, add {_ALSO.format('NAME')}"
+        if names[1:]
+        else f"{names[0]} was left out, because {objection}. To include it, add {_ALSO.format(names[0])}"
+        for objection, names in names_by_objection.items()
+    ]
 
 
 def _covers(exception: Spec, spec: Spec) -> bool:

@@ -17,8 +17,8 @@ _MAX_NAMED_TESTS = 3
 class Tally(NamedTuple):
     """A test's verdict, as the reports use it. Its fields are plain values, so pytest-xdist can send them.
 
-    A finding has the keys level, mishap (the text that replays it), lines and is_repeat. `notes` are warnings about
-    the runs, and not about the program.
+    A finding has the keys level, mishap (the text that replays it), others, lines and is_repeat. `notes` are warnings
+    about the runs, and not about the program.
     """
 
     runs: int
@@ -34,7 +34,13 @@ class Tally(NamedTuple):
 
 def tally_of(verdict: Verdict[Any], notes: Iterable[str] = ()) -> Tally:
     findings = [
-        {"level": each.level, "mishap": each.mishap, "lines": each.lines, "is_repeat": each.same_as is not None}
+        {
+            "level": each.level,
+            "mishap": each.mishap,
+            "lines": each.lines,
+            "is_repeat": each.same_as is not None,
+            "others": list(each.others),
+        }
         for each in verdict.findings
     ]
     details = verdict.unstable, verdict.not_reached, verdict.not_shaken, verdict.left_out
@@ -98,7 +104,8 @@ def warnings_of(tallies: Mapping[str, Tally]) -> list[str]:
             if finding["level"] == "warning":
                 headline, *details = finding["lines"]
                 replay = [f"  The mishap: {finding['mishap']}"] if finding["mishap"] else []
-                warnings.append((f"{headline[:-1]}.",) if finding["is_repeat"] else (headline, *details, *replay))
+                short = (f"{headline[:-1]}.", *(details[-1:] if finding["others"] else ()))
+                warnings.append(short if finding["is_repeat"] else (headline, *details, *replay))
         for warning in warnings:
             tests_by_warning.setdefault(warning, []).append(test)
     return [
@@ -109,7 +116,8 @@ def warnings_of(tallies: Mapping[str, Tally]) -> list[str]:
 
 
 def _details(tally: Tally) -> list[str]:
-    mishaps = [finding["mishap"] for finding in tally.findings if finding["level"] == "failure"]
+    failures = [finding for finding in tally.findings if finding["level"] == "failure"]
+    mishaps = [mishap for finding in failures for mishap in (finding["mishap"], *finding["others"])]
     return [
         *(f"broke under {mishap}" if mishap else "broke in the clean run" for mishap in mishaps),
         *(f"unstable under {text}" for text in tally.unstable),
@@ -152,7 +160,17 @@ def _is_other_file(file: Path) -> bool:
 def write_report(file: Path, tallies: Mapping[str, Tally]) -> None:
     """Writes the JSON for CI. Raises OSError."""
     tests = [
-        {"id": test, "verdict": tally.verdict, "findings": [_as_json(finding) for finding in tally.findings]}
+        {
+            "id": test,
+            "verdict": tally.verdict,
+            "findings": [_as_json(finding) for finding in tally.findings],
+            "reasons": {
+                "unstable": tally.unstable,
+                "not_shaken": tally.not_shaken,
+                "left_out": tally.left_out,
+                "not_reached": tally.not_reached,
+            },
+        }
         for test, tally in tallies.items()
     ]
     _write(file, json.dumps({"tests": tests}, indent=2) + "\n")

@@ -6,6 +6,7 @@ from typing import Generic, Literal, NamedTuple, Protocol, TypeVar
 
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
+from pykbroker.shake.target import name_of
 
 Level = Literal["failure", "warning"]
 
@@ -27,6 +28,10 @@ class Result(Protocol):
     def cause(self) -> str | None:
         """What failed, without addresses or random values. None if that is unknown, or if the run has passed."""
 
+    @property
+    def error(self) -> str | None:
+        """One line that shows the user what failed, such as the assertion."""
+
 
 R = TypeVar("R", bound=Result)
 
@@ -42,6 +47,7 @@ class Finding(NamedTuple, Generic[R]):
     """`mishap` is the text that replays it, or None for the clean run. `run` has passed if only damage was seen.
 
     `lines` are a headline and its explanation. If `same_as` is set, the cause is explained there, and not again.
+    `others` are the further mishaps that have given the same warning.
     """
 
     level: Level
@@ -49,6 +55,7 @@ class Finding(NamedTuple, Generic[R]):
     lines: list[str]
     run: R
     same_as: Origin | None = None
+    others: tuple[str, ...] = ()
 
     @property
     def text(self) -> str:
@@ -74,12 +81,24 @@ class Verdict(Generic[R]):
     def failures(self) -> list[Finding[R]]:
         return [finding for finding in self.findings if finding.level == "failure"]
 
+    def names_to_accept(self, failure: Finding[R]) -> list[str]:
+        """Returns the names of all mishaps with the failure's cause, or none unless it is the last with that cause."""
+
+        def origin(finding: Finding[R]) -> Origin | str | None:
+            first = finding.same_as
+            is_own = first and any(each.mishap == first.mishap and not each.same_as for each in self.failures)
+            return first.mishap if first and is_own else first or finding.mishap
+
+        alike = [each for each in self.failures if origin(each) == origin(failure)]
+        texts = (text for each in alike for text in (each.mishap, *each.others) if text)
+        return list(dict.fromkeys(map(name_of, texts))) if alike[-1] is failure else []
+
     @property
     def word(self) -> str:
         if self.failures:
             return "broke"
         if self.not_shaken is not None:
             return "not-shaken"
-        if self.unstable:
-            return "unstable"
-        return "warned" if self.findings else "passed"
+        if self.findings:
+            return "warned"
+        return "unstable" if self.unstable else "passed"

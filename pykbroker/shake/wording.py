@@ -5,12 +5,14 @@ from collections.abc import Sequence
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.verdict import Origin
+from pykbroker.text.words import listed
 
+_MAX_ERROR_LENGTH = 300
 FAILS_ANYWAY = "it does not pass on a healthy Kafka"
 REPLAYED = "Failed under this mishap:"
-CUT_BATCH = (
-    "It fails if records that a producer sent in one batch arrive separately. Kafka delivers a batch whole, so "
-    "this is a bug only if they can be sent separately. To test that, use the kit's produce() or flush each record."
+_CUT_BATCH = (
+    "records that a producer sent in one batch were delivered separately. Kafka delivers a batch whole, so this is a "
+    "bug only if they can be sent separately. To test that, use the kit's produce() or flush each record"
 )
 
 
@@ -20,8 +22,9 @@ def explanation(headline: str, state: MishapState) -> list[str]:
 
 
 def confirmed(failures: int, state: MishapState) -> list[str]:
+    reason = _CUT_BATCH if state.is_batch_cut else state.excuse
     headline = f"Passes on a healthy Kafka, but failed {failures} of {failures} times under this mishap:"
-    excuse = [f"  This may be no bug: {state.excuse[0].lower()}{state.excuse[1:].rstrip('.')}."] if state.excuse else []
+    excuse = [f"  This may be no bug: {reason[0].lower()}{reason[1:].rstrip('.')}."] if reason else []
     return [*explanation(headline, state), *excuse]
 
 
@@ -42,6 +45,22 @@ def damaged(damage: Sequence[Damage], state: MishapState | None) -> list[str]:
 def damaged_again(mishap: str, damage: Sequence[Damage], origin: Origin) -> list[str]:
     headline = f"Passes under {mishap}, but with the same kind of damage as under {origin.mishap}:"
     return _indented(headline, *(each.text for each in damage))
+
+
+def also_under(mishaps: Sequence[str]) -> str:
+    return f"  The same happens under {listed(mishaps)}."
+
+
+def failed_with(error: str | None) -> list[str]:
+    return [f"  The failure: {error[:_MAX_ERROR_LENGTH]}{'…' if error[_MAX_ERROR_LENGTH:] else ''}"] if error else []
+
+
+def doubted(mishap: str, topic: str) -> str:
+    exception = " ".join(mishap.split()[:2])  # the name and the topic, which is never quoted in a plan
+    return (
+        f"  The producer of {topic} may belong to the test. If so, write its records with the kit, or leave out "
+        f'"{exception}" with shake_except (run: --shake-except).'
+    )
 
 
 def why_not_reached(state: MishapState | None) -> str:

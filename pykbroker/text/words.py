@@ -1,7 +1,7 @@
 """Formats names and numbers for use in messages."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 _MAX_NAME_LENGTH = 100
 _MAX_LISTED_NAMES = 3
@@ -35,7 +35,11 @@ def names(texts: Iterable[str]) -> str:
     shown = [name(text) for text in sorted(set(texts))]
     if len(shown) > _MAX_LISTED_NAMES:
         shown[_MAX_LISTED_NAMES - 1 :] = [f"{len(shown) - _MAX_LISTED_NAMES + 1} others"]
-    return " and ".join(filter(None, [", ".join(shown[:-1]), *shown[-1:]]))
+    return listed(shown)
+
+
+def listed(texts: Sequence[str]) -> str:
+    return " and ".join(filter(None, [", ".join(texts[:-1]), *texts[-1:]]))
 
 
 def count(number: int, noun: str) -> str:

@@ -7,9 +7,10 @@ from typing import NamedTuple
 import pytest
 
 from pykbroker.shake.judge import NO_CLIENT, Judging, drive, judge
+from pykbroker.shake.mishaps.feeders import PRODUCER_STOPPED, Doubt
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
-from pykbroker.shake.plan import MishapPlan
+from pykbroker.shake.plan import MishapPlan, left_out_lines
 from pykbroker.shake.report import NOTHING_SHAKEN, is_nothing_shaken, start_report, summary, tally_of, write_report
 from pykbroker.shake.target import split_broker, with_broker
 from pykbroker.shake.verdict import Verdict
@@ -24,6 +25,7 @@ class Run(NamedTuple):
     state: MishapState | None = None
     damage: tuple[Damage, ...] = ()
     cause: str | None = None
+    error: str | None = "assert 1 == 2"
 
 
 def judged(
@@ -34,7 +36,8 @@ def judged(
     P passes and F fails. In lower case, the run does not reach the mishap; u does not even use its topic. L fails
     although the records were only late, and C fails after a batch was cut. D passes with damage. E fails with an
     excuse, and R although the program has reacted correctly. X and Y fail with one cause, Y with damage too. T fails
-    because of the test's own consumer, and A because records were delivered again.
+    because of the test's own consumer, and A because records were delivered again. S fails after the producer
+    has stopped. B passes with two kinds of damage.
     """
     letters, mishaps = list(script), []
 
@@ -48,7 +51,9 @@ def judged(
             dismissal="it is the test's" if letter == "T" else None, has_only_redelivered=letter == "A"
         )
         damage, cause = (TWICE,) if letter in "DY" else (), "KeyError" if letter in "XYE" else None
-        return Run(letter in "PpuD", state if step.mishap else None, damage, cause)
+        state = state._replace(records=[PRODUCER_STOPPED] if letter == "S" else [])
+        damage = (TWICE, Damage("left-group", "It left.", "Stay.")) if letter == "B" else damage
+        return Run(letter in "PpuDB", state if step.mishap else None, damage, cause)
 
     verdict = drive(judge(plans or [PLAN], Run(True, damage=clean), test, judging or Judging()), run)
     assert (letters, verdict.runs) == ([], len(script) + 1)
@@ -95,8 +100,10 @@ def test_any_other_failure_is_unstable(script, reason):
 
 def test_a_failure_after_a_cut_batch_gives_one_warning_and_no_finding():
     verdict, _ = judged("CCCpCCCp")
-    warning, _, line = summary({"test": tally_of(verdict)}, is_verbose=False)
-    assert warning.startswith("test: warning: It fails if records that a producer sent in one batch arrive separately")
+    headline, what, _, excuse, error, others, _, line = summary({"test": tally_of(verdict)}, is_verbose=False)
+    assert headline == "test: warning: Passes on a healthy Kafka, but failed 3 of 3 times under this mishap:"
+    assert (what, error, others) == ("  what", "  The failure: assert 1 == 2", "  The same happens under b topic=x.")
+    assert "sent in one batch were delivered separately" in excuse
     assert "0 broke, 1 unstable" in line
 
 
@@ -140,7 +147,10 @@ def test_the_summary_counts_everything_and_lists_it_on_request():
         ("XXXpYYYp", "broke", [("failure", "a topic=x", False), ("failure", "b topic=x", False)]),
         ("EEEpXXXp", "broke", [("warning", "a topic=x", False), ("failure", "b topic=x", False)]),
         ("EEEpP", "warned", [("warning", "a topic=x", False)]),
-        ("DD", "warned", [("warning", "a topic=x", False), ("warning", "b topic=x", True)]),
+        ("DD", "warned", [("warning", "a topic=x", False)]),
+        ("EEEpE", "warned", [("warning", "a topic=x", False)]),
+        ("YYYpD", "broke", [("failure", "a topic=x", False), ("warning", "b topic=x", True)]),
+        ("FPD", "warned", [("warning", "b topic=x", False)]),
         ("RR", "passed", []),
         ("FRP", "unstable", []),
         ("pp", "not-shaken", []),
@@ -158,6 +168,47 @@ def test_the_cause_of_another_test_counts_only_under_the_same_mishap_and_after_a
     assert "in the same way as first under a topic=x" in finding.text
     assert not judged("Xf", judging=judging)[0].findings
     assert found(judged("PXXXp", judging=judging)[0]) == [("failure", "b topic=x", False)]
+
+
+def test_each_kind_of_damage_gives_one_warning_that_lists_its_mishaps():
+    twice, left = judged("DB")[0].findings
+    assert twice.text.endswith("The same happens under b topic=x.")
+    assert ("It left." in left.text, TWICE.text in left.text, left.others) == (True, False, ())
+
+
+@pytest.mark.parametrize(
+    ("script", "names"), [("XXXpX", [[], ["a", "b"]]), ("XXXpYYYp", [["a"], ["b"]]), ("DD", [["a", "b"]])]
+)
+def test_the_failures_with_one_cause_are_accepted_together(script, names):
+    verdict, _ = judged(script, judging=Judging(is_strict=True))
+    assert list(map(verdict.names_to_accept, verdict.failures)) == names
+
+
+def doubted(*, is_likely: bool) -> MishapPlan:
+    return PLAN._replace(doubts=dict.fromkeys(PLAN.mishaps, Doubt("x", is_likely)))
+
+
+def test_a_likely_feeder_that_duplicates_or_gives_up_is_no_finding_but_is_named():
+    verdict, _ = judged("DS", doubted(is_likely=True))
+    [line] = verdict.left_out
+    assert verdict.word == "passed"
+    assert line.startswith("a and b were left out, because the producer of x seems to belong to the test.")
+    assert left_out_lines({"so": ["a"]})[0].endswith("add --kafka-shake-also a (run: --shake-also a)")
+
+
+@pytest.mark.parametrize(("script", "is_likely"), [("YYYpP", True), ("SSSpP", False), ("DP", False)])
+def test_other_findings_say_that_the_producer_may_belong_to_the_test(script, is_likely):
+    [finding] = judged(script, doubted(is_likely=is_likely))[0].findings
+    assert "The producer of x may belong to the test" in finding.text
+    assert 'leave out "a topic=x"' in finding.text
+
+
+def test_the_json_report_says_why_a_test_is_unstable_or_not_shaken(tmp_path):
+    verdicts = judged("FPp", PLAN._replace(left_out=["c"]))[0], judged("", FAULTY)[0]
+    write_report(tmp_path / "r.json", {str(number): tally_of(each) for number, each in enumerate(verdicts)})
+    flaky, faulty = (test["reasons"] for test in json.loads((tmp_path / "r.json").read_bytes())["tests"])
+    assert (flaky["unstable"], flaky["left_out"]) == (["a topic=x: it failed 1 of 2 times"], ["c"])
+    assert (flaky["not_reached"], faulty["not_shaken"]) == (["b topic=x: what"], "it injects faults")
 
 
 def test_damage_of_the_clean_run_is_not_blamed_on_a_mishap():
@@ -196,7 +247,8 @@ def test_the_json_report_has_the_names_of_the_mishaps(tmp_path):
     [test] = json.loads(file.read_bytes())["tests"]
     texts = [finding.pop("text") for finding in test["findings"]]
     findings = [{"mishap": None, "level": "warning"}, {"mishap": "a", "level": "failure"}]
-    assert test == {"id": "tést", "verdict": "broke", "findings": findings}
+    reasons = {"unstable": [], "not_shaken": None, "left_out": [], "not_reached": []}
+    assert test == {"id": "tést", "verdict": "broke", "findings": findings, "reasons": reasons}
     assert TWICE.text in texts[0]
     assert texts[1].endswith("a topic=x")
 

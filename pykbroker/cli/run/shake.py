@@ -16,7 +16,7 @@ from pykbroker.cli.run.shaken_run import Run, run_unattended
 from pykbroker.shake import report, wording
 from pykbroker.shake.judge import NO_CLIENT, Judging, Step, drive, judge
 from pykbroker.shake.plan import MishapPlan
-from pykbroker.shake.target import name_of, split_broker
+from pykbroker.shake.target import split_broker
 from pykbroker.shake.verdict import Finding, Verdict
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.system.terminal import enable_ansi_escapes
@@ -63,7 +63,7 @@ def shake(command: Sequence[str], setup: Setup, choices: Choices) -> tuple[Outco
     finally:
         is_written = _write_report(choices.report, program, verdict)
     for finding in verdict.failures:
-        _print_failure(program, finding)
+        _print_failure(program, finding, verdict.names_to_accept(finding))
     tallies = {program: report.tally_of(verdict)}
     _print(report.summary(tallies, is_verbose=True))
     return clean, BROKEN if verdict.failures or report.is_nothing_shaken(tallies) or not is_written else 0
@@ -204,14 +204,15 @@ def _replay_verdict(run: Run, text: str, is_strict: bool) -> Verdict[Run]:
     return verdict
 
 
-def _print_failure(program: str, finding: Finding[Run]) -> None:
+def _print_failure(program: str, finding: Finding[Run], names: list[str]) -> None:
     run, lines = finding.run, list(finding.lines)
     is_explained = run.passed or finding.same_as is not None
     if not is_explained and run.output.strip():
         print(f"The output under the mishap:\n{run.output.rstrip()}", file=sys.stderr)
     if finding.mishap:
         lines.append(f"To replay it:  --mishap {_quoted(finding.mishap)}")
-        lines.append(f"To accept it:  --shake-except {name_of(finding.mishap)}")
+    if names:
+        lines.append("To accept it:  " + " ".join(f"--shake-except {name}" for name in names))
     if not is_explained:
         lines += [f"{program} {run.ending}.", *(f"  {line}" for line in run.outcome.diagnoses or ())]
     _print([*lines, ""])

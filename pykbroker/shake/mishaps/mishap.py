@@ -9,6 +9,7 @@ from pykbroker.admin.faults.rules import Rule
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.topics import PartitionChoices
 from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.shake.mishaps.feeders import Doubt
 from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec, address_of, is_addressed, position_in
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import Recorder
@@ -52,9 +53,14 @@ class Mishap(Rule):
         if not cls.CHANGES_OFFSETS:
             return None
         if spec.topic in kit.part(Recorder).history.offsets_read:
-            return f"it changes the offsets of {spec.topic}, which the test reads with committed()"
+            return f"the test reads the offsets of {spec.topic} with committed(), and they would change"
         if spec.topic in kit.part(PartitionChoices).described:
-            return f"it changes the offsets of {spec.topic}, which the test reads with describe_topic()"
+            return f"the test reads the offsets of {spec.topic} with describe_topic(), and they would change"
+        return None
+
+    @classmethod
+    def doubt(cls, history: History, spec: Spec) -> Doubt | None:
+        """Returns a Doubt if the planned mishap may hit the test's own producer."""
         return None
 
     @classmethod
@@ -141,20 +147,6 @@ class Mishap(Rule):
 
 def committed_topics(history: History) -> set[str]:
     return {partition.topic for commit in history.commits for partition in commit.offsets}
-
-
-def is_fed_by_test(history: History, topic: str) -> bool:
-    """Returns whether the producers of the topic probably belong to the test.
-
-    They do if the program turns the topic into outputs, and they write none of those.
-    """
-    outputs = history.outputs
-    if not outputs or topic not in history.inputs:
-        return False
-    feeders = {write.connection for write in history.writes if write.partition.topic == topic}
-    return bool(feeders) and not any(
-        write.connection in feeders and write.partition.topic in outputs for write in history.writes
-    )
 
 
 def ordinal(number: int) -> str:

@@ -21,7 +21,7 @@ from pykbroker.protocol.messages.create_partitions import CreatePartitionsReques
 from pykbroker.record.reader import iterate_records
 from pykbroker.shake.mishaps.arrival_order import ArrivalOrder, log_ends
 from pykbroker.shake.mishaps.delivery import DeliveryMishap
-from pykbroker.shake.mishaps.mishap import is_fed_by_test
+from pykbroker.shake.mishaps.feeders import is_fed_by_test
 from pykbroker.shake.mishaps.spec import Spec, address_of, position_in
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import Recorder, topics_to_create

@@ -11,7 +11,8 @@ from pykbroker.ids import TopicPartition
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.shake.mishaps.mishap import Mishap, committed_topics, is_fed_by_test
+from pykbroker.shake.mishaps import feeders
+from pykbroker.shake.mishaps.mishap import Mishap, committed_topics
 from pykbroker.shake.mishaps.spec import Spec
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import Recorder, batch_headers, produced
@@ -44,12 +45,21 @@ class WriteMishap(Mishap, Fail):
 
     @classmethod
     def objection(cls, kit: LocalCluster, spec: Spec) -> str | None:
-        if spec.topic is not None and is_fed_by_test(kit.part(Recorder).history, spec.topic):
-            return f"the producer of {spec.topic} seems to belong to the test"
+        if spec.topic is not None and feeders.feeds_a_service(kit.part(Recorder).history, spec.topic):
+            return feeders.objection_to(spec.topic)
         return None
 
+    @classmethod
+    def doubt(cls, history: History, spec: Spec) -> feeders.Doubt | None:
+        return None if spec.topic is None else feeders.doubt_about(history, spec.topic)
+
+    def findings(self) -> Iterator[str]:
+        writes = [write for write in self.history.writes if write.partition.topic == self.topic]
+        if writes and writes[-1].error and not self.history.outputs:
+            yield feeders.PRODUCER_STOPPED
+
     def excuse(self) -> str | None:
-        if self.topic is not None and is_fed_by_test(self.history, self.topic):
+        if self.topic is not None and feeders.is_fed_by_test(self.history, self.topic):
             return f"The producer of {self.topic} seems to belong to the test, and not to the program."
         return None
 

@@ -44,7 +44,10 @@ class Delivery(NamedTuple):
 
 
 class Commit(NamedTuple):
-    """A commit that would advance an offset past delivered records. `is_by_member` is false after assign()."""
+    """A commit that would advance an offset past delivered records. `is_by_member` is false after assign().
+
+    `time` is MACHINE.monotonic().
+    """
 
     tick: int
     group: str
@@ -52,6 +55,7 @@ class Commit(NamedTuple):
     is_by_member: bool
     is_transactional: bool
     error: str | None
+    time: float = 0.0
 
 
 class Start(NamedTuple):
@@ -131,6 +135,11 @@ class History:
 
     def accepted_commits(self, group: str) -> list[Commit]:
         return [commit for commit in self.commits if commit.group == group and commit.error is None]
+
+    def is_at_close(self, commit: Commit) -> bool:
+        """Returns whether the commit may be the one that close() sends."""
+        left_at = self.attendance.get(commit.group, Attendance()).left_at
+        return not commit.is_by_member or (left_at is not None and left_at - commit.time < _CLOSE_SECONDS)
 
     def delivered_offsets(self, topic: str) -> int:
         """Returns how many offsets of the topic were delivered, counting each once."""

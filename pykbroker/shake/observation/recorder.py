@@ -212,7 +212,8 @@ class Recorder(Part):
         if not (offsets or moved):
             return
         is_transactional = exchange.key == ApiKey.TXN_OFFSET_COMMIT
-        commit = Commit(self.history.next_tick(), group, offsets, bool(request.member_id), is_transactional, error)
+        tick, is_by_member = self.history.next_tick(), bool(request.member_id)
+        commit = Commit(tick, group, offsets, is_by_member, is_transactional, error, exchange.began)
         if offsets:
             self.history.commits.append(commit)
         if moved:

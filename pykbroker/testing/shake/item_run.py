@@ -86,6 +86,8 @@ class ItemRun:
 
     @property
     def error(self) -> str | None:
+        if thread := next(filter(None, map(_THREAD_CRASH.search, self.warnings)), None):
+            return thread.string[thread.start(2) :].splitlines()[0]
         crash = getattr(self.failure.longrepr if self.failure else None, "reprcrash", None)
         return crash.message.splitlines()[0] if crash and crash.message else None
 

@@ -9,12 +9,13 @@ from pykbroker.testing.shake.internals import explain
 from pykbroker.testing.shake.item_run import ItemRun
 
 
-def show_failures(failures: list[Finding[ItemRun]], first: ItemRun) -> None:
+def show_failures(verdict: Verdict[ItemRun], first: ItemRun) -> None:
     """Puts all findings in the report of the first run's call, so that the test is FAILED even if a fixture raised.
 
     A cause that was explained before has no traceback.
     """
-    lines = [line for finding in failures for line in (*finding.lines, *_advice(finding))]
+    failures = verdict.failures
+    lines = [line for each in failures for line in (*each.lines, *_advice(each, verdict.names_to_accept(each)))]
     traced = [(each, failure) for each in failures if not each.same_as and (failure := each.run.failure)]
     call = first.reports["call"]
     call.outcome = "failed"
@@ -37,12 +38,12 @@ def _prefix(finding: Finding[ItemRun]) -> str:
     return f"under {name_of(finding.mishap)}: " if finding.mishap else ""
 
 
-def _advice(finding: Finding[ItemRun]) -> list[str]:
+def _advice(finding: Finding[ItemRun], names: list[str]) -> list[str]:
     if finding.mishap is None:
         return []
     return [
         f"To replay it:  @pytest.mark.kafka(mishap={json.dumps(finding.mishap, ensure_ascii=False)})",
-        f'To accept it:  @pytest.mark.kafka(shake_except=["{name_of(finding.mishap)}"])',
+        *([f"To accept it:  @pytest.mark.kafka(shake_except={json.dumps(names)})"] if names else []),
     ]
 
 

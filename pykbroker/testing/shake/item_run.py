@@ -125,6 +125,7 @@ class ItemRun:
         self.add_to_teardown(copy, both)
 
     def add_to_teardown(self, copy: pytest.Function, work: Callable[[], None]) -> None:
+        self._attempt(copy, "setup", lambda: None)  # pytest-rerunfailures crashes unless a setup was reported
         teardown, (call, more) = self.reports["teardown"], self._attempt(copy, "teardown", work)
         teardown.sections += more.sections
         teardown.duration += more.duration

@@ -137,7 +137,7 @@ def test_the_correct_service_gets_no_warning(baseline, mishap):
             {"checks_reports": False},
             "write-rejected topic=bills nth=1 seconds=0.01",
             "committed-unwritten",
-            "Group billing has committed orders-0 offset 3",
+            "group billing has committed orders through the record at offset 2",
             "delivery report",
         ),
     ],

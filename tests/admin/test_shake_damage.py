@@ -242,6 +242,13 @@ def test_only_copies_beyond_those_of_the_clean_run_are_surplus():
     assert [each.offset for each in evidence("@0 0-3 a? a b b b", "@0 0-3 a b b").surplus("bills")] == [1, 4]
 
 
+def test_a_consumer_that_resumes_where_the_broker_told_it_to_has_skipped_nothing():
+    run = evidence("@0 0-3 c2 @3 c3")
+    assert kinds(damage_under_mishap(run)) == "skipped-input"
+    run.told_offsets = {("g", ORDERS, 3)}
+    assert damage_under_mishap(run) == []
+
+
 def test_random_names_are_paired_in_order_of_use():
     assert by_current_name({"in-1": 1, "log": 2, "out-1": 3}, ["log", "in-2", "out-2"]) == {
         "in-2": 1,

@@ -27,7 +27,9 @@ def remedy(mishap: Mishap, run: Evidence | None, damage: Sequence[Damage], *, is
     if damage:
         return damage[0].advice
     if run is not None and mishap.awaits_retry and not run.refused and not any(map(run.copies, run.stored)):
-        return _NOT_RETRIED
+        # A retry in a new transaction is another batch, so only the lack of any later write proves this.
+        if not any(write.tick > mishap.reached_tick and not write.error for write in run.history.writes):
+            return _NOT_RETRIED
     text = mishap.remedy
     attendance = [mishap.history.attendance.get(group) for group in mishap.evicted_groups]
     if run is not None and any(each and each.knows_removal for each in attendance):

@@ -257,6 +257,9 @@ def _starts_beyond_commit(run: Evidence) -> Iterator[str]:
         began = first.setdefault((group, partition), offset)
         if is_first or partition.topic not in run.inputs:
             continue
+        # Members may share a client id, so a start can be the fetch of a member that commits before it rejoins.
+        if (group, partition, offset) in run.told_offsets:
+            continue
         moves = (move for move in history.moves if move.group == group and move.tick < tick)
         committed = [move.offsets[partition] for move in moves if partition in move.offsets]
         again = [each for each in history.deliveries if each.partition == partition and each.tick > tick]

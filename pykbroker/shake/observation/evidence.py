@@ -51,6 +51,7 @@ class Evidence:
     stored: Mapping[str, Stored]
     offsets: Mapping[str, Mapping[TopicPartition, int]] = field(default_factory=dict)
     baseline: Baseline | None = None
+    told_offsets: Collection[tuple[str, TopicPartition, int]] = ()  # see Membership
 
     @cached_property
     def inputs(self) -> list[str]:

@@ -29,7 +29,8 @@ async def gather_evidence(recorder: Recorder, baseline: Baseline | None) -> Evid
     for name, topic in (await describe_topics(kit, list(history.topics))).items():
         if records := await _read(recorder, topic):
             stored[name] = records
-    return Evidence(history, stored, offsets, baseline if baseline and baseline.topics else None)
+    told = set(recorder.membership.told_offsets)
+    return Evidence(history, stored, offsets, baseline if baseline and baseline.topics else None, told)
 
 
 async def _read(recorder: Recorder, topic: Topic) -> Stored | None:

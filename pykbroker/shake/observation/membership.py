@@ -1,6 +1,6 @@
 """Follows the consumers of each group as they join, learn of their removal, and leave."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Any
 
@@ -15,7 +15,7 @@ from pykbroker.shake.observation.history import Attendance, History
 
 _WITH_EPOCH = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
 _OF_MEMBERS = (ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.LEAVE_GROUP, *_WITH_EPOCH)
-GROUP_KEYS = (*_OF_MEMBERS, ApiKey.OFFSET_COMMIT, ApiKey.TXN_OFFSET_COMMIT)
+GROUP_KEYS = (*_OF_MEMBERS, ApiKey.OFFSET_COMMIT, ApiKey.TXN_OFFSET_COMMIT, ApiKey.OFFSET_FETCH)
 _REMOVED = (ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION, ErrorCode.FENCED_MEMBER_EPOCH)
 _IDLE_SECONDS, _CLOSE_SECONDS = 1.5, 0.5
 
@@ -25,6 +25,7 @@ class Membership:
 
     def __init__(self, history: History, progress: Sequence[float]) -> None:
         self._history, self._progress = history, progress
+        self.told_offsets: set[tuple[str, TopicPartition, int]] = set()  # by OffsetFetch responses, with the group
         self._sessions: dict[str, set[Session]] = {}
         # By client id and group: the partitions that the client has fetched since it last joined.
         self._started: dict[str | None, dict[str, set[TopicPartition]]] = {}
@@ -35,6 +36,9 @@ class Membership:
 
     def observe(self, exchange: LoggedExchange, request: Any) -> None:
         """Takes a request of one of the GROUP_KEYS, when it arrives and when it has ended."""
+        if exchange.key == ApiKey.OFFSET_FETCH:
+            self.told_offsets.update(_told_offsets(exchange, request))
+            return
         group, attendance = request.group_id, self._history.attendance
         if exchange.ended is not None:
             if group in attendance and not _is_leave(exchange, request) and first_error(exchange.response) in _REMOVED:
@@ -76,6 +80,18 @@ class Membership:
 
     def on_start(self, client_id: str | None, group: str, partition: TopicPartition) -> None:
         self._started[client_id][group].add(partition)
+
+
+def _told_offsets(exchange: LoggedExchange, request: Any) -> Iterator[tuple[str, TopicPartition, int]]:
+    if exchange.ended is None or (response := exchange.response) is None:
+        return
+    groups = [(each.group_id, each.topics) for each in response.groups] or [(request.group_id, response.topics)]
+    for group, topics in groups:
+        for topic in topics:
+            known = None if topic.name else exchange.broker.image.topics.by_id(topic.topic_id)
+            for row in topic.partitions:
+                partition = TopicPartition(known.name if known else topic.name, row.partition_index)
+                yield group, partition, row.committed_offset
 
 
 def _is_leave(exchange: LoggedExchange, request: Any) -> bool:

@@ -26,10 +26,10 @@ def remedy(mishap: Mishap, run: Evidence | None, damage: Sequence[Damage], *, is
         return _OWN_TIMEOUT
     if damage:
         return damage[0].advice
-    if run is not None and mishap.awaits_retry and not run.refused and not any(map(run.copies, run.stored)):
-        # A retry in a new transaction is another batch, so only the lack of any later write proves this.
-        if not any(write.tick > mishap.reached_tick and not write.error for write in run.history.writes):
-            return _NOT_RETRIED
+    # A retry in a new transaction is another batch, so any later write may be one.
+    has_written = any(write.tick > mishap.reached_tick and not write.error for write in mishap.history.writes)
+    if run and mishap.awaits_retry and not (has_written or run.refused or any(map(run.copies, run.stored))):
+        return _NOT_RETRIED
     text = mishap.remedy
     attendance = [mishap.history.attendance.get(group) for group in mishap.evicted_groups]
     if run is not None and any(each and each.knows_removal for each in attendance):

@@ -70,7 +70,9 @@ def test_a_planted_bug_is_found_and_the_pasted_marker_replays_it(project: Path, 
     output = run(project, "pytest", "--kafka-shake", "-vv", *files, expect=1)
     assert blamed(output) == expected
 
-    for name, marker in zip(names, re.findall(r"^To replay it:  (.+)", output, re.MULTILINE), strict=True):
+    # Each finding has a replay line, and one "To accept it" line ends a test's findings.
+    markers = re.findall(r"^To replay it:  ([^\n]+).*?^To accept it:", output, re.MULTILINE | re.DOTALL)
+    for name, marker in zip(names, markers, strict=True):
         write_test(project, name, marker)
     assert blamed(run(project, "pytest", "-vv", *files, expect=1)) == expected
 

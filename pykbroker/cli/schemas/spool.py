@@ -1,18 +1,19 @@
 """Keeps the records that `produce` has encoded while it checked a file, so that they are not encoded a second time."""
 
-import marshal
+import struct
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from tempfile import SpooledTemporaryFile
-from typing import Any, Final
+from typing import Final
 
 from pykbroker.cli.progress import Progress
 from pykbroker.serde.record import NewRecord
 
 MAX_SPOOL_BYTES: Final = 256 << 20  # the temporary directory may be small, or in memory
 _MEMORY_BYTES = 4 << 20
-_CHUNK_BYTES, _RECORD_BYTES = 128 << 10, 100  # the second is about the memory that an empty record takes
+_CHUNK_BYTES = 128 << 10
+_HEAD = struct.Struct("qqq")  # the sizes of the value and the key (-1 for None), and the line (0 for None)
 
 
 class Spool:
@@ -31,7 +32,7 @@ class Spool:
         """Reads all `records`, even if it cannot keep them."""
         fits = True
         for chunk in _chunks(records):
-            fits = fits and self._keep(marshal.dumps(chunk))
+            fits = fits and self._keep(chunk)
         self.is_complete = fits
 
     def records(self) -> Iterator[NewRecord]:
@@ -41,8 +42,7 @@ class Spool:
         self._file.seek(0)
         for size in self._sizes:
             self._bar.add(size)
-            for value, key, line in marshal.loads(self._file.read(size)):
-                yield NewRecord(value, key, None, None, None, line)
+            yield from _records_in(self._file.read(size))
 
     def close(self) -> None:
         self._bar.clear()
@@ -60,12 +60,23 @@ class Spool:
         return False
 
 
-def _chunks(records: Iterable[NewRecord]) -> Iterator[list[Any]]:
-    chunk, size = [], 0
+def _chunks(records: Iterable[NewRecord]) -> Iterator[bytes]:
+    chunk, pack = bytearray(), _HEAD.pack
     for value, key, _, _, _, line in records:
-        chunk.append((value, key, line))
-        size += _RECORD_BYTES + len(value or b"") + len(key or b"")
-        if size >= _CHUNK_BYTES:
-            yield chunk
-            chunk, size = [], 0
-    yield chunk
+        chunk += pack(-1 if value is None else len(value), -1 if key is None else len(key), line or 0)
+        chunk += value or b""
+        chunk += key or b""
+        if len(chunk) >= _CHUNK_BYTES:
+            yield bytes(chunk)
+            chunk.clear()
+    yield bytes(chunk)
+
+
+def _records_in(chunk: bytes) -> Iterator[NewRecord]:
+    end, unpack, head_size = 0, _HEAD.unpack_from, _HEAD.size
+    while end < len(chunk):
+        value_size, key_size, line = unpack(chunk, end)
+        end += head_size
+        value = None if value_size < 0 else chunk[end : (end := end + value_size)]
+        key = None if key_size < 0 else chunk[end : (end := end + key_size)]
+        yield NewRecord(value, key, None, None, None, line or None)

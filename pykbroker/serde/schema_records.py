@@ -277,10 +277,13 @@ def _has_value_lines(values: ValueEncoder, first: str, count: int, options: Read
     if first.startswith("{") or count > 1:
         return True
     items = json_value(first, 1)
-    if not (fits := values.encoder.fits(items)) or values.columns.whole.has("array"):
-        return fits
+    if not values.encoder.fits(items):
+        return False
+    if values.columns.whole.has("array"):
+        if not (items and all(map(values.encoder.fits, items))):
+            return True
     # The schema accepts the list without asking for one. A list of objects is the usual form of a file of records.
-    if is_pipe and not (items and all(isinstance(item, dict) for item in items)):
+    elif is_pipe and not (items and all(isinstance(item, dict) for item in items)):
         options.warn("list", "the list is one record. If each item is a record, use --input json")
         return True
     advice = "If the list is one value, use --input jsonl, or a file name that ends in .jsonl"
@@ -301,8 +304,8 @@ def _line_records(
             continue
         if not text or (text == "null" and not takes_null):
             value = None
-        elif text == "null" and are_json and not has_tombstones:
-            advice = "The schema also allows the value null, which `produce -Z` writes for this line"
+        elif text == "null" and are_json:
+            advice = "The schema also allows the value null, which `produce --input lines` writes for this line"
             options.warn("null", f"{place} is null, and is written as a tombstone. {advice}")
             value = None
         elif are_json or text == "null":

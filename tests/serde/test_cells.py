@@ -352,7 +352,7 @@ def test_a_json_number_in_another_unit_is_reported_or_converted():
         ("AVRO", {"type": "array", "items": "int"}, ["[1,2]", "[]"]),
         ("JSON", {"type": "string"}, ['"a"', '"b"']),
         ("JSON", {"type": ["string", "number", "null"]}, ["1.10", '"1"', "null"]),
-        ("JSON", {"type": "array"}, ["[[1],[2]]", "[]"]),
+        ("JSON", {"type": "array"}, ["[1,[2]]", "[]"]),
         ("JSON", {}, ['"a"', "1", "null", '{"a":1}', "true"]),
         ("PROTOBUF", "package google.protobuf; message StringValue { string value = 1; }", ['"a"', '""']),
         ("PROTOBUF", "message M { double d = 1; }", ['{"d":"NaN"}']),
@@ -382,7 +382,14 @@ def test_null_among_objects_is_a_tombstone_even_if_the_schema_allows_null():
     assert record.value is None
     assert "line 2 is null, and is written as a tombstone" in warnings[0]
     [_, record] = records_of(in_memory(text), "", None, ReadOptions(print), schema, is_pipe=True, has_tombstones=True)
-    assert record.value[5:] == b"null"
+    assert record.value is None
+    assert ValueEncoder(schema, ReadOptions(print)).of_text(b"null", "line 2")[5:] == b"null"
+
+
+def test_a_list_is_split_with_a_warning_if_its_items_fit_the_schema_too():
+    values, warning = load(encoder("JSON", '{"type": ["array", "object"]}'), '[{"a": 1}, {"a": 2}]', "")
+    assert values == [{"a": 1}, {"a": 2}]
+    assert "each item of the list is a record" in warning
 
 
 @pytest.mark.parametrize(("schema", "stored"), [("{}", b'"7"'), ('{"type": "integer"}', b"7")])

@@ -199,6 +199,7 @@ def join(
     rebalance: int = 60_000,
     group: str = GROUP,
     client: str | None = None,
+    introduction: tuple[int, bytes] | None = None,
 ) -> Callable[[GroupPlay], None]:
     """Sends a JoinGroup. By default, it uses the last member id that the actor received."""
 
@@ -215,7 +216,7 @@ def join(
                 for key, value in (protocols if protocols is not None else {"range": b""}).items()
             ],
         )
-        ctx = RequestContext(11, version, client_id=client or name, client_host="10.0.0.1")
+        ctx = RequestContext(11, version, client_id=client or name, client_host="10.0.0.1", introduction=introduction)
         inbox = Inbox(play, name)
         play.run(name, lambda shard: shard.classic.join(ctx, request, inbox), wait=False)
 

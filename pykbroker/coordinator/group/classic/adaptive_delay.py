@@ -9,8 +9,10 @@ Kafka's fixed delay of 3 s has two effects. This module achieves both, and waits
   A delay only makes that less likely, because it does not show whether the leader has received the metadata.
   So the coordinator holds back a first assignment that omits one of the leader's own topics, until the topic exists and
   the leader has had time to refresh its metadata. It then responds with REBALANCE_IN_PROGRESS, and the members rejoin.
-  Some clients log that as an error, so it is limited to what Kafka's delay would have prevented. The assignment is
+  That costs time, so it is limited to what Kafka's delay would have prevented. The assignment is
   accepted if the topic stays missing, or if only other members subscribe to it.
+
+The clients that a further rebalance harms get Kafka's fixed delay instead (clients.py).
 """
 
 from collections.abc import Callable, Iterable
@@ -27,9 +29,8 @@ if TYPE_CHECKING:
 
 LONE_MEMBER_MS: Final = 50  # wait for a second member
 NEXT_MEMBER_MS: Final = 120  # wait after each further member's FindCoordinator or JoinGroup
-MAX_DELAY_MS: Final = 3000  # Kafka's default
+KAFKAS_DELAY_MS: Final = 3000  # Kafka's default, and the limit of all waits
 TOPIC_CHECK_MS: Final = 20  # time between two checks for a missing topic
-MAX_TOPIC_WAIT_MS: Final = 1000
 METADATA_REFRESH_MS: Final = 100  # the default retry.backoff.ms, the least time between a client's Metadata requests
 MAX_REASSIGNMENTS: Final = 3  # limited, because a custom assignor may leave out a topic on purpose
 
@@ -43,7 +44,7 @@ class AdaptiveDelay:
         self._group = group
         self._image = image
         self._started = started
-        self._limit_ms = min(MAX_DELAY_MS, group.rebalance_timeout_ms)
+        self._limit_ms = min(KAFKAS_DELAY_MS, group.rebalance_timeout_ms)
         self._reassignments = 0
         self._unassigned_topics: set[str] = set()  # the topics that the leader's last assignment has left out
         self.store_held: Callable[[Outcome[Any]], None]  # stores the assignment that is held back
@@ -51,12 +52,12 @@ class AdaptiveDelay:
     def after_arrival_ms(self, now: float) -> int:
         """Returns how long to wait for further members, after a new member has sent JoinGroup."""
         is_alone = len(self._group.members) + len(self._group.pending_join) == 1
-        return self._within(self._limit_ms, LONE_MEMBER_MS if is_alone else NEXT_MEMBER_MS, now)
+        return self._within(LONE_MEMBER_MS if is_alone else NEXT_MEMBER_MS, now)
 
     def for_lookups_ms(self, lookups: "Lookups", now: float) -> int:
         """Returns how much longer to wait for clients that have found the coordinator, or 0 to end the join phase."""
         age_ms = (now - lookups.latest_of_others(self._group.group_id, self._started)) * 1000
-        return self._within(self._limit_ms, round(max(NEXT_MEMBER_MS - age_ms, 0)), now)
+        return self._within(round(max(NEXT_MEMBER_MS - age_ms, 0)), now)
 
     def holds_back(self, assignments: Iterable[bytes], now: float) -> bool:
         """Returns whether the leader may have to assign again, because it has left out one of its own topics."""
@@ -79,11 +80,11 @@ class AdaptiveDelay:
         topics = self._image().topics
         if all(name in topics for name in self._unassigned_topics):
             return 0
-        return self._within(min(self._limit_ms, MAX_TOPIC_WAIT_MS), TOPIC_CHECK_MS, now)
+        return self._within(TOPIC_CHECK_MS, now)
 
-    def _within(self, limit_ms: int, delay_ms: int, now: float) -> int:
-        """Returns `delay_ms`, shortened so that it ends at most `limit_ms` after the start of the rebalance."""
-        return max(min(delay_ms, limit_ms - round((now - self._started) * 1000)), 0)
+    def _within(self, delay_ms: int, now: float) -> int:
+        """Returns `delay_ms`, shortened so that it ends no later than Kafka's delay would."""
+        return max(min(delay_ms, self._limit_ms - round((now - self._started) * 1000)), 0)
 
 
 def _unassigned_topics(subscribed: Iterable[str], assignments: Iterable[bytes]) -> set[str]:

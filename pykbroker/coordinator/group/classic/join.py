@@ -5,6 +5,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final
 
 from pykbroker.coordinator.errors import client_error
+from pykbroker.coordinator.group.classic.clients import needs_kafkas_delay
 from pykbroker.coordinator.group.classic.group import (
     COMPLETING_REBALANCE,
     EMPTY,
@@ -52,6 +53,7 @@ class Join:
         "address",
         "client_host",
         "client_id",
+        "needs_kafkas_delay",
         "protocols",
         "rebalance_timeout_ms",
         "reply",
@@ -73,6 +75,7 @@ class Join:
         self.request = request
         self.reply = reply
         self.protocols = protocols_of(request) if protocols is None else protocols
+        self.needs_kafkas_delay = needs_kafkas_delay(ctx, self.protocols)
         # Version 0 has no rebalance timeout of its own.
         self.rebalance_timeout_ms = request.rebalance_timeout_ms if ctx.api_version else request.session_timeout_ms
 
@@ -184,6 +187,8 @@ class Joiner:
         note(MemberJoined(group.group_id, member_id, join.client_id, join.address, interval, join.protocols[0][1]))
         self._rebalancer.restart_session(member, NEW_MEMBER_JOIN_TIMEOUT_MS)
         self._rebalancer.maybe_prepare(group, f"adding new member {member_id}; client reason: {join.reason}", out)
+        if join.needs_kafkas_delay:
+            self._rebalancer.use_kafkas_delay(group)
 
     # -- known members
 

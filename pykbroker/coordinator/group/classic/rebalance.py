@@ -7,7 +7,7 @@ import logging
 from collections.abc import Callable, Hashable, Iterable
 from typing import TYPE_CHECKING, Any, Final
 
-from pykbroker.coordinator.group.classic.adaptive_delay import METADATA_REFRESH_MS, AdaptiveDelay
+from pykbroker.coordinator.group.classic.adaptive_delay import KAFKAS_DELAY_MS, METADATA_REFRESH_MS, AdaptiveDelay
 from pykbroker.coordinator.group.classic.group import (
     COMPLETING_REBALANCE,
     EMPTY,
@@ -81,7 +81,7 @@ class Rebalancer:
     If `initial_delay_ms` is None, the initial rebalance delay is adaptive.
     """
 
-    __slots__ = ("_clock", "_image", "_initial_delay_ms", "_timers", "lookups")
+    __slots__ = ("_clock", "_fixed_delay_ms", "_image", "_is_adaptive", "_timers", "lookups")
 
     def __init__(
         self, clock: "Clock", timers: "Timers", initial_delay_ms: int | None, image: "Callable[[], MetadataImage]"
@@ -90,7 +90,8 @@ class Rebalancer:
         self._image = image
         self.lookups = Lookups()
         self._timers = timers
-        self._initial_delay_ms = initial_delay_ms
+        self._is_adaptive = initial_delay_ms is None
+        self._fixed_delay_ms = KAFKAS_DELAY_MS if initial_delay_ms is None else initial_delay_ms
 
     # -- replies
 
@@ -174,16 +175,25 @@ class Rebalancer:
     # -- the initial rebalance delay
 
     def _start_initial_delay(self, group: ClassicGroup) -> None:
-        if self._initial_delay_ms is None:
+        if self._is_adaptive:
             group.adaptive_delay = AdaptiveDelay(group, self._image, self._clock.monotonic())
             self.member_arrived(group)
         else:
-            group.initial_remaining_ms = max(group.rebalance_timeout_ms - self._initial_delay_ms, 0)
-            self._delay_initial(group, self._initial_delay_ms)
+            self._start_fixed_delay(group)
+
+    def use_kafkas_delay(self, group: ClassicGroup) -> None:
+        """Replaces an adaptive delay that is still running with Kafka's default delay."""
+        if group.adaptive_delay is not None and group.is_in_initial_delay:
+            self._start_fixed_delay(group)
+
+    def _start_fixed_delay(self, group: ClassicGroup) -> None:
+        group.adaptive_delay = None
+        group.initial_remaining_ms = max(group.rebalance_timeout_ms - self._fixed_delay_ms, 0)
+        self._delay_initial(group, self._fixed_delay_ms)
 
     def note_lookup(self, group_id: str, connection: Hashable) -> None:
         """Records a FindCoordinator request for the group, which can extend an adaptive delay."""
-        if self._initial_delay_ms is None:
+        if self._is_adaptive:
             self.lookups.note(group_id, connection, self._clock.monotonic())
 
     def member_arrived(self, group: ClassicGroup) -> None:
@@ -216,7 +226,7 @@ class Rebalancer:
         adaptive, now = group.adaptive_delay, self._clock.monotonic()
         is_joining = group.state == PREPARING_REBALANCE
         if adaptive is None:
-            self._on_fixed_delay(group, self._initial_delay_ms or 0, out)
+            self._on_fixed_delay(group, out)
         elif delay_ms := adaptive.for_lookups_ms(self.lookups, now) if is_joining else adaptive.for_topics_ms(now):
             self._delay_initial(group, delay_ms)
         elif is_joining:
@@ -227,13 +237,13 @@ class Rebalancer:
             group.adaptive_delay = None
             adaptive.store_held(out)
 
-    def _on_fixed_delay(self, group: ClassicGroup, configured_ms: int, out: Outcome[Any]) -> None:
+    def _on_fixed_delay(self, group: ClassicGroup, out: Outcome[Any]) -> None:
         """Extends the delay, up to the rebalance timeout, if new members have joined. Otherwise ends the join phase."""
         if not group.new_member_added or not group.initial_remaining_ms:
             self.complete(group, out)
             return
         group.new_member_added = False
-        delay_ms = min(configured_ms, group.initial_remaining_ms)
+        delay_ms = min(self._fixed_delay_ms, group.initial_remaining_ms)
         group.initial_remaining_ms = max(group.initial_remaining_ms - group.initial_delay_ms, 0)
         self._delay_initial(group, delay_ms)
 

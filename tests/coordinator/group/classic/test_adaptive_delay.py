@@ -6,6 +6,7 @@ from pykbroker.config.parse import load
 from pykbroker.coordinator.group.classic.subscription import encode_assignment
 from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolSubscription
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from tests.coordinator.group.consumer.plays import topic_id, topics_image
 from tests.coordinator.group.plays import GROUP, GroupPlay, in_state, join, leave, members, registered, sync
 from tests.support.playbook import after, answered, nothing
@@ -78,16 +79,74 @@ def test_the_delay_ends_after_3_s_or_the_rebalance_timeout(rebalance_ms: int, ar
     play >> in_state("CompletingRebalance")
 
 
+def software(name: str) -> tuple[int, bytes]:
+    return 3, bytes(ApiVersionsRequest(client_software_name=name, client_software_version="1.0").encode(3))
+
+
+FRANZ_GO = {"introduction": software("kgo")}
+RANGE = {"range": subscription("t")}
+RANGE_V1 = {"range": b"\0\1" + bytes(ConsumerProtocolSubscription(topics=["t"]).encode(1))}
+HARMED_CLIENTS = {
+    "franz-go": FRANZ_GO,
+    "kafka-go": {"introduction": (0, b""), "version": 2, "protocols": RANGE_V1},
+    "kafkajs": {"protocols": {"RoundRobinAssigner": subscription("t")}},
+    "NestJS": {"protocols": {"NestReplyPartitionAssigner": subscription("t")}},
+    "kafkajs, custom assignor": {"client": "kafkajs"},
+    "kafkajs, custom assignor and client id": {"introduction": (2, b"")},
+}
+OTHER_CLIENTS = {
+    "Java": {"introduction": software("apache-kafka-java"), "protocols": RANGE_V1},
+    "librdkafka": {"introduction": software("confluent-kafka-go")},
+    "aiokafka": {"introduction": (0, b"")},
+    "kafka-python 2": {"introduction": (0, b""), "version": 2},
+    "pykbroker": {"protocols": RANGE | {"RoundRobinAssigner": subscription("t")}},
+}
+
+
+def arrives_as(name: str, client: dict):
+    return join(name, **{"version": 3, "protocols": RANGE} | client)
+
+
+@pytest.mark.parametrize("client", HARMED_CLIENTS.values(), ids=HARMED_CLIENTS)
+def test_a_client_that_a_second_rebalance_harms_gets_kafkas_delay(client: dict) -> None:
+    play = new_play() << arrives_as("a", client) << after(2.99) >> nothing << after(0.02) >> answered("a")
+    play << sync("a", {"a": assignment()}) >> answered("a", error_code=0)
+    play = new_play() << arrives_as("a", client) << after(2.5) << arrives_as("b", client) << after(3.49) >> nothing
+    play << after(0.02) >> answered("a", generation_id=1) >> answered("b", generation_id=1)
+
+
+@pytest.mark.parametrize("client", OTHER_CLIENTS.values(), ids=OTHER_CLIENTS)
+def test_other_clients_keep_the_short_delay(client: dict) -> None:
+    new_play() << arrives_as("a", client) << after(0.051) >> answered("a", generation_id=1)
+
+
+def test_one_harmed_member_gives_its_group_kafkas_delay_until_the_group_is_empty() -> None:
+    play = new_play() << arrives("a") << after(0.04) << arrives_as("b", FRANZ_GO) << after(5.99) >> nothing
+    play << after(0.02) >> answered("a", generation_id=1) >> answered("b", generation_id=1)
+    play << leave("a") >> answered("a") << leave("b") >> answered("b")
+    play << arrives("c") << after(0.051) >> answered("c")
+
+
+def test_a_harmed_member_does_not_delay_a_later_rebalance() -> None:
+    play = new_play() << arrives("a") << after(0.06) >> answered("a") << arrives_as("b", FRANZ_GO) << arrives("a")
+    play >> answered("a", generation_id=2) >> answered("b", generation_id=2)
+    play << sync("a", {"a": assignment("t")}) >> answered("a", error_code=0) << after(4) >> in_state("Stable")
+
+
+def test_an_explicit_delay_applies_to_harmed_clients_too() -> None:
+    new_play({}, f"{DELAY}=0") << arrives_as("a", FRANZ_GO) << after(0) >> answered("a", generation_id=1)
+
+
 def test_an_assignment_is_held_back_until_a_missing_topic_is_created() -> None:
     play = new_play() << arrives("a", "t", "new") << after(0.06) >> answered("a", generation_id=1)
-    play << sync("a", {"a": assignment("t")}) << after(0.5) >> nothing
+    play << sync("a", {"a": assignment("t")}) << after(2.8) >> nothing
     play.image = topics_image({"t": 1, "new": 1})
     play << after(0.021) >> answered("a", error_code=REJOIN)
 
 
-def test_a_topic_that_stays_missing_costs_one_second_and_no_error() -> None:
+def test_a_topic_that_stays_missing_costs_kafkas_delay_and_no_error() -> None:
     play = new_play() << arrives("a", "t", "new") << after(0.06) >> answered("a")
-    play << sync("a", {"a": assignment("t")}) << after(0.93) >> nothing << after(0.02)
+    play << sync("a", {"a": assignment("t")}) << after(2.93) >> nothing << after(0.02)
     play >> answered("a", error_code=0, assignment=assignment("t")) >> in_state("Stable")
     play.reload()
     play >> in_state("Stable")

@@ -115,6 +115,9 @@ def read_partitions(
         fetched = read_requested_partition(replicas, entry, params, left, min_one_batch)
         if params.replica_id >= 0:
             fetched = _as_leader(replicas, fetched, params, is_first)
+        elif entry.high_watermark != UNKNOWN:  # the entry belongs to a fetch session, so it is read again and again
+            is_caught_up = not fetched.size and entry.fetch_offset == fetched.last_stable_offset
+            entry.idle = fetched if is_caught_up and fetched.partition is not None else None
         if fetched.size:
             min_one_batch = False
             result.size += fetched.size
@@ -245,7 +248,7 @@ def _as_leader(
 
 
 def _is_idle_still(entry: FetchEntry, idle: FetchedPartition, params: FetchParams, is_first: bool) -> bool:
-    """Returns whether a caught-up follower's cached result is still valid.
+    """Returns whether the cached result for a caught-up follower or consumer is still valid.
 
     This is the fast path for the many idle partitions of a fetch session.
     """
@@ -253,7 +256,7 @@ def _is_idle_still(entry: FetchEntry, idle: FetchedPartition, params: FetchParam
     assert partition is not None
     log, in_sync = partition.log, partition.in_sync
     if (
-        in_sync is None
+        not partition.is_leader
         or entry.current_leader_epoch != partition.leader_epoch
         or log.log_end_offset != entry.fetch_offset
         or log.high_watermark != idle.high_watermark
@@ -261,8 +264,11 @@ def _is_idle_still(entry: FetchEntry, idle: FetchedPartition, params: FetchParam
         or log.log_start_offset != idle.log_start_offset
     ):
         return False
-    return not is_first or in_sync.polled(
-        params.replica_id, entry.fetch_offset, entry.follower_log_start, params.replica_epoch
+    if params.replica_id < 0:
+        return not params.rack_id and (idle.aborted is not None) == (params.isolation_level == READ_COMMITTED)
+    return in_sync is not None and (
+        not is_first
+        or in_sync.polled(params.replica_id, entry.fetch_offset, entry.follower_log_start, params.replica_epoch)
     )
 
 

@@ -6,15 +6,11 @@
 from bisect import bisect_left, insort
 from collections.abc import Iterable, Mapping
 from random import Random
-from typing import TYPE_CHECKING
 
 from pykbroker.clock import Clock
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.replica.fetched_partition import FetchEntry, PartitionKey
-
-if TYPE_CHECKING:
-    pass
 
 NO_SESSION = 0
 INITIAL_EPOCH = 0
@@ -59,7 +55,8 @@ class FetchSession:
             else:
                 self.rows[key] = entry
         for key in forgotten:
-            self.rows.pop(key, None)
+            if (dropped := self.rows.pop(key, None)) is not None:
+                dropped.idle = None
 
     def advance(self) -> None:
         """Increments the epoch. It wraps to 1, because 0 and -1 are reserved."""
@@ -153,6 +150,8 @@ class FetchSessionCache:
         session = self._sessions.pop(session_id, None)
         if session is not None:
             self._drop_keys(session)
+            for entry in session.rows.values():
+                entry.idle = None
 
     def resume(
         self,

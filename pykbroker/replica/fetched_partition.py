@@ -58,7 +58,8 @@ class FetchEntry:
         self.follower_log_start = follower_log_start
         self.high_watermark = -1
         self.log_start_offset = -1
-        # The cached empty result for a caught-up follower, reused until the partition changes.
+        # The cached empty result for a caught-up client, reused until the partition changes. It refers to this entry,
+        # so a fetch session clears it when it drops the entry.
         self.idle: FetchedPartition | None = None
 
     def update_request(self, requested: "FetchEntry") -> None:

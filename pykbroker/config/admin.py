@@ -8,7 +8,7 @@ from pykbroker.config.broker_updates import validate_update
 from pykbroker.config.definitions import BROKER
 from pykbroker.config.dynamic import CLUSTER_DEFAULT, accepted
 from pykbroker.config.types import LIST, to_text
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 
@@ -118,6 +118,7 @@ def _each(entries: Sequence[Row], apply: Callable[[Row], bool]) -> Errors:
             if apply(entry):
                 results[position] = None
         except KafkaError as error:
+            drop_traceback(error)
             results[position] = error
     return results
 

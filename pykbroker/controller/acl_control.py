@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 from pykbroker.controller.result import MAX_RECORDS_PER_USER_OP, ControllerResult
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import Uuid
 from pykbroker.metadata.features import allows_acl_host_ranges
 from pykbroker.metadata.image import CLUSTER_NAME, AclImage, MetadataImage
@@ -39,6 +39,7 @@ def create_acls(image: MetadataImage, acls: Sequence[AclImage]) -> ControllerRes
         try:
             _check(acl, has_ranges=allows_acl_host_ranges(image.features.metadata_version))
         except KafkaError as error:
+            drop_traceback(error)
             results.append(error)
             continue
         results.append(None)

@@ -10,7 +10,7 @@ from pykbroker.config.validate import validate_topic_overrides
 from pykbroker.config.validate_group import validate_client_metrics, validate_group
 from pykbroker.controller.result import ControllerResult
 from pykbroker.controller.topic_control import MIN_INSYNC_REPLICAS, check_size
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.metadata.features import ELR_VERSION
 from pykbroker.metadata.image import (
     BROKER_RESOURCE,
@@ -80,6 +80,7 @@ class ConfigurationControl:
             except KafkaError as error:
                 if error.code == ErrorCode.UNKNOWN_SERVER_ERROR:
                     raise
+                drop_traceback(error)
                 results[resource] = error
                 continue
             results[resource] = None

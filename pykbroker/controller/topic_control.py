@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from pykbroker.controller.new_partitions import manual_assignment, partition_record, placed
 from pykbroker.controller.result import MAX_RECORDS_PER_USER_OP, TURN, ControllerResult, Deciding
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import Uuid
 from pykbroker.metadata.image import TOPIC_RESOURCE, MetadataImage
 from pykbroker.metadata.topic_names import has_collision_characters, unify_collision_characters, why_invalid
@@ -95,6 +95,7 @@ def delete_topics(
         try:
             charge(len(topic.partitions))
         except KafkaError as error:
+            drop_traceback(error)
             errors[topic_id] = error
             continue
         errors[topic_id] = None

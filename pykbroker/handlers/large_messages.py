@@ -43,9 +43,9 @@ class GcTuning:
             self._large -= 1
             if not self._large:
                 gc.set_threshold(*self._thresholds)
-                if gc.get_count()[1] > self.RARELY // 2:
-                    # Collect the older generation now, while few objects exist, rather than during the next large
-                    # request.
+                if gc.get_count()[1] > self._thresholds[1]:
+                    # The older generation is due. Collect it now, while few objects exist. Otherwise one later
+                    # collection scans what many large requests have left.
                     gc.collect(1)
 
 

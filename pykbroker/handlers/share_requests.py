@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.handlers.authorization import require
 from pykbroker.handlers.group_members import require_group
 from pykbroker.ids import Uuid
@@ -146,6 +146,7 @@ class Acknowledging:
                 await pending.wait()
                 results[key] = None
             except KafkaError as error:
+                drop_traceback(error)
                 results[key] = error
         if self._pending:
             results.update(dict.fromkeys(self._empty))

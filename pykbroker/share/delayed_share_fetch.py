@@ -10,7 +10,7 @@ from functools import partial
 from random import Random
 from typing import NamedTuple
 
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.pending import Pending, Turn, compute, long_poll
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.share_fetch import PartitionData
@@ -228,6 +228,7 @@ class DelayedShareFetch:
         try:
             return _Read(led, offset, read_partition(led.partition, entry, self._fetch_params, left, min_one_batch))
         except KafkaError as error:
+            drop_traceback(error)
             return _Read(led, offset, error)
 
     # -- acquiring

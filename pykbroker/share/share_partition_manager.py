@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from pykbroker.clock import Clock
 from pykbroker.coordinator.share.persister import Persister
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import TopicIdPartition
 from pykbroker.metadata.features import SHARE_VERSION
 from pykbroker.pending import MANY, Pending, in_thread
@@ -145,6 +145,7 @@ class SharePartitionManager:
         except KafkaError as error:
             LOG.info("The state of share partition %s cannot be read: %s", share.key, error)
             share.status = Status.FAILED
+            drop_traceback(error)
             led.failure = error
             self.remove(led)
         share.wake()
@@ -184,6 +185,7 @@ class SharePartitionManager:
         try:
             update = acknowledge(led.share, member_id, acknowledgements, self.clock.monotonic())
         except KafkaError as error:
+            drop_traceback(error)
             return _failed(error)
         self.check_lock_deadlines(led)
         return self._write(led, update)

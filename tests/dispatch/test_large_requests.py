@@ -149,6 +149,19 @@ async def test_old_generation_gc_is_deferred_during_large_requests() -> None:
     assert gc.get_threshold() == before
 
 
+@pytest.mark.parametrize(("overdue", "expected"), [(0, []), (1, [1])])
+def test_a_deferred_collection_runs_when_the_large_request_ends(
+    monkeypatch: pytest.MonkeyPatch, overdue: int, expected: list[int]
+) -> None:
+    """Otherwise a later request pays for the objects that many large requests have left."""
+    generations: list[int] = []
+    young_collections = gc.get_threshold()[1] + overdue
+    with monkeypatch.context() as patch, GcTuning():
+        patch.setattr(gc, "get_count", lambda: (0, young_collections, 0))
+        patch.setattr(gc, "collect", generations.append)
+    assert generations == expected
+
+
 @pytest.mark.parametrize(("topics", "partitions"), [(1, 6000), (6, 1000), (100, 60), (3000, 2), (3000, 0)])
 def test_count_rows_includes_nested_entries(topics: int, partitions: int) -> None:
     topic = OffsetForLeaderTopicResult(topic="t", partitions=[EpochEndOffset()] * partitions)

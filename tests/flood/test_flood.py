@@ -6,6 +6,7 @@ PYKBROKER_FLOOD=full sends requests of the largest size that the broker accepts;
 PYKBROKER_FLOOD_APIS=Fetch,Produce leaves out the other APIs.
 """
 
+import gc
 import os
 import socket
 import struct
@@ -29,6 +30,9 @@ ONLY = os.environ.get("PYKBROKER_FLOOD_APIS", "")
 TOPICS = frames.FULL_TOPICS if IS_FULL else frames.TOPICS
 # In one pass of the loop. A line takes about 0.07 µs, so these limits are about 50 ms and 17 ms.
 MAX_LINES = 750_000 if IS_FULL else 250_000
+# Objects in reference cycles that all requests together may leave. The garbage collector blocks the loop for about
+# a microsecond for each.
+MAX_GARBAGE = 20_000
 NEIGHBOURS_INTERVAL = 0.1  # seconds by the meter's clock
 
 
@@ -79,6 +83,12 @@ def too_long(passes: dict[str, int], limit: int = MAX_LINES) -> dict[str, int]:
     return {name: lines for name, lines in passes.items() if lines > limit}
 
 
+def collected_objects() -> int:
+    """Runs the garbage collector, and returns the number of objects that it has freed in this process so far."""
+    gc.collect()
+    return sum(generation["collected"] for generation in gc.get_stats())
+
+
 @pytest.mark.timeout(36_000 if IS_FULL else 600)
 async def test_no_large_request_holds_the_loop(tmp_path: Path, meter: LoopMeter) -> None:
     passes = {}
@@ -87,8 +97,11 @@ async def test_no_large_request_holds_the_loop(tmp_path: Path, meter: LoopMeter)
         contents = frames.contents_of(await client.ask(frames.topics_request(TOPICS), 7))
         for request in frames.coordinator_requests():
             await client.ask(request, 6)
+        collected_before = collected_objects()
         for api, version in frames.apis().items():
             if not ONLY or api in ONLY.split(","):
                 for index, data in enumerate(frames.frames(api, version, contents, IS_FULL)):
                     passes[f"{api} {index}"] = await longest_pass(meter, address, data)
+        garbage = collected_objects() - collected_before
     assert too_long(passes) == {}
+    assert garbage <= MAX_GARBAGE

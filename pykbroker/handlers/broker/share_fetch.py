@@ -7,7 +7,7 @@ from collections.abc import Collection
 from functools import partial
 from itertools import chain
 
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.handlers.authorization import may
 from pykbroker.handlers.cluster_view import endpoints
 from pykbroker.handlers.large_messages import empty
@@ -189,6 +189,7 @@ class ShareFetch:
             try:
                 entries[key] = share.open(self.key.group_id, topic)
             except KafkaError as error:
+                drop_traceback(error)
                 errors[key] = error
         deadline = self.deadline if self.request.max_wait_ms > 0 else None
         return await DelayedShareFetch(share, params, entries, errors, self._is_open).run(deadline)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from pykbroker.coordinator.errors import client_error, error_for_client
 from pykbroker.coordinator.group.share.checks import check_share_heartbeat
 from pykbroker.coordinator.group.share.errors import message_for
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import ZERO_UUID, TopicPartition
 from pykbroker.pending import SLICE, compute, in_turns, pause_after, up_to_many
 from pykbroker.protocol.error_codes import ErrorCode
@@ -331,6 +331,7 @@ class ShareGroupService:
                         TopicPartition(names[result.topic_id], partition.partition)
                     )
                 except KafkaError as error:
+                    drop_traceback(error)
                     end = error
                 end_offsets[result.topic_id, partition.partition] = end
         return end_offsets

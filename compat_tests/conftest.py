@@ -81,6 +81,17 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 @pytest.fixture(scope="session")
 def bootstrap(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    yield from serve(request, tmp_path_factory)
+
+
+@pytest.fixture(scope="module")
+def bootstrap_without_delay(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    """Returns a broker on which franz-go and kafkajs do not wait 3 s for each group's first rebalance."""
+    yield from serve(request, tmp_path_factory, "group.initial.rebalance.delay.ms=0")
+
+
+def serve(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, *settings: str) -> Iterator[str]:
+    """Yields the address of the broker under test. `settings` apply only to a pykbroker that is started here."""
     given = request.config.getoption("--bootstrap")
     if given:
         yield given
@@ -88,7 +99,7 @@ def bootstrap(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
         with oracle() as address:
             yield address
     else:
-        with pykbroker(tmp_path_factory.mktemp("broker") / "data") as broker:
+        with pykbroker(tmp_path_factory.mktemp("broker") / "data", *settings) as broker:
             yield broker.bootstrap
 
 

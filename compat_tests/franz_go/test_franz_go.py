@@ -17,20 +17,21 @@ def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.timeout(400)  # the first build compiles the client as well
-def test_go_application_succeeds(program: Path, bootstrap: str, unique: Callable[[str], str]) -> None:
-    done = subprocess.run([program, bootstrap, unique("go")], capture_output=True, text=True, timeout=60, check=False)
+def test_go_application_succeeds(program: Path, bootstrap_without_delay: str, unique: Callable[[str], str]) -> None:
+    command = [program, bootstrap_without_delay, unique("go")]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
 @pytest.mark.timeout(400)
 @pytest.mark.parametrize("protocol", ["eager", "cooperative", "consumer"])
 def test_three_chained_groups_rebalance_concurrently(
-    program: Path, bootstrap: str, unique: Callable[[str], str], protocol: str
+    program: Path, bootstrap_without_delay: str, unique: Callable[[str], str], protocol: str
 ) -> None:
     """No live member, dynamic or static, gets UNKNOWN_MEMBER_ID, and no record is duplicated (chain.go, link.go).
 
     The Nisshi broker failed franz-go's TestGroupETL in both of these ways.
     """
-    command = [program, bootstrap, unique("chain"), protocol]
+    command = [program, bootstrap_without_delay, unique("chain"), protocol]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0, done.stdout + done.stderr

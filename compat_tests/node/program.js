@@ -8,6 +8,7 @@ const { CompressionTypes, CompressionCodecs, ConfigResourceTypes, Kafka, logLeve
 CompressionCodecs[CompressionTypes.Snappy] = SnappyCodec
 
 const [bootstrap, prefix] = process.argv.slice(2)
+const hasInitialDelay = !process.argv.includes('--no-initial-delay')
 const topic = `${prefix}-topic`
 const group = `${prefix}-group`
 const codecs = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP, snappy: CompressionTypes.Snappy }
@@ -59,6 +60,7 @@ async function consume(groupId, count) {
 }
 
 // The leader assigns only its own topics. That must not make the broker reject the group's first assignment.
+// Both members must also share the first rebalance, because kafkajs would log a second one as an error.
 async function joinWithDifferentTopics() {
   const logged = []
   const logCreator = () => (entry) => logged.push(entry.log)
@@ -70,8 +72,10 @@ async function joinWithDifferentTopics() {
     await consumer.connect()
     await consumer.subscribe({ topics: [topics[i]] })
   }
-  await Promise.all(consumers.map((consumer) => consumer.run({ eachMessage: async () => {} })))
-  const rejected = logged.filter(({ message }) => message.includes('SyncGroup'))
+  const start = (consumer) => consumer.run({ eachMessage: async () => {} })
+  const startLate = (consumer) => new Promise((resolve) => setTimeout(resolve, 300)).then(() => start(consumer))
+  await Promise.all([start(consumers[0]), startLate(consumers[1])])
+  const rejected = logged.filter(({ message }) => /SyncGroup|Heartbeat/.test(message))
   await Promise.all(consumers.map((consumer) => consumer.disconnect()))
   return rejected
 }
@@ -109,9 +113,8 @@ async function run() {
   const { groups } = await admin.describeGroups([group])
   assert.equal(groups[0].state, 'Empty')
 
-  // A slow machine can split the two members over two generations, which interrupts one SyncGroup.
   const rejected = await joinWithDifferentTopics()
-  assert.ok(rejected.length <= 1, JSON.stringify(rejected))
+  if (hasInitialDelay) assert.deepEqual(rejected, [])
 
   const changes = { type: ConfigResourceTypes.TOPIC, name: topic }
   const configEntries = [{ name: 'retention.ms', value: '86400000' }]

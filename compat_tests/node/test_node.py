@@ -15,8 +15,11 @@ def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.node
-def test_node_application_succeeds(program: Path, bootstrap: str, unique: Callable[[str], str]) -> None:
-    done = subprocess.run(
-        ["node", program, bootstrap, unique("node")], capture_output=True, text=True, timeout=60, check=False
-    )
+def test_node_application_succeeds(
+    program: Path, bootstrap: str, unique: Callable[[str], str], pytestconfig: pytest.Config
+) -> None:
+    command = ["node", program, bootstrap, unique("node")]
+    if pytestconfig.getoption("--oracle") or pytestconfig.getoption("--bootstrap"):
+        command.append("--no-initial-delay")  # the tests start Apache Kafka without one
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 0, done.stdout + done.stderr

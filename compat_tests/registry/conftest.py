@@ -14,7 +14,8 @@ class RegistryBroker(Served):
     url: str
 
     def start(self) -> None:
-        self.bootstrap = self._serve("--ephemeral", "--host", "127.0.0.1", "--port", "0", "--registry-port", "0")
+        no_delay = "--set=group.initial.rebalance.delay.ms=0"  # kafkajs would wait 3 s
+        self.bootstrap = self._serve("--ephemeral", "--host=127.0.0.1", "--port=0", "--registry-port=0", no_delay)
         assert self.process is not None
         assert self.process.stdout is not None
         self.url = next(line for line in self.process.stdout if line.startswith(REGISTRY))[len(REGISTRY) :].strip()

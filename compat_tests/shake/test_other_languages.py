@@ -15,16 +15,18 @@ from tools.oracle.jars import jars
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(2 * TIMEOUT)]
 
+NO_DELAY = "--set=group.initial.rebalance.delay.ms=0"  # kafkajs would wait 3 s in every run
+
 
 def shake(folder: Path, command: list[str], left_out: list[str], expect: int) -> str:
     options = [f"--shake-except={name}" for name in left_out]
-    return run(folder, "pykbroker", "run", "--shake", *options, "--", *command, expect=expect)
+    return run(folder, "pykbroker", "run", NO_DELAY, "--shake", *options, "--", *command, expect=expect)
 
 
 def assert_found_and_replayed(folder: Path, command: list[str], bug: Bug) -> None:
     [option] = re.findall(r"^To replay it:  (.+)", shake(folder, command, left_out_for(bug), 1), re.MULTILINE)
     assert option.startswith(f'--mishap "{bug.mishap} ')
-    output = run(folder, "pykbroker", "run", *shlex.split(option), "--", *command, expect=1)
+    output = run(folder, "pykbroker", "run", NO_DELAY, *shlex.split(option), "--", *command, expect=1)
     assert "AssertionError" in output
     assert "Failed under this mishap:" in output
 

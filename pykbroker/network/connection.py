@@ -283,7 +283,7 @@ class Connection:
             # Look up the function on each turn, because SystemClock replaces it when time jumps.
             monotonic = self._shared.clock.monotonic
             began = monotonic()
-            state = self.take_turn(began)
+            state = self.take_turn(began, began + TURN)
             self.held_the_loop(monotonic() - began)
             if state == WAITS or not self.send_responses():
                 return
@@ -292,16 +292,15 @@ class Connection:
             else:
                 await self._transport.wait_readable()
 
-    def take_turn(self, now: float) -> int:
+    def take_turn(self, now: float, ends: float) -> int:
         """Reads and handles requests without blocking, and buffers the responses.
 
-        Returns MORE if the time slice ran out, IDLE if the socket is empty, or WAITS if the connection's task must take
+        Returns MORE after the time `ends`, IDLE if the socket is empty, or WAITS if the connection's task must take
         over.
         """
         self.last_active = now
         self.state = HANDLING
         buffer, writer, begin, monotonic = self._buffer, self._writer, self._session.begin, self._shared.clock.monotonic
-        ends = now + TURN
         is_drained = False
         # Hot path: the conditions below avoid buffer method calls that a small request does not need.
         while True:

@@ -36,7 +36,7 @@ class Client(Protocol):
     peer_has_ended: bool
 
     def fileno(self) -> int: ...
-    def take_turn(self, now: float) -> int:
+    def take_turn(self, now: float, ends: float) -> int:
         """Reads and handles requests without blocking, and buffers the responses."""
 
     def send_responses(self) -> bool:
@@ -181,7 +181,7 @@ class TurnLoop:
                 continue  # the connection was closed while it waited for its turn
             began = now
             try:
-                state = slot.client.take_turn(now)
+                state = slot.client.take_turn(now, now + slot.allowance)
             except Exception as error:
                 slot.wake(outcome.Error(error))
                 has_woken = True

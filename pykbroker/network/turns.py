@@ -10,7 +10,8 @@ A connection is overdue in two cases:
 - It has waited for MAX_PASSES passes. This bound counts passes, so it also applies on a slow machine, where one
   descheduled turn can look like heavy usage.
 - Much lighter connections have gone first for as long as its own last turn took. Otherwise a stream of new or idle
-  clients would leave almost no time to a connection that many threads share.
+  clients would leave almost no time to a connection that many threads share. Its turn then lasts as long as they
+  have gone first, up to MAX_TURN, because one round of an overloaded event loop takes much longer than TURN.
 """
 
 from math import inf, log2
@@ -21,6 +22,7 @@ from typing import Final, Generic, TypeVar
 # most two passes.
 SLICE: Final = 0.003
 TURN: Final = 0.001
+MAX_TURN: Final = 0.01
 MAX_PASSES: Final = 50  # a connection is overdue after it has waited for this many passes
 HALF_LIFE: Final = 0.5  # half-life, in seconds, of a connection's recorded usage
 # Each connection is assumed to have used at least this many seconds, so that new connections do not overtake those that
@@ -40,9 +42,10 @@ class Account:
     log2(usage) + now / HALF_LIFE. That sum stays constant as the usage decays, so the queue never needs reordering.
     `uncharged` is the time of the latest short turns, which is not part of `rank` yet. `queued_after` is the number of
     the last pass before the connection was queued. `is_cut_off` means that its last turn ended with requests left.
+    `allowance` is the length of its next turn.
     """
 
-    __slots__ = ("is_cut_off", "last_step", "last_turn", "queued_after", "rank", "uncharged")
+    __slots__ = ("allowance", "is_cut_off", "last_step", "last_turn", "queued_after", "rank", "uncharged")
 
     def __init__(self, now: float) -> None:
         self.rank = log2(_MIN_SECONDS) + now / HALF_LIFE
@@ -51,6 +54,7 @@ class Account:
         self.uncharged = 0.0
         self.queued_after = 0
         self.is_cut_off = False
+        self.allowance = TURN
 
     def charge(self, seconds: float, now: float) -> None:
         half_lives = now / HALF_LIFE
@@ -111,6 +115,7 @@ class Turns(Generic[T]):
         if overdue is not None:
             waiting.remove(overdue)
             waiting.append(overdue)
+            overdue.allowance = min(max(now - self._overtaking_since, TURN), MAX_TURN)
             self._overtaking_since = inf
         elif waiting[-1].last_turn <= TURN and waiting[-1].rank + _MUCH_LIGHTER < waiting[0].rank:
             self._overtaking_since = min(self._overtaking_since, now)
@@ -153,6 +158,7 @@ class Turns(Generic[T]):
         elif goes_on:
             self._pass_ends -= connection.last_step
         connection.last_turn = seconds
+        connection.allowance = TURN
         connection.uncharged += seconds
         if connection.uncharged > _MIN_SECONDS:  # Short turns are charged together, because charge() is slow.
             connection.charge(connection.uncharged, now)

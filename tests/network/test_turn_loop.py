@@ -30,7 +30,7 @@ class Reader:
     def fileno(self) -> int:
         return self.ours.fileno()
 
-    def take_turn(self, now: float) -> int:
+    def take_turn(self, now: float, ends: float) -> int:
         try:
             self.heard.append(self.ours.recv(100))
         except BlockingIOError:

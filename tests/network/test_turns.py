@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from pykbroker.network.turns import HALF_LIFE, MAX_PASSES, SLICE, TURN, Account, Turns
+from pykbroker.network.turns import HALF_LIFE, MAX_PASSES, MAX_TURN, SLICE, TURN, Account, Turns
 
 
 class Simulation:
@@ -207,3 +207,22 @@ def test_a_clock_that_was_set_back_does_no_harm() -> None:
     account.charge(SLICE, 100_000.0)
     account.charge(SLICE, 5.0)
     assert account.rank < 5.0 / HALF_LIFE + 10
+
+
+@pytest.mark.parametrize(("round_seconds", "allowance"), [(0.0, TURN), (0.004, 0.0041), (1.0, MAX_TURN)])
+def test_overtaken_pipeline_gets_one_turn_as_long_as_the_time_that_it_lost(round_seconds, allowance):
+    turns, now = Turns(), 1000.0
+    pipeline = Account(now)
+    turns.took(pipeline, TURN / 20, now)
+    pipeline.charge(1.0, now)
+    turns.ask(pipeline, is_cut_off=True)
+    turns.ask(light := Account(now))
+    turns.begin_pass(now)
+    assert turns.next(now) is light
+    now += round_seconds + 0.0001
+    turns.ask(Account(now))
+    turns.begin_pass(now)
+    assert turns.next(now) is pipeline
+    assert pipeline.allowance == pytest.approx(allowance)
+    turns.took(pipeline, pipeline.allowance, now)
+    assert pipeline.allowance == TURN

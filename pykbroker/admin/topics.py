@@ -36,7 +36,7 @@ class _FreshNames:
 
 
 class PartitionChoices:
-    """What a test has said about the partitions of its topics. Shaking changes only what the test has left open.
+    """The partitions and partition counts that a test has given. Shaking changes only what the test has left open.
 
     `choose` returns another count for an uncounted topic, or None.
     """

@@ -35,7 +35,7 @@ class Step(NamedTuple):
 
 @dataclass
 class Judging:
-    """What all tests of one command share. `is_strict` turns warnings into failures."""
+    """State shared by all tests of one command. `is_strict` turns warnings into failures."""
 
     is_strict: bool = False
     causes: dict[Hashable, Origin] = field(default_factory=dict)

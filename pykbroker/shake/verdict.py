@@ -1,4 +1,4 @@
-"""What shaking has found out about one test."""
+"""The result of shaking one test."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -26,7 +26,7 @@ class Result(Protocol):
 
     @property
     def cause(self) -> str | None:
-        """What failed, without addresses or random values. None if that is unknown, or if the run has passed."""
+        """The failure without addresses or random values. None if it is unknown, or if the run has passed."""
 
     @property
     def error(self) -> str | None:

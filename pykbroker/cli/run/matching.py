@@ -9,7 +9,7 @@ from pykbroker.shake.mishaps.text import parse
 
 
 class Birth(NamedTuple):
-    """What is known of a kit when it starts. `place` is its index among all, and `rank` among those with its options.
+    """Describes a kit when it starts. `place` is its index among all, and `rank` among those with its options.
 
     The broker of `pykbroker run` itself has the place 0.
     """
@@ -20,7 +20,7 @@ class Birth(NamedTuple):
 
 
 class Traits(NamedTuple):
-    """What is known of a kit when it ends. `names` are its topics and groups.
+    """Describes a kit when it ends. `names` are its topics and groups.
 
     `later_kits` counts the kits that were created during its life.
     """

@@ -1,4 +1,4 @@
-"""What the broker sees of a run, with or without a mishap.
+"""Observes a run from the broker's side, with or without a mishap.
 
 history     what the clients have written, received and committed; recorder and membership fill it from their requests
 settling    the wait until the clients have reacted

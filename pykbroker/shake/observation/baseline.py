@@ -1,4 +1,4 @@
-"""What a clean run has done, as a plain value that later runs of the same test are compared with."""
+"""The results of a clean run, as a plain value that later runs of the same test are compared with."""
 
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple, TypeVar

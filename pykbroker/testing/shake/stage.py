@@ -1,4 +1,4 @@
-"""What the tests of one pytest process share: the run in progress, and which brokers a test has used."""
+"""State shared by the tests of one pytest process: the run in progress, and which brokers a test has used."""
 
 import re
 from collections.abc import Callable, Iterable, Iterator

@@ -2,10 +2,10 @@
 
 from collections.abc import Callable, Generator, Hashable, Sequence
 from dataclasses import dataclass, field
-from typing import Generic, NamedTuple
+from typing import Any, Generic, NamedTuple
 
 from pykbroker.shake import wording
-from pykbroker.shake.mishaps.feeders import PRODUCER_STOPPED, Doubt, objection_to
+from pykbroker.shake.mishaps.feeders import PRODUCER_STOPPED, Doubt, hits_own_producer, objection_to
 from pykbroker.shake.observation.damage import NEVER_WRITTEN, WRITTEN_TWICE, Damage
 from pykbroker.shake.observation.history import note_use
 from pykbroker.shake.operations import MishapState
@@ -50,13 +50,16 @@ def stuck_after(clean_seconds: float) -> float:
     return 5.0 + 2 * clean_seconds
 
 
-def judge(plans: Sequence[MishapPlan], clean: R, test: str, judging: Judging) -> Generator[Step, R, Verdict[R]]:
+def judge(
+    plans: Sequence[MishapPlan], clean: R, test: str, judging: Judging, function: Callable[..., Any] | None = None
+) -> Generator[Step, R, Verdict[R]]:
     """Yields the runs that a test needs after its clean run has passed, and must be sent the result of each.
 
     A failure is blamed on a mishap only if it occurs three times after the mishap was reached, and the test then
-    passes without the mishap. One failure is enough if its cause has been confirmed before.
+    passes without the mishap. One failure is enough if its cause has been confirmed before. `function` is the test,
+    if it is written in Python.
     """
-    return _Trial(clean, test, judging).steps(plans)
+    return _Trial(clean, test, judging, function).steps(plans)
 
 
 def drive(steps: Generator[Step, R, Verdict[R]], run: Callable[[Step], R]) -> Verdict[R]:
@@ -72,8 +75,8 @@ def drive(steps: Generator[Step, R, Verdict[R]], run: Callable[[Step], R]) -> Ve
 
 
 class _Trial(Generic[R]):
-    def __init__(self, clean: R, test: str, judging: Judging) -> None:
-        self._clean, self._test, self._judging = clean, test, judging
+    def __init__(self, clean: R, test: str, judging: Judging, function: Callable[..., Any] | None) -> None:
+        self._clean, self._test, self._judging, self._function = clean, test, judging, function
         self._verdict = Verdict[R]()
         self._warning: Level = "failure" if judging.is_strict else "warning"
         self._usual_damage = {damage.kind for damage in clean.damage}
@@ -95,10 +98,11 @@ class _Trial(Generic[R]):
             for broker, plan in enumerate(plans)
             if not plan.not_shaken
             for named, numbered in zip(plan.mishaps, plan.numbered, strict=True)
+            if not self._leaves_out(plan, named)
         ]
         verdict.left_out += _left_out(plans, is_shaken=bool(todo))
         if not todo:
-            verdict.not_shaken = _why_not_shaken(plans)
+            verdict.not_shaken = "all its mishaps are left out" if self._objections else _why_not_shaken(plans)
         for number, (broker, named, numbered) in enumerate(todo, 1):
             self._doubt = (plans[broker].doubts or {}).get(named)
             yield from self._try(broker, named, numbered, f"{number}/{len(todo)}")
@@ -114,6 +118,14 @@ class _Trial(Generic[R]):
         if todo and not verdict.reached and not verdict.unstable:
             verdict.not_shaken = "none of its mishaps was reached"
         return verdict
+
+    def _leaves_out(self, plan: MishapPlan, mishap: str) -> bool:
+        """Returns whether the mishap would hit the test's own producer, and notes that for the report."""
+        doubt, name = (plan.doubts or {}).get(mishap), name_of(mishap)
+        if not (doubt and doubt.is_sole and self._function and hits_own_producer(self._function, name)):
+            return False
+        note_use(self._objections.setdefault(objection_to(doubt.topic), []), name)
+        return True
 
     def _run(self, mishap: str | None, progress: str, broker: int = 0) -> Generator[Step, R, R]:
         self._verdict.runs += 1

@@ -77,7 +77,7 @@ async def plan_mishaps(
             plan.mishaps.append(named.text)
             plan.numbered.append(numbered.text)
             if doubt := kind.doubt(kit.part(Recorder).history, spec):
-                doubts[named.text] = doubt._replace(is_likely=doubt.is_likely and name not in also)
+                doubts[named.text] = Doubt(doubt.topic, is_likely=False) if name in also else doubt
     plan = plan._replace(left_out=left_out_lines(objections), doubts=doubts)
     if plan.mishaps:
         return plan._replace(accepts_redelivery=any(each.name == "evict-before-commit" for each in exceptions))

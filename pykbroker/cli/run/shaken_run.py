@@ -9,9 +9,9 @@ from typing import NamedTuple
 from pykbroker.cli.run.kits import ShakenKit, ShakenKits
 from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.shake.judge import stuck_after, time_limit
-from pykbroker.shake.mishaps.write_failed import is_reported, unless_reported
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
+from pykbroker.shake.reported_errors import unless_reported, with_reported_error
 from pykbroker.system.foreground import Unattended
 from pykbroker.text.words import duration
 
@@ -56,9 +56,7 @@ class Run(NamedTuple):
     def seen_by(self, kit: ShakenKit | None) -> "Run":
         if kit is None:
             return self
-        state = kit.state
-        if state and is_reported(state.text, state.excuse, self.output):
-            state = state._replace(has_reacted_correctly=True)
+        state = kit.state and with_reported_error(kit.state, self.output)
         return self._replace(state=state, damage=unless_reported(kit.damage, self.output))
 
 

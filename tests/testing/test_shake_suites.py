@@ -1,5 +1,7 @@
 """`pytest --kafka-shake` on suites that stop early, cache their clients, or use other processes and threads."""
 
+import signal
+
 import pytest
 
 from pykbroker.shake.mishaps import NAMES
@@ -114,3 +116,32 @@ def test_tombstone(kafka):
     result.assert_outcomes(failed=2)
     result.stdout.fnmatch_lines(['To replay it: *"write-unconfirmed *', 'To replay it: *"tombstone *'])
     result.stdout.no_fnmatch_line("*undecodable-record*")
+
+
+def test_sigterm_ends_pytest_only_after_the_waiting_tests_are_reported(pytester):
+    pytester.makepyfile(f"""{PRELUDE}
+import signal
+
+def test_shared(kafka_session): assert write(kafka_session)
+def test_stopped(): signal.raise_signal(signal.SIGTERM)
+""")
+    result = pytester.runpytest_subprocess(*SHAKE)
+    assert result.ret == -signal.SIGTERM
+    result.assert_outcomes(passed=1)
+    assert verdicts(pytester) == {"test_shared": "not-shaken"}
+
+
+def test_a_test_that_another_plugin_repeats_counts_as_not_shaken(run, pytester):
+    pytester.makeconftest("""
+def pytest_configure(config):
+    config.pluginmanager.register(type("Plugin", (), {})(), "rerunfailures")
+    config.addinivalue_line("markers", "flaky: is repeated")
+""")
+    module = f"""{PRELUDE}
+attempts = iter(range(9))
+
+@pytest.mark.flaky
+def test_repeated(kafka): assert write(kafka) and next(attempts)
+"""
+    run(module, *SHAKE).assert_outcomes(passed=1)
+    assert verdicts(pytester) == {"test_repeated": "not-shaken"}

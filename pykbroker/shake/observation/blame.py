@@ -15,9 +15,11 @@ from pykbroker.shake.observation.history import Commit, Start
 # A client that gives up after waiting this long has a timeout. One that gives up sooner takes a pause for the end.
 TIMEOUT_SECONDS = 1.6
 _LATE_SECONDS = 1.5  # the time that clients take to catch up after a mishap has ended
+_DELAYED_JOIN_SECONDS = 1.0  # A JoinGroup that takes this long has waited for the initial rebalance delay.
 _RESPONSE_SECONDS = 0.25  # A consumer that is removed at a commit learns of it within this time.
 _OWN_TIMEOUT = "If the test sleeps or has a timeout of its own, allow for the delay or use the kit's waits."
 _NOT_RETRIED = "The producer did not try again. Let it retry, or make sure that the program is restarted."
+AT_CLOSE = "the commit that failed was probably that of close(), which a consumer cannot repeat"
 _REPEATED = "Make the work idempotent, or let the test accept duplicates."
 
 
@@ -54,6 +56,8 @@ def is_only_late(mishap: Mishap, run: Evidence, damage: Sequence[Damage], found:
         return True
     recorder = mishap.recorder
     gave_up_at = min(recorder.ended_at or MACHINE.monotonic(), _consumers_closed_at(mishap))
+    if any(_was_rejoining(mishap, run, group, gave_up_at) for group in mishap.evicted_groups):
+        return True
     if not mishap.reached_at < gave_up_at < mishap.reached_at + mishap.seconds + _LATE_SECONDS:
         return False
     evicted = [each for group, each in run.history.attendance.items() if group in mishap.evicted_groups]
@@ -70,6 +74,19 @@ def is_only_late(mishap: Mishap, run: Evidence, damage: Sequence[Damage], found:
     waited = gave_up_at - max(last_progress, mishap.reached_at)
     # If nothing was held up, the test has waited in vain for another result.
     return waited >= TIMEOUT_SECONDS and (is_held or (bool(evicted) and _has_stopped(mishap)))
+
+
+def _was_rejoining(mishap: Mishap, run: Evidence, group: str, gave_up_at: float) -> bool:
+    """Returns whether the test gave up while the broker kept the group's returning consumer from its records."""
+    each, progress = run.history.attendance.get(group), mishap.recorder.progress
+    if each is None or group not in run.partitions_by_group:
+        return False
+    began, ended = each.join_began_at, each.join_ended_at
+    if not mishap.reached_at < began < gave_up_at < ended + _LATE_SECONDS or ended - began < _DELAYED_JOIN_SECONDS:
+        return False
+    waiting_since = max([mishap.reached_at, *(time for time in progress if time < gave_up_at)])
+    has_work = not run.has_committed_all(group) or any(time > gave_up_at for time in progress[-1:])
+    return has_work and gave_up_at - waiting_since >= TIMEOUT_SECONDS
 
 
 def _consumers_closed_at(mishap: Mishap) -> float:
@@ -102,10 +119,10 @@ def dismissal(mishap: Mishap, run: Evidence, damage: Sequence[Damage]) -> str | 
     """Returns why the failure of the test says nothing about the program."""
     if damage or not (mishap.evicted_groups and run.baseline):
         return None
-    if _has_stopped(mishap) and all(_has_failed_to_close(run, group) for group in mishap.evicted_groups):
-        return "the commit that failed was probably that of close(), which a consumer cannot repeat"
     if _has_clean_output(run) and not set(mishap.evicted_groups) & set(run.service_groups):
         return "the removed consumer reads only output, so it probably belongs to the test"
+    if _has_stopped(mishap) and all(_has_failed_to_close(run, group) for group in mishap.evicted_groups):
+        return AT_CLOSE
     return None
 
 

@@ -79,6 +79,8 @@ class Attendance:
     removed_at: float | None = None
     learned_at: float | None = None  # when it first got that error. A later join does not reset it.
     heartbeat_failed_at: float | None = None  # likewise, for a heartbeat
+    join_began_at: float = 0.0  # the last JoinGroup, which takes 3 s for clients that get Kafka's initial delay
+    join_ended_at: float = 0.0  # inf until the response
     committed_at: float | None = None  # the last commit, if it covered several records and no wait has followed it
 
     @property

@@ -17,9 +17,10 @@ import pytest
 import trio
 
 from pykbroker.admin import shaken_waits
-from pykbroker.shake.mishaps.write_failed import is_reported, unless_reported
+from pykbroker.shake.commit_errors import after_crash
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
+from pykbroker.shake.reported_errors import unless_reported, with_reported_error
 from pykbroker.system.alarm import Alarm
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.loop_thread import running_loop
@@ -67,9 +68,9 @@ class ItemRun:
     @property
     def state(self) -> MishapState | None:
         state, failure = self.brokers.state, self.failure
-        if state and failure and is_reported(state.text, state.excuse, failure.longreprtext):
-            return state._replace(has_reacted_correctly=True)
-        return state
+        if state is None or failure is None:
+            return state
+        return after_crash(with_reported_error(state, failure.longreprtext), self.error or "")
 
     @property
     def damage(self) -> list[Damage]:

@@ -17,11 +17,13 @@ from pykbroker.testing.shake.progress import ProgressLine, WorkerProgress
 from pykbroker.testing.shake.run_brokers import Selection
 from pykbroker.testing.shake.shaken_test import NOT_SHAKEN, TALLY, TIMEOUT, ShakenTest, stop_timer
 from pykbroker.testing.shake.stage import Stage
+from pykbroker.testing.shake.termination import Termination
 
 if TYPE_CHECKING:
     from pytest import TerminalReporter  # noqa: PT013  # only pytest 8.4 and later export it
 
 _INVALID = pytest.StashKey[str]()
+_REPEATED = pytest.StashKey[ShakenTest]()  # a test that has failed, and that another plugin runs again
 
 
 class Shaker:
@@ -50,6 +52,10 @@ class Shaker:
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtestloop(self) -> Generator[None, Any, None]:
+        if self._has_summary:
+            termination = Termination()
+            termination.install()
+            self._config.add_cleanup(termination.close)
         self._stage.survivors.install()
         WATCHERS.append(self._stage)
         yield
@@ -68,6 +74,7 @@ class Shaker:
         test.run_first(nextitem, keeps_scopes=bool(self._due(nextitem)))
         if test.has_failed and marked.mishap is None and _is_rerun(item):
             internals.forget_run(item)
+            item.stash[_REPEATED] = test
             return self._run_other(item, nextitem)
         self._held.append(test)
         if test.needs_runs or self._due(nextitem):
@@ -155,6 +162,12 @@ class Shaker:
     def pytest_runtest_call(self, item: pytest.Item) -> None:
         if problem := item.stash.get(_INVALID, None):
             pytest.fail(f"@pytest.mark.kafka: {problem}", pytrace=False)
+
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
+        outcome = yield
+        if call.when == "teardown" and (test := item.stash.get(_REPEATED, None)):
+            test.count_as_repeated(outcome.get_result())
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Collects the tallies. With pytest-xdist, they arrive from the workers in the reports."""

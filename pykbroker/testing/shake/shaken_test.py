@@ -34,6 +34,7 @@ TIMEOUT = pytest.StashKey[float]()  # the test's limit from pytest-timeout
 NOT_SHAKEN = pytest.StashKey[str]()  # a reason that is known before the first run has ended
 _STOPPED = "pytest stopped before it was shaken"
 _WORKER_STOPPED = "its worker stopped before it was shaken"
+_REPEATED = "it failed on a healthy Kafka, and another plugin has repeated it"
 _ASSUMED_CLEAN_SECONDS = 6.0  # for the time limit of a replay that has no clean run
 
 
@@ -149,6 +150,11 @@ class ShakenTest:
     def log(self) -> None:
         internals.log(self.item, self._reports(_STOPPED))
 
+    def count_as_repeated(self, teardown: pytest.TestReport) -> None:
+        """Adds the tally to the report of a run that another plugin has made after the first run had failed."""
+        if self._verdict:
+            setattr(teardown, TALLY, list(tally_of(Verdict[ItemRun](not_shaken=_REPEATED), [])))
+
     def _reports(self, why_unfinished: str) -> Iterable[pytest.TestReport]:
         reports = self._shown.reports
         verdict = self._verdict
@@ -178,7 +184,7 @@ class ShakenTest:
             seen = clean.brokers.seen
             self._baselines = [each.baseline for each in seen]
             plans = [each.plan for each in seen if each.plan]
-            verdict = drive(judge(plans, clean, self.item.nodeid, self._stage.judging), run)
+            verdict = drive(judge(plans, clean, self.item.nodeid, self._stage.judging, self.item.function), run)
         else:
             verdict = Verdict(not_shaken=self._why_not_again(clean))
         verdict.runs = 1 + self._more_runs

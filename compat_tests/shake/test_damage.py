@@ -4,6 +4,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
+from itertools import count
 from threading import Event
 from typing import NamedTuple
 
@@ -184,6 +185,21 @@ def test_a_consumer_that_gives_up_before_it_can_learn_of_a_rebalance_is_only_lat
             kafka.wait_until_fired(1, timeout=SECONDS)
         method(shaken.settle_clients)(kafka)
         assert (kafka.mishap_state().is_only_late, method(shaken.find_damage)(kafka)) == (True, [])
+
+
+def test_a_consumer_that_waits_for_the_initial_rebalance_delay_is_only_late(monkeypatch):
+    monkeypatch.setattr("pykbroker.shake.observation.blame.TIMEOUT_SECONDS", 0)
+    joins = count()  # Each join has two requests, and only the return after the eviction is delayed.
+    monkeypatch.setattr("pykbroker.coordinator.group.classic.join.needs_kafkas_delay", lambda *_: next(joins) >= 2)
+    with KafkaBroker() as kafka:
+        method(shaken.prepare_shaken_run)(kafka, "rebalance-mid-input seconds=600")
+        kafka.produce("orders", "a")
+        kafka.produce("orders", "b")
+        with reader(kafka, **{"heartbeat.interval.ms": 50, "enable.auto.commit": False}) as consumer:
+            assert consumer.poll(SECONDS).value() == b"a"
+            while len(kafka.requests("JoinGroup")) < 4:
+                consumer.poll(0.01)
+            assert kafka.mishap_state().is_only_late
 
 
 @pytest.mark.parametrize(("timeout_seconds", "is_only_late"), [(0.1, True), (600, False)])

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from functools import partial
+from math import inf
 from typing import Any
 
 from pykbroker.admin.faults.exchange import LoggedExchange
@@ -41,6 +42,8 @@ class Membership:
             return
         group, attendance = request.group_id, self._history.attendance
         if exchange.ended is not None:
+            if exchange.key == ApiKey.JOIN_GROUP and group in attendance:
+                attendance[group].join_ended_at = exchange.ended
             if group in attendance and not _is_leave(exchange, request) and first_error(exchange.response) in _REMOVED:
                 each = attendance[group]
                 each.removed_at, each.learned_at = each.removed_at or exchange.ended, each.learned_at or exchange.ended
@@ -58,6 +61,8 @@ class Membership:
         if session not in (sessions := self._sessions.setdefault(group, set())):
             sessions.add(session)
             session.add_close_listener(partial(self._on_close, group, session))
+        if exchange.key == ApiKey.JOIN_GROUP:
+            attendance.join_began_at, attendance.join_ended_at = exchange.began, inf
         if exchange.key == ApiKey.JOIN_GROUP or (exchange.key in _WITH_EPOCH and request.member_epoch == 0):
             attendance.removed_at = None
             self._started.setdefault(exchange.client_id, {})[group] = set()

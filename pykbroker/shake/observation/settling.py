@@ -10,6 +10,7 @@ from pykbroker.admin.groups import describe_group
 from pykbroker.admin.shaken_waits import ShakenWaits
 from pykbroker.admin.topics import describe_topics
 from pykbroker.admin.waits import wait_until_quiet
+from pykbroker.coordinator.group.classic.adaptive_delay import KAFKAS_DELAY_MS
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.shake.mishaps.mishap import Mishap
 from pykbroker.shake.observation.baseline import Baseline
@@ -106,6 +107,14 @@ async def wait_for_quiet(cluster: Cluster) -> None:
         await wait_until_quiet(cluster, QUIET_SECONDS, MAX_QUIET_WAIT_SECONDS)
 
 
+def _join_seconds(mishap: Mishap, group: str) -> float:
+    """Returns how long the broker has delayed the return of an evicted member. The client cannot use that time."""
+    attendance = mishap.history.attendance.get(group)
+    if attendance is None or attendance.join_began_at < mishap.reached_at:
+        return 0.0
+    return min(attendance.join_ended_at - attendance.join_began_at, KAFKAS_DELAY_MS / 1000)
+
+
 async def _wait_for_group(mishap: Mishap, name: str, deadline: float) -> None:
     """Waits until the group has committed everything.
 
@@ -113,7 +122,7 @@ async def _wait_for_group(mishap: Mishap, name: str, deadline: float) -> None:
     """
     kit, history, delivered_at = mishap.kit, mishap.history, inf
     connected_at = MACHINE.monotonic()
-    while MACHINE.monotonic() < deadline:
+    while MACHINE.monotonic() < deadline + _join_seconds(mishap, name):
         group = await describe_group(kit, name, share_offsets=False)
         if group is None or not group.members:
             # A consumer that has closed does not come back, but the application may be about to create a new one.

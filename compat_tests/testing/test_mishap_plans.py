@@ -1,11 +1,14 @@
 """Which mishaps a run gets, and how those that change a topic treat the topics that a test has made."""
 
+from math import inf
+
 import pytest
-from confluent_kafka import KafkaError
+from confluent_kafka import KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from compat_tests.testing.test_mishaps import SECONDS, bill, fill, member, read, send, stored
-from pykbroker.shake.mishaps.write_failed import is_reported
+from pykbroker.shake.mishaps import transactional_input
+from pykbroker.shake.reported_errors import with_reported_error
 from pykbroker.testing import KafkaBroker
 
 pytestmark = pytest.mark.own_broker
@@ -105,10 +108,49 @@ def test_a_failed_write_without_input_is_judged_by_what_the_program_reports(kafk
     assert send(kafka, "bills", "a") == [KafkaError.UNKNOWN]
     state = kafka.mishap_state()
     assert (stored(kafka, "bills"), state.has_reacted_correctly) == ("", False)
-    assert is_reported(state.text, state.excuse, str(KafkaError(KafkaError.UNKNOWN)))
-    assert not is_reported(state.text, state.excuse, "assert [] == ['a']")
+    assert with_reported_error(state, str(KafkaError(KafkaError.UNKNOWN))).has_reacted_correctly
+    assert not with_reported_error(state, "assert [] == ['a']").has_reacted_correctly
     send(kafka, "bills", "a")
     assert kafka.mishap_state().has_reacted_correctly
+
+
+@pytest.mark.parametrize("has_input", [False, True])
+def test_a_reported_outage_is_a_correct_reaction_only_without_input(kafka, has_input):
+    kafka.inject_mishap("write-outage topic=bills")
+    if has_input:
+        fill(kafka, values="a")
+        with member(kafka) as consumer:
+            read(consumer, 1)
+            consumer.commit(asynchronous=False)
+    [code] = send(kafka, "bills", "a", retries=0)
+    state, error = kafka.mishap_state(), str(KafkaError(code))
+    assert with_reported_error(state, error).has_reacted_correctly != has_input
+    assert not with_reported_error(state, f"%5|1.0|REQERR| {error}\nassert [] == ['a']").has_reacted_correctly
+
+
+@pytest.mark.parametrize(("level", "count"), [("read_committed", 2), ("read_uncommitted", 3)])
+def test_aborted_input_says_nothing_once_it_is_skipped_and_the_rest_is_committed(kafka, level, count):
+    kafka.inject_mishap("aborted-input")
+    fill(kafka, values="ab")
+    with member(kafka, isolation_level=level) as consumer:
+        read(consumer, count)
+        assert kafka.mishap_state().dismissal is None
+        consumer.commit(asynchronous=False)
+        assert (kafka.mishap_state().dismissal is not None) == (level == "read_committed")
+
+
+@pytest.mark.parametrize(("seconds", "is_dismissed"), [(inf, True), (0, False)])
+def test_transactional_input_says_nothing_if_the_test_ends_with_reading_offsets(
+    kafka, monkeypatch, seconds, is_dismissed
+):
+    monkeypatch.setattr(transactional_input, "_CHECK_SECONDS", seconds)
+    kafka.inject_mishap("transactional-input nth=1")
+    send(kafka, "orders", "a")
+    with member(kafka) as consumer:
+        read(consumer, 1)
+        assert kafka.mishap_state().dismissal is None
+        consumer.get_watermark_offsets(TopicPartition("orders", 0), SECONDS)
+        assert (kafka.mishap_state().dismissal is not None) == is_dismissed
 
 
 def test_a_storage_error_that_is_not_retried_must_leave_its_input_uncommitted(kafka):

@@ -5,7 +5,8 @@ from dataclasses import dataclass, field
 from typing import Any, Generic, NamedTuple
 
 from pykbroker.shake import wording
-from pykbroker.shake.mishaps.feeders import PRODUCER_STOPPED, Doubt, hits_own_producer, objection_to
+from pykbroker.shake.function_body import FunctionBody
+from pykbroker.shake.mishaps.feeders import PRODUCER_STOPPED, Doubt, objection_to
 from pykbroker.shake.observation.damage import NEVER_WRITTEN, WRITTEN_TWICE, Damage
 from pykbroker.shake.observation.history import note_use
 from pykbroker.shake.operations import MishapState
@@ -59,7 +60,7 @@ def judge(
     passes without the mishap. One failure is enough if its cause has been confirmed before. `function` is the test,
     if it is written in Python.
     """
-    return _Trial(clean, test, judging, function).steps(plans)
+    return _Trial(clean, test, judging, FunctionBody(function)).steps(plans)
 
 
 def drive(steps: Generator[Step, R, Verdict[R]], run: Callable[[Step], R]) -> Verdict[R]:
@@ -75,8 +76,8 @@ def drive(steps: Generator[Step, R, Verdict[R]], run: Callable[[Step], R]) -> Ve
 
 
 class _Trial(Generic[R]):
-    def __init__(self, clean: R, test: str, judging: Judging, function: Callable[..., Any] | None) -> None:
-        self._clean, self._test, self._judging, self._function = clean, test, judging, function
+    def __init__(self, clean: R, test: str, judging: Judging, body: FunctionBody) -> None:
+        self._clean, self._test, self._judging, self._body = clean, test, judging, body
         self._verdict = Verdict[R]()
         self._warning: Level = "failure" if judging.is_strict else "warning"
         self._usual_damage = {damage.kind for damage in clean.damage}
@@ -122,7 +123,8 @@ class _Trial(Generic[R]):
     def _leaves_out(self, plan: MishapPlan, mishap: str) -> bool:
         """Returns whether the mishap would hit the test's own producer, and notes that for the report."""
         doubt, name = (plan.doubts or {}).get(mishap), name_of(mishap)
-        if not (doubt and doubt.is_sole and self._function and hits_own_producer(self._function, name)):
+        is_own = self._body.feeds_the_program or (name == "write-failed" and self._body.must_check_deliveries)
+        if not (doubt and doubt.is_sole and is_own):
             return False
         note_use(self._objections.setdefault(objection_to(doubt.topic), []), name)
         return True
@@ -162,7 +164,7 @@ class _Trial(Generic[R]):
     def _confirm(self, mishap: str, broker: int, result: R, place: str) -> Generator[Step, R, None]:
         """Repeats a run that has failed, and adds a finding or says why the test is unstable."""
         text, failures, origin = with_broker(mishap, broker), 0, None
-        while (state := result.state) and state.reached and not _is_acceptable(result) and not _dismissal(state):
+        while (state := result.state) and state.reached and not _is_acceptable(result) and not self._dismissal(result):
             failures += 1
             if (origin := self._origin_of(text, result)) or failures == FAILURES_NEEDED:
                 break
@@ -170,7 +172,7 @@ class _Trial(Generic[R]):
         if _is_acceptable(result):
             self._unstable(text, f"it failed {failures} of {failures + 1} times")
             return
-        if state and (reason := _dismissal(state)):
+        if reason := self._dismissal(result):
             self._unstable(text, f"it failed, but {reason}")
             return
         if not (origin and self._passes_again):
@@ -186,6 +188,17 @@ class _Trial(Generic[R]):
             self._warn(["cut batch"], text, self._failure_lines(text, state, result, is_warning=True), result)
         else:
             self._blame(text, state, result, origin)
+
+    def _dismissal(self, result: R) -> str | None:
+        """Returns why the failure says nothing about the program."""
+        if (state := result.state) is None:
+            return None
+        if state.is_only_late:
+            return "the records were only late. Use the kit's waits or a longer timeout"
+        is_spread = state.reached and name_of(state.text) == "more-partitions"
+        if is_spread and self._body.names_a_partition and not result.damage:
+            return "the test names a partition, so it probably expects all records there"
+        return state.dismissal
 
     def _blame(self, text: str, state: MishapState, result: R, origin: Origin | None) -> None:
         self._verdict.reached += 1
@@ -257,12 +270,6 @@ class _Trial(Generic[R]):
 
 def _is_acceptable(result: R) -> bool:
     return result.passed or bool(result.state and result.state.reached and result.state.has_reacted_correctly)
-
-
-def _dismissal(state: MishapState) -> str | None:
-    if state.is_only_late:
-        return "the records were only late. Use the kit's waits or a longer timeout"
-    return state.dismissal
 
 
 def _cause_of(result: R) -> Hashable | None:

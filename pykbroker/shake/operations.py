@@ -118,7 +118,7 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
         is_batch_cut=mishap.is_batch_cut,
         excuse=mishap.excuse() or excuse,
         has_reacted_correctly=mishap.has_reacted_correctly(),
-        dismissal=blame.dismissal(mishap, run, damage) if run else None,
+        dismissal=(blame.dismissal(mishap, run, damage) or (None if damage else mishap.dismissal())) if run else None,
         has_only_redelivered=run is not None and blame.has_only_redelivered(run, damage),
     )
 

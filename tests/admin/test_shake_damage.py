@@ -7,7 +7,6 @@ import pytest
 from pykbroker.ids import TopicPartition
 from pykbroker.record.builder import build_batch
 from pykbroker.serde.record import Record
-from pykbroker.shake.mishaps.write_failed import unless_reported
 from pykbroker.shake.observation.baseline import Baseline, Stay, by_current_name
 from pykbroker.shake.observation.clean_run import damage_in_clean_run
 from pykbroker.shake.observation.damage import damage_under_mishap, unreported_loss
@@ -15,6 +14,7 @@ from pykbroker.shake.observation.early_commits import early_commits
 from pykbroker.shake.observation.evidence import Evidence, Stored
 from pykbroker.shake.observation.findings import findings
 from pykbroker.shake.observation.history import Attendance, Commit, Delivery, History, Start, Write, note_use
+from pykbroker.shake.reported_errors import unless_reported
 
 ORDERS = TopicPartition("orders", 0)
 CLEAN = "@0 0-3 a c1 b c2 c c3"

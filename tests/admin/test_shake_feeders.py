@@ -37,10 +37,16 @@ def test_a_consumer_that_writes_or_keeps_running_after_a_commit_is_a_service(scr
     [
         ("", None),
         ("read bill-by-same-producer commit", None),
-        ("read close", Doubt("orders", is_likely=False)),
-        ("read wait wait wait commit close", Doubt("orders", is_likely=True)),
+        ("read close", Doubt("orders", is_likely=False, is_sole=True)),
+        ("read wait wait wait commit close", Doubt("orders", is_likely=True, is_sole=True)),
     ],
 )
 def test_any_other_producer_is_shaken(script, doubt):
     history = history_of(script)
     assert (feeds_a_service(history, "orders"), doubt_about(history, "orders")) == (False, doubt)
+
+
+def test_a_producer_is_not_the_sole_one_if_another_connection_writes():
+    history = history_of("read close")
+    history.writes.append(Write(history.next_tick(), ORDERS, 5, 1, 1, b"", -1, False, None))
+    assert doubt_about(history, "orders") == Doubt("orders", is_likely=False, is_sole=False)

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from pykbroker.cli.run.kits import ShakenKit, ShakenKits
 from pykbroker.cli.run.once import Outcome, Setup, run_once
+from pykbroker.shake.commit_errors import after_crash
 from pykbroker.shake.judge import stuck_after, time_limit
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
@@ -56,7 +57,7 @@ class Run(NamedTuple):
     def seen_by(self, kit: ShakenKit | None) -> "Run":
         if kit is None:
             return self
-        state = kit.state and with_reported_error(kit.state, self.output)
+        state = kit.state and after_crash(with_reported_error(kit.state, self.output), self.output)
         return self._replace(state=state, damage=unless_reported(kit.damage, self.output))
 
 

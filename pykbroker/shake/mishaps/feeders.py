@@ -1,13 +1,10 @@
 """Tells the producer with which a test feeds its service from a producer of the program."""
 
-from collections.abc import Callable
-from inspect import unwrap
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from pykbroker.shake.observation.history import Commit, History
 
 PRODUCER_STOPPED = "No later write to the topic succeeded."
-_LIBRARIES = ("confluent_kafka", "cimpl", "kafka", "aiokafka")
 
 
 class Doubt(NamedTuple):
@@ -38,28 +35,6 @@ def doubt_about(history: History, topic: str) -> Doubt | None:
     if not _has_feeder(history, topic):
         return None
     return Doubt(topic, bool(_commits(history, topic)), len({write.connection for write in history.writes}) == 1)
-
-
-def hits_own_producer(test: Callable[..., Any], mishap_name: str) -> bool:
-    """Returns whether the body of the test function, and not the program, would have to handle the write mishap.
-
-    Helpers and nested functions do not count, because they may be the program.
-    """
-    if (code := getattr(test := unwrap(test), "__code__", None)) is None:
-        return False
-    names, scope = set(code.co_names), test.__globals__
-    if mishap_name == "write-failed" and {"produce", "flush"} <= names:
-        return True  # The caller of produce() and flush() is the one to check the delivery reports.
-    libraries = [scope[name] for name in names if getattr(scope.get(name), "__name__", None) in _LIBRARIES]
-    values = [each.get(name) for each in (scope, *map(vars, libraries)) for name in names]
-    clients = [each.__name__ for each in values if isinstance(each, type) and _is_of_library(each)]
-    is_writing = bool(names & {"produce", "send", "send_and_wait"})
-    has_producer, has_consumer = (any(name.endswith(role) for name in clients) for role in ("Producer", "Consumer"))
-    return is_writing and has_producer and not has_consumer
-
-
-def _is_of_library(kind: type) -> bool:
-    return kind.__module__.partition(".")[0] in _LIBRARIES
 
 
 def objection_to(topic: str) -> str:

@@ -44,7 +44,7 @@ _RETRIABLE = (
 class InputMishap(Mishap):
     """Happens before the first write to the topic, by the kit or by a client. A subclass defines insert()."""
 
-    KEYS = (ApiKey.PRODUCE,)
+    KEYS: ClassVar[tuple[int, ...]] = (ApiKey.PRODUCE,)
     OPTIONS: ClassVar[tuple[str, ...]] = ("topic",)
     CHANGES_OFFSETS = True
     MISSED = "no record was written to the topic"

@@ -136,6 +136,10 @@ class Mishap(Rule):
         """Returns why a test that fails under this mishap only deserves a warning, or None."""
         return None
 
+    def dismissal(self) -> str | None:
+        """Returns why a test that fails without damage says nothing about the program, or None."""
+        return None
+
     def has_reacted_correctly(self) -> bool:
         """Returns whether the program did what it should, even if its test has failed."""
         return False

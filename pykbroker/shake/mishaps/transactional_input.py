@@ -9,10 +9,14 @@ from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.capture.entries import first_error
 from pykbroker.ids import TopicPartition
+from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.protocol.apis import ApiKey
 from pykbroker.shake.mishaps.inputs import InputMishap, is_only_checked, write_transaction
 from pykbroker.shake.mishaps.mishap import ordinal
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import batch_headers, produced
+
+_CHECK_SECONDS = 1.0  # A test that ends this soon after it has read an offset has not waited for a record there.
 
 
 class TransactionalInput(InputMishap):
@@ -21,6 +25,7 @@ class TransactionalInput(InputMishap):
     The plan chooses the last record, so that all records keep the offsets that a test may assert.
     """
 
+    KEYS = (ApiKey.PRODUCE, ApiKey.LIST_OFFSETS)
     OPTIONS = ("topic", "nth")
     WHY = "Each transaction ends with a marker, which takes an offset and is never passed to the application."
     REMEDY = (
@@ -47,8 +52,17 @@ class TransactionalInput(InputMishap):
         super().install(**arguments)
         self._unmarked: list[TopicPartition] = []
         self._lock = trio.Lock()  # A second transaction with the same id would fence the first.
+        self._offset_reads: list[tuple[int, float]] = []  # the tick and time of each ListOffsets for the topic
+
+    def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
+        if exchange.key == ApiKey.LIST_OFFSETS:
+            return any(topic.name == self._topic for topic in request.topics)
+        return super().is_target(exchange, request)
 
     async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        if exchange.key == ApiKey.LIST_OFFSETS:
+            self._offset_reads.append((self.history.tick, MACHINE.monotonic()))
+            return await serve(request)
         response = await serve(request)
         if response is None or not first_error(response):
             for (topic, number), batch in produced(exchange, request):
@@ -76,4 +90,12 @@ class TransactionalInput(InputMishap):
     def excuse(self) -> str | None:
         if self._topic is not None and is_only_checked(self.history, self._topic):
             return f"The consumer of {self._topic} neither writes nor commits, so it may belong to the test."
+        return None
+
+    def dismissal(self) -> str | None:
+        ticks = [each.tick for each in self.history.deliveries if each.partition.topic == self._topic]
+        read_at = next((time for tick, time in self._offset_reads if ticks and tick >= ticks[-1]), None)
+        ended_at = self.recorder.ended_at or MACHINE.monotonic()
+        if self.excuse() and read_at is not None and ended_at - read_at < _CHECK_SECONDS:
+            return "the test ended just after the end offset was read, so it probably asserts offsets"
         return None

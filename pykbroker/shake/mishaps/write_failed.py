@@ -1,19 +1,18 @@
 """write-failed: one write gets an error that no client retries."""
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
 from pykbroker.admin.faults.exchange import LoggedExchange
-from pykbroker.admin.faults.failing import MESSAGE, Fail
+from pykbroker.admin.faults.failing import Fail
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.reader import iterate_records
 from pykbroker.shake.mishaps.mishap import committed_topics, ordinal
 from pykbroker.shake.mishaps.writes import WriteMishap, confirmed_topics
-from pykbroker.shake.observation.damage import UNREPORTED_LOSS, Damage
 from pykbroker.shake.observation.history import History, Write
 from pykbroker.shake.observation.recorder import batch_headers
 
@@ -24,36 +23,7 @@ NO_INPUT = (
     "The producer has no input whose commit would show a loss, and the broker cannot see whether the program has "
     "reported the error."
 )
-# How the client libraries print the error.
-_ERROR_TEXTS = re.compile(
-    r"unknown.?(server|broker)?.?(error|exception)|code=UNKNOWN\b|unexpected (\(unknown\?\) server )?error|"
-    + re.escape(MESSAGE),
-    re.IGNORECASE,
-)
-_RETRIABLE_TEXTS = re.compile(
-    r"not.?enough.?(in-sync )?replicas|not.?(the )?leader|msg_timed_out|message timed out|expiring \d+ record",
-    re.IGNORECASE,
-)
-# What librdkafka logs by itself, and what pytest has captured from the loggers of libraries, with its further lines.
-_LIBRARY_LINE = re.compile(
-    r"^%\d\|.*|^[A-Z]+ +(aiokafka|kafka|asyncio)[.:].*(\n(?!(DEBUG|INFO|WARNING|ERROR|CRITICAL) ).+)*", re.MULTILINE
-)
 _DEAD_LETTERS = re.compile(r"dl[qt]\b|dead|error|fail|retr(y|ies)", re.IGNORECASE)
-
-
-def is_reported(text: str, excuse: str | None, output: str) -> bool:
-    """Returns whether a program without input has named this mishap's error in its traceback or `output`."""
-    return text.startswith("write-failed") and excuse == NO_INPUT and _ERROR_TEXTS.search(output) is not None
-
-
-def unless_reported(damage: Iterable[Damage], output: str) -> list[Damage]:
-    """Leaves out the loss of a refused record if the program has named the error in `output`."""
-    own = _LIBRARY_LINE.sub("", output)
-
-    def is_named(loss: Damage) -> bool:
-        return (_ERROR_TEXTS if ERROR.name in loss.text else _RETRIABLE_TEXTS).search(own) is not None
-
-    return [each for each in damage if not (each.kind == UNREPORTED_LOSS and is_named(each))]
 
 
 class WriteFailed(WriteMishap):

@@ -3,7 +3,7 @@
 from math import inf
 
 import pytest
-from confluent_kafka import KafkaError, TopicPartition
+from confluent_kafka import KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from compat_tests.testing.test_mishaps import SECONDS, bill, fill, member, read, send, stored
@@ -151,6 +151,22 @@ def test_transactional_input_says_nothing_if_the_test_ends_with_reading_offsets(
         assert kafka.mishap_state().dismissal is None
         consumer.get_watermark_offsets(TopicPartition("orders", 0), SECONDS)
         assert (kafka.mishap_state().dismissal is not None) == is_dismissed
+
+
+def test_an_outage_has_only_delayed_the_records_that_a_new_transaction_repeats(kafka):
+    kafka.inject_mishap("write-outage topic=bills seconds=0.3")
+    producer = Producer({**kafka.client_config(), "transactional.id": "t", "retry.backoff.ms": 20})
+    producer.list_topics("bills", SECONDS)
+    producer.init_transactions(SECONDS)
+    producer.begin_transaction()
+    producer.produce("bills", "a", timestamp=1)
+    while not kafka.mishap_state().reached:
+        producer.poll(0.01)
+    producer.abort_transaction(SECONDS)
+    producer.begin_transaction()
+    producer.produce("bills", "a", timestamp=2)
+    producer.commit_transaction(SECONDS)
+    assert kafka.mishap_state().is_only_late
 
 
 def test_a_storage_error_that_is_not_retried_must_leave_its_input_uncommitted(kafka):

@@ -19,9 +19,12 @@ from typing import NamedTuple
 
 from tests.support.brokers import ROOT
 
-_MANUAL = sorted((ROOT / "pykbroker" / "manual").glob("*.md"))
+MANUAL = ROOT / "pykbroker" / "manual"
 # The generated references have nothing to run. tests/tools/generate compares them with the code.
-PAGES = (ROOT / "README.md", *(page for page in _MANUAL if not page.name.startswith("reference-")))
+_WRITTEN = [page for page in sorted(MANUAL.glob("*.md")) if not page.name.startswith("reference-")]
+# compat_tests/sdk follows these pages, each in a project of its language.
+SDK_PAGES = ("java", "go", "javascript")
+PAGES = (ROOT / "README.md", *(page for page in _WRITTEN if page.stem not in SDK_PAGES))
 _BLOCK = re.compile(r"^( *)```(.*?)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 _FILE = re.compile(r"# ([\w.-]+\.(?:properties|py|json|env|yaml))\n")
 _CONTINUED = re.compile(r"\\\n")

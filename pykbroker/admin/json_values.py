@@ -7,7 +7,7 @@ from decimal import Decimal
 from enum import Enum
 from functools import cache
 from types import NoneType, UnionType
-from typing import Any, NamedTuple, Union, get_args, get_origin, get_type_hints
+from typing import Any, Literal, NamedTuple, Union, get_args, get_origin, get_type_hints
 
 from pykbroker.serde.json_bytes import bytes_from_json, bytes_to_json
 from pykbroker.serde.record import Record, SentBytes
@@ -59,6 +59,8 @@ def shape_of(kind: Any) -> Shape:
         return _plain(kind)
     if origin in (Union, UnionType):
         return _union(inner)
+    if origin is Literal:
+        return _choice(inner)
     if origin in (list, Sequence) or (origin is tuple and inner[-1] is ...):
         return _list(shape_of(inner[0]), tuple if origin is tuple else list)
     if origin is frozenset:
@@ -159,6 +161,15 @@ def _read_sent_bytes(value: Any, name: str) -> SentBytes:
     data = SentBytes(_read_bytes(value, name) or b"")
     data.sent = value
     return data
+
+
+def _choice(choices: Sequence[str]) -> Shape:
+    def read(value: Any, name: str) -> Any:
+        if value not in choices:
+            raise _wrong(name, f"one of {', '.join(choices)}", value)
+        return value
+
+    return Shape({"type": "string", "enum": list(choices)}, read)
 
 
 def _union(kinds: Sequence[Any]) -> Shape:

@@ -11,6 +11,7 @@ USAGE = """\
 usage: pykbroker [serve] [options]     run a broker (the default)
        pykbroker demo                  run an online shop to play with
        pykbroker run -- COMMAND        run a test command against a temporary broker
+       pykbroker kits                  serve test kits to the Java, Go and Node packages
        pykbroker open                  open the page in a browser
        pykbroker topics [TOPIC]        show topics; create, alter and delete them
        pykbroker produce TOPIC [FILE]  write records: lines, JSON or CSV
@@ -36,6 +37,7 @@ COMMANDS = {
     "serve": "cli.serve:main",
     "demo": "demo.main:main",
     "run": "cli.run.main:main",
+    "kits": "cli.run.serve_kits:main",
     "open": "cli.why:open_main",
     "topics": "cli.client.arguments:topics",
     "produce": "cli.client.arguments:produce",

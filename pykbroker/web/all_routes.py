@@ -14,7 +14,7 @@ class AllRoutes:
     """The routes of one cluster. The caller must close `kits`, the test kits that HTTP clients have created."""
 
     def __init__(self, cluster: Cluster) -> None:
-        self.kits = FreshKits(cluster.part(KitHook).observer)
+        self.kits = FreshKits(cluster.part(KitHook))
         self.routes = [
             *(endpoint.route(cluster) for endpoint in _ENDPOINTS),
             *diagnostic_routes(cluster, self.kits.call),

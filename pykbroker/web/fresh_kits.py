@@ -7,18 +7,24 @@ import math
 import re
 import secrets
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Literal, NamedTuple, Protocol
 
 import trio
 
+from pykbroker import system
 from pykbroker.admin.client_settings import bootstrap_servers
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options, as_texts, as_topics
+from pykbroker.admin.report import report
 from pykbroker.config.definitions import BROKER
+from pykbroker.testing.registry_url import schema_registry_url
 from pykbroker.testing.remote.call import Call
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.web.messages import HttpError
 
-MAX_KITS, MAX_BROKERS = 32, 9
+MAX_KITS, MAX_BROKERS = 1000, 9  # an idle kit takes a thread and about 250 kB
+_ALWAYS_ALLOWED_KITS = 32
+_DESCRIPTORS_PER_KIT = 16  # an idle kit has 10 open, and its clients need more
 _NUMBERS_AND_SWITCHES = {1, 3, 4, 5, 6}  # the types boolean, int, short, long and double of DescribeConfigs
 # String settings that are safe over HTTP, because they name no file, address or code to load.
 _HARMLESS_TEXTS = {
@@ -45,7 +51,11 @@ MAX_LISTENERS = 8
 
 
 class KitOptions(NamedTuple):
-    """The arguments of KafkaBroker that a caller may choose."""
+    """The arguments of KafkaBroker that a caller may choose, and two more.
+
+    `test` names the test that uses the kit, and must be the same in every run. `partitions` is the count for the
+    `topics` that have none, and for automatically created topics.
+    """
 
     settings: Mapping[str, str] = {}
     users: Mapping[str, str] = {}
@@ -53,33 +63,64 @@ class KitOptions(NamedTuple):
     version: str | None = None
     brokers: int = 1
     port: int = 0
-    topics: Sequence[str] | Mapping[str, int] = ()
+    topics: Sequence[str] | Mapping[str, int | None] = ()
+    test: str | None = None
+    partitions: int | None = None
 
 
 class FreshKit(NamedTuple):
+    """Only a kit that was created with `test` has `test` and `schema_registry_url`."""
+
     id: str
     path: str
     bootstrap_servers: str
+    test: str | None = None
+    schema_registry_url: str | None = None
+
+
+class KitTestResult(NamedTuple):
+    """How a test that has used the kit has ended. `error` is the message and the place of its failure."""
+
+    test: str
+    outcome: Literal["passed", "failed", "skipped"]
+    error: str | None = None
+
+
+class KitTestReport(NamedTuple):
+    """`report` describes what the brokers have seen. It is empty unless the test has failed."""
+
+    report: str
+
+
+class KitDefaults(NamedTuple):
+    """The settings, topics, least number of brokers and first steps of each kit that is named after a test."""
+
+    options: Options = Options()
+    preparations: Sequence[Callable[[LocalCluster], Awaitable[None]]] = ()
 
 
 class KitObserver(Protocol):
-    """Is called in a worker thread: before the HTTP client learns of a new kit, and before a kit is deleted."""
+    """Is called in a worker thread: before the client learns of a new kit, after each test, and before deletion."""
 
-    def started(self, link: ThreadLink, options: Options) -> None: ...
+    def started(self, link: ThreadLink, options: Options, test: str | None) -> None: ...
+
+    def tested(self, link: ThreadLink, result: KitTestResult) -> None: ...
 
     def ending(self, link: ThreadLink) -> None: ...
 
 
 class KitHook:
-    """The part of a cluster that names the observer of its fresh kits. Set it before the HTTP port serves."""
+    """The part of a cluster that configures and observes its fresh kits. Set it before the HTTP port serves."""
 
     def __init__(self, _: object) -> None:
         self.observer: KitObserver | None = None
+        self.defaults = KitDefaults()
 
 
 class FreshKits:
-    def __init__(self, observer: KitObserver | None = None) -> None:
-        self._observer = observer
+    def __init__(self, hook: KitHook | None = None) -> None:
+        hook = hook or KitHook(None)
+        self._observer, self._defaults = hook.observer, hook.defaults
         self._kits: dict[str, tuple[FreshKit, ThreadLink]] = {}
         self._starting = 0
         # The connection limit already bounds these threads. Trio's default limiter is reserved for the broker.
@@ -90,24 +131,18 @@ class FreshKits:
 
     async def make(self, options: KitOptions) -> FreshKit:
         """Starts a new kit. Raises HttpError, ValueError, ConfigError, StartError."""
-        settings = as_texts(options.settings)
-        for setting, text in settings.items():
-            _check_setting(setting, text)
-        chosen = Options(**options._asdict())._replace(settings=settings, topics=as_topics(options.topics))
-        if not 1 <= options.brokers <= MAX_BROKERS:
-            raise ValueError(f"brokers: a test kit must have 1 to {MAX_BROKERS} brokers")
-        if len(self._kits) + self._starting >= MAX_KITS:
-            raise HttpError(
-                429,
-                f"{MAX_KITS} kits are already running, which is the limit: list them with GET /api/kits, and "
-                "stop one with DELETE on its path",
-            )
+        defaults = KitDefaults() if options.test is None else self._defaults
+        chosen = _chosen(options, defaults.options)
+        _check_room(len(self._kits) + self._starting)
         self._starting += 1
         try:
             link = await trio.to_thread.run_sync(ThreadLink, chosen, limiter=self._threads)
             try:
-                if self._observer:
-                    await trio.to_thread.run_sync(self._observer.started, link, chosen, limiter=self._threads)
+                for prepare in defaults.preparations:
+                    await self._call(link, Call(prepare, {}))
+                registry = None if options.test is None else await self._call(link, Call(schema_registry_url, {}))
+                if observer := self._observer:
+                    await trio.to_thread.run_sync(observer.started, link, chosen, options.test, limiter=self._threads)
                 servers = await self._call(link, Call(bootstrap_servers, {}))
             except BaseException:  # e.g. the client has disconnected, and so would never delete the kit
                 await self._close(link)
@@ -115,7 +150,7 @@ class FreshKits:
         finally:
             self._starting -= 1
         name = secrets.token_hex(6)
-        kit = FreshKit(name, f"/api/kits/{name}", servers)
+        kit = FreshKit(name, f"/api/kits/{name}", servers, options.test, registry)
         self._kits[name] = kit, link
         return kit
 
@@ -127,6 +162,15 @@ class FreshKits:
             if name not in self._kits:
                 raise HttpError(404, f"kit {name} was ended during this call") from None
             raise
+
+    async def note_result(self, name: str, result: KitTestResult) -> KitTestReport:
+        """Raises BrokerFailure if a broker of the kit has crashed, so that the test fails."""
+        link = self._link(name)
+        _check_test(result.test)
+        if self._observer:
+            await trio.to_thread.run_sync(self._observer.tested, link, result, limiter=self._threads)
+        link.check_brokers()
+        return KitTestReport(await self.call(name, report, {}) if result.outcome == "failed" else "")
 
     async def end(self, name: str) -> None:
         link = self._link(name)
@@ -158,6 +202,47 @@ class FreshKits:
                     await trio.to_thread.run_sync(self._observer.ending, link, limiter=self._threads)
             finally:
                 await trio.to_thread.run_sync(link.close, limiter=self._threads)
+
+
+def _chosen(options: KitOptions, defaults: Options) -> Options:
+    """Checks the caller's options, and adds the defaults to them. Raises ValueError or ConfigError."""
+    settings, topics = as_texts(options.settings), as_topics(options.topics)
+    for setting, text in settings.items():
+        _check_setting(setting, text)
+    if not 1 <= options.brokers <= MAX_BROKERS:
+        raise ValueError(f"brokers: a test kit must have 1 to {MAX_BROKERS} brokers")
+    if options.test is not None:
+        _check_test(options.test)
+    if (partitions := options.partitions) is not None:
+        if not 1 <= partitions < 2**31:
+            raise ValueError(f"partitions: a topic cannot have {partitions} partitions: give 1 or more")
+        settings = {"num.partitions": str(partitions), **settings}
+    topics = {name: number or partitions or defaults.topics.get(name) for name, number in topics.items()}
+    return Options(
+        {**defaults.settings, **settings},
+        options.users,
+        options.tls,
+        options.version,
+        max(options.brokers, defaults.brokers),
+        options.port,
+        topics={**defaults.topics, **topics},
+    )
+
+
+def _check_test(name: str) -> None:
+    if not name.strip():
+        raise ValueError("the name of the test is empty")
+
+
+def _check_room(kits: int) -> None:
+    limit = min(MAX_KITS, max(_ALWAYS_ALLOWED_KITS, system.open_files_limit() // _DESCRIPTORS_PER_KIT))
+    if kits >= limit:
+        advice = ", or raise the limit on open files with `ulimit -n`" if limit < MAX_KITS else ""
+        raise HttpError(
+            429,
+            f"{limit} kits are already running, which is the limit: list them with GET /api/kits, and "
+            f"stop one with DELETE on its path{advice}",
+        )
 
 
 def _check_setting(name: str, text: str) -> None:

@@ -5,9 +5,8 @@ from functools import partial
 from pykbroker.admin.catalog import catalog
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.json_values import shape_of, to_json
-from pykbroker.testing import registry_url  # noqa: F401  # importing it registers an operation
 from pykbroker.text.near_names import closest
-from pykbroker.web.fresh_kits import FreshKits, KitOptions
+from pykbroker.web.fresh_kits import FreshKit, FreshKits, KitOptions, KitTestResult
 from pykbroker.web.kit_records import response_with_decoded
 from pykbroker.web.messages import HttpError, Request, Response, Route, json_response
 from pykbroker.web.openapi import document
@@ -28,6 +27,7 @@ class KitRoutes:
             Route("GET", "/api/kits", self._list),
             Route("POST", "/api/kits", self._make),
             Route("DELETE", r"/api/kits/(\w+)", self._end),
+            Route("POST", r"/api/kits/(\w+)/test_result", self._note_result),
             Route("POST", r"/api(?:/kits/(\w+))?/([\w-]+)", self._call),
         ]
         return [route._replace(answer=partial(with_status, route.answer)) for route in routes]
@@ -36,11 +36,15 @@ class KitRoutes:
         return json_response(document(self._catalog))
 
     async def _list(self, _: Request) -> Response:
-        return json_response(to_json(self._kits.all()))
+        return json_response(list(map(_as_json, self._kits.all())))
 
     async def _make(self, request: Request) -> Response:
         made = await self._kits.make(shape_of(KitOptions).read(request.json(), "kit"))
-        return json_response(to_json(made), 201, (("Location", made.path),))
+        return json_response(_as_json(made), 201, (("Location", made.path),))
+
+    async def _note_result(self, request: Request, kit: str) -> Response:
+        result = shape_of(KitTestResult).read(request.json(), "test_result")
+        return json_response(to_json(await self._kits.note_result(kit, result)))
 
     async def _end(self, _: Request, kit: str) -> Response:
         await self._kits.end(kit)
@@ -55,3 +59,7 @@ class KitRoutes:
         target = self._own.run if kit is None else partial(self._kits.call, kit)
         result = await target(entry.function, entry.parameters.read(request.json(), name))
         return await response_with_decoded(result, target)
+
+
+def _as_json(kit: FreshKit) -> dict[str, str]:
+    return {name: value for name, value in kit._asdict().items() if value is not None}

@@ -9,7 +9,7 @@ from pykbroker.admin.json_values import Schema, shape_of
 from pykbroker.admin.operation import DEPRECATED_OPERATIONS
 from pykbroker.diagnostics.event import Event
 from pykbroker.web.api.endpoint import Endpoint, endpoints
-from pykbroker.web.fresh_kits import FreshKit, KitOptions
+from pykbroker.web.fresh_kits import FreshKit, KitOptions, KitTestReport, KitTestResult
 from pykbroker.web.messages import STREAM
 
 _TEXT = {"type": "string"}
@@ -31,6 +31,15 @@ def document(catalog: Mapping[str, Entry]) -> Schema:
         "/api/kits/{kit}": {
             **_OF_A_KIT,
             "delete": _operation("delete_kit", "Stops the brokers and deletes their data.", None, {"type": "null"}),
+        },
+        "/api/kits/{kit}/test_result": {
+            **_OF_A_KIT,
+            "post": _operation(
+                "kit_test_result",
+                "Reports how a test has ended. Fails if a broker of the kit has crashed.",
+                shape_of(KitTestResult).schema,
+                shape_of(KitTestReport).schema,
+            ),
         },
     }
     for name, entry in catalog.items():

@@ -18,7 +18,7 @@ from pykbroker.shake.operations import MishapState, ShakenRun, mishap_state, wat
 from pykbroker.shake.plan import MishapPlan, plan_mishaps
 from pykbroker.shake.run import find_damage, prepare_shaken_run, settle_clients, take_baseline, why_stuck
 from pykbroker.testing.thread_link import ThreadLink
-from pykbroker.web.fresh_kits import KitHook
+from pykbroker.web.fresh_kits import KitHook, KitTestResult
 
 
 class CleanKit(NamedTuple):
@@ -59,10 +59,13 @@ class _Kits:
         async def observe(kit: LocalCluster) -> None:
             kit.part(KitHook).observer = self
 
-        self.started(link, options)
+        self.started(link, options, None)
         link.call(observe)
 
-    def started(self, link: ThreadLink, options: Options) -> None:
+    def tested(self, link: ThreadLink, result: KitTestResult) -> None:
+        """The exit code judges all kits."""
+
+    def started(self, link: ThreadLink, options: Options, test: str | None) -> None:
         # The users and the port are left out, because they are often random.
         chosen = repr((sorted(options.settings.items()), sorted(masked(options.topics)), options.brokers))
         with self._lock:

@@ -21,6 +21,7 @@ from pykbroker.system.scratch import make_scratch_folder
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.text.addresses import split_address
 from pykbroker.web.diagnostics.private_port import open_private_port
+from pykbroker.web.fresh_kits import KitDefaults, KitHook
 from pykbroker.web.port import PAGE_SITE, REGISTRY_SITE, Page, port_error, serve_forever
 
 _HOST = "127.0.0.1"
@@ -72,19 +73,7 @@ class CommandError(Exception):
 def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unattended | None = None) -> Outcome:
     """Starts the brokers, runs the command, and deletes the brokers. Raises ConfigError, StartError or CommandError."""
     environ = foreground.original_environment()
-    with ExitStack() as stack:
-        stack.enter_context(_without_java_options())
-        folder = make_scratch_folder("pykbroker-run-")
-        report_pid = stack.enter_context(watchdog(folder))
-        stack.enter_context(_temporary_files_in(folder))
-        page = _listen(stack, setup.http_port, "--http-port")
-        registry = _listen(stack, setup.registry_port, "--registry-port")
-        link = stack.enter_context(closing(ThreadLink(setup.kit)))
-        for prepare in setup.preparations:
-            link.call(prepare)
-        if setup.observer:
-            setup.observer.begin(link, setup.kit)
-        addresses = link.call(_serve_http, page, registry)
+    with serving(setup) as (link, addresses, report_pid):
         environ |= variables.fill(setup.variables, addresses)
         started = time.monotonic()
         try:
@@ -101,6 +90,32 @@ def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unatte
             return outcome._replace(diagnoses=link.call(diagnoses)) if outcome.exit_code else outcome
         except BrokerFailure as failure:
             return outcome._replace(broker_failure=str(failure))
+
+
+@contextmanager
+def serving(setup: Setup) -> Iterator[tuple[ThreadLink, variables.Addresses, Callable[[int], None]]]:
+    """Serves a kit and its HTTP API, and then deletes all data. Raises ConfigError or StartError.
+
+    Also yields the function that reports the command's process id to the watchdog.
+    """
+    with ExitStack() as stack:
+        stack.enter_context(_without_java_options())
+        folder = make_scratch_folder("pykbroker-run-")
+        report_pid = stack.enter_context(watchdog(folder))
+        stack.enter_context(_temporary_files_in(folder))
+        page = _listen(stack, setup.http_port, "--http-port")
+        registry = _listen(stack, setup.registry_port, "--registry-port")
+        link = stack.enter_context(closing(ThreadLink(setup.kit)))
+        for prepare in setup.preparations:
+            link.call(prepare)
+        link.call(_pass_on, KitDefaults(setup.kit, setup.preparations))
+        if setup.observer:
+            setup.observer.begin(link, setup.kit)
+        yield link, link.call(_serve_http, page, registry), report_pid
+
+
+async def _pass_on(kit: LocalCluster, defaults: KitDefaults) -> None:
+    kit.part(KitHook).defaults = defaults
 
 
 @contextmanager

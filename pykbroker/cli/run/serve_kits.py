@@ -1,0 +1,48 @@
+"""pykbroker kits: serves the HTTP API to one test process, and ends with that process."""
+
+import os
+import sys
+from contextlib import suppress
+
+from pykbroker.cli import serve
+from pykbroker.cli.parser import Parser
+from pykbroker.system.exit_codes import BROKEN
+
+DESCRIPTION = """Serves test kits over HTTP on a free loopback port, until standard input closes."""
+EPILOG = """\
+The Java, Go and Node packages start this command themselves. It prints one line, `pykbroker http: URL`.
+It deletes all data when it ends. KAFKA_* and PYKBROKER_HTTP_* variables do not configure it."""
+
+
+def parser() -> Parser:
+    result = Parser("pykbroker kits", DESCRIPTION, EPILOG)
+    serve.add_log_level_option(result, "error")
+    return result
+
+
+def main(arguments: list[str]) -> int:
+    options = parser().parse_args(arguments)
+    from pykbroker.admin.local.options import Options
+    from pykbroker.cli.run.once import Setup, serving
+    from pykbroker.config.errors import ConfigError
+    from pykbroker.log.descriptors import raise_limit
+    from pykbroker.node.shared_server import StartError
+    from pykbroker.observability import line_writer, log_setup
+
+    log_setup.configure(options.log_level)
+    line_writer.unblock()  # the test process may never read standard error
+    raise_limit()
+    try:
+        with serving(Setup(Options())) as (_, addresses, _):
+            line_writer.say(f"pykbroker http: {addresses.http}", sys.stdout)
+            _wait_for_end_of_input()
+    except (ConfigError, StartError) as error:
+        line_writer.say(f"pykbroker kits: {error}", sys.stderr)
+        return BROKEN
+    return 0
+
+
+def _wait_for_end_of_input() -> None:
+    with suppress(OSError):  # Node's pipes are sockets, which a killed parent may reset
+        while sys.stdin is not None and os.read(sys.stdin.fileno(), 4096):
+            pass

@@ -1,0 +1,3 @@
+module pykbroker
+
+go 1.18

@@ -1,0 +1,83 @@
+package pykbroker
+
+import (
+	"net/http"
+	"net/url"
+	"sync"
+	"testing"
+)
+
+// A Kit is a temporary broker or cluster with its own data and ports. It is safe for concurrent use.
+//
+// A method that takes a test calls its Fatal on an error. Pass the current subtest, and use TryCall in other
+// goroutines. The parameter more has further arguments of the operation, such as Args{"timeout": time.Minute}.
+type Kit struct {
+	BootstrapServers  string   // the brokers' addresses, separated by commas
+	Addresses         []string // the same addresses as a slice
+	SchemaRegistryURL string
+
+	server   server
+	path     string
+	failures sync.Map // by test name, the message with which a method has failed the test
+}
+
+// CreateTopic creates a topic. Further arguments: partitions, replicas, settings.
+func (k *Kit) CreateTopic(t testing.TB, name string, more ...Args) {
+	t.Helper()
+	k.Call(t, "create_topic", Args{"name": name}.with(more), nil)
+}
+
+// Topics returns the names of all topics, except the internal ones.
+func (k *Kit) Topics(t testing.TB) (names []string) {
+	t.Helper()
+	k.Call(t, "topics", nil, &names)
+	return names
+}
+
+// Produce writes a record and returns it as it is stored. A string or []byte is written as it is, nil as a tombstone,
+// and any other value as JSON. Further arguments: key, headers, partition, timestamp, schema, key_schema.
+func (k *Kit) Produce(t testing.TB, topic string, value any, more ...Args) (record Record) {
+	t.Helper()
+	k.Call(t, "produce", Args{"topic": topic, "value": value}.with(more), &record)
+	return record
+}
+
+// Records returns the topic's committed records in order of arrival. Further arguments: partition, committed.
+func (k *Kit) Records(t testing.TB, topic string, more ...Args) (records []Record) {
+	t.Helper()
+	k.Call(t, "records", Args{"topic": topic}.with(more), &records)
+	return records
+}
+
+// WaitForRecords waits until the topic has at least count committed records, and returns all of them.
+// Further argument: timeout (default: 10 s).
+func (k *Kit) WaitForRecords(t testing.TB, topic string, count int, more ...Args) (records []Record) {
+	t.Helper()
+	k.Call(t, "wait_for_records", Args{"topic": topic, "count": count}.with(more), &records)
+	return records
+}
+
+// WaitUntilConsumed waits until the group has committed all records. Further arguments: topic, timeout (default: 10 s).
+func (k *Kit) WaitUntilConsumed(t testing.TB, group string, more ...Args) {
+	t.Helper()
+	k.Call(t, "wait_until_consumed", Args{"group": group}.with(more), nil)
+}
+
+// Call runs any operation of the HTTP API. Unless result is nil, the response is decoded into it as by json.Unmarshal,
+// but a number in an interface value becomes a json.Number, so that it stays exact.
+func (k *Kit) Call(t testing.TB, operation string, args Args, result any) {
+	t.Helper()
+	if err := k.TryCall(operation, args, result); err != nil {
+		k.failures.LoadOrStore(t.Name(), err.Error())
+		t.Fatal(err)
+	}
+}
+
+// TryCall is like Call, but returns the error. An error that the broker has reported is an *Error.
+func (k *Kit) TryCall(operation string, args Args, result any) error {
+	return k.server.request(http.MethodPost, k.path+"/"+url.PathEscape(operation), args, result)
+}
+
+func (k *Kit) delete() error {
+	return k.server.request(http.MethodDelete, k.path, nil, nil)
+}

@@ -1,0 +1,165 @@
+package pykbroker_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"pykbroker"
+)
+
+type args = pykbroker.Args
+
+func assertEqual(t *testing.T, got, want any) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Fatalf("got %#v, want %#v", got, want)
+	}
+}
+
+func TestOptions(t *testing.T) {
+	kafka := pykbroker.Start(t, pykbroker.Topics("a"), pykbroker.Topics("b"), pykbroker.Partitions(2), pykbroker.Brokers(3),
+		pykbroker.Setting("message.max.bytes", "1000"), pykbroker.Setting("group.initial.rebalance.delay.ms", "0"))
+	kafka.CreateTopic(t, "c", args{"partitions": 4})
+	assertEqual(t, kafka.Topics(t), []string{"a", "b", "c"})
+	assertEqual(t, len(kafka.Addresses), 3)
+	assertEqual(t, strings.Join(kafka.Addresses, ","), kafka.BootstrapServers)
+	for name, partitions := range map[string]int{"a": 2, "c": 4} {
+		var topic struct{ Partitions int }
+		kafka.Call(t, "describe_topic", args{"topic": name}, &topic)
+		assertEqual(t, topic.Partitions, partitions)
+	}
+	var rejection *pykbroker.Error
+	if err := kafka.TryCall("produce", args{"topic": "a", "value": make([]byte, 2000)}, nil); !errors.As(err, &rejection) {
+		t.Fatal(err)
+	}
+	assertEqual(t, []int{rejection.Status, rejection.Code}, []int{422, 10})
+}
+
+func TestValuesKeepTheirBytes(t *testing.T) {
+	type named []byte
+	kafka := pykbroker.Start(t)
+	for name, example := range map[string]struct {
+		sent   any
+		stored []byte
+	}{
+		"text":           {"<tea> & \"té\"\x00", []byte("<tea> & \"té\"\x00")},
+		"bytes":          {[]byte("tea"), []byte("tea")},
+		"binary":         {[]byte{0xff, 0}, []byte{0xff, 0}},
+		"binary-string":  {"\xff\x00", []byte{0xff, 0}},
+		"named-bytes":    {named("tea"), []byte("tea")},
+		"empty":          {"", []byte{}},
+		"nil":            {nil, nil},
+		"nil-bytes":      {[]byte(nil), nil},
+		"large-number":   {int64(1<<63 - 1), []byte("9223372036854775807")},
+		"struct":         {struct{ Name string }{"<a>"}, []byte(`{"Name":"<a>"}`)},
+		"bytes-in-a-map": {map[string]any{"a": []byte("tea")}, []byte(`{"a":"dGVh"}`)},
+		"raw-json":       {json.RawMessage(`{"a":1}`), []byte(`{"a":1}`)},
+	} {
+		topic, example := name, example
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			written := kafka.Produce(t, topic, example.sent, args{"key": example.sent})
+			assertEqual(t, [][]byte{written.Key, written.Value}, [][]byte{example.stored, example.stored})
+			assertEqual(t, kafka.Records(t, topic), []pykbroker.Record{written})
+		})
+	}
+}
+
+func TestRecordFields(t *testing.T) {
+	kafka := pykbroker.Start(t, pykbroker.Topics("a"), pykbroker.Partitions(2))
+	headers := []pykbroker.Header{{Key: "h", Value: []byte{0xff}}, {Key: "h"}, {Key: "i", Value: []byte{}}}
+	kafka.Produce(t, "a", "first", args{"partition": 1})
+	kafka.Produce(t, "a", "tea", args{"partition": 1, "headers": headers}, args{"timestamp": int64(1234567890123)})
+	assertEqual(t, kafka.WaitForRecords(t, "a", 2)[1], pykbroker.Record{
+		Topic: "a", Partition: 1, Offset: 1, Value: []byte("tea"), Headers: headers, Timestamp: 1234567890123,
+	})
+	assertEqual(t, kafka.Records(t, "a", args{"partition": 0}), []pykbroker.Record{})
+	assertEqual(t, kafka.Produce(t, "a", nil, args{"headers": map[string][]byte{"h": {0xff}}}).Headers, headers[:1])
+}
+
+func TestSchemas(t *testing.T) {
+	kafka := pykbroker.Start(t)
+	schema := strings.NewReader(`{"schema": "\"long\""}`)
+	response, err := http.Post(kafka.SchemaRegistryURL+"/subjects/a-value/versions", "application/json", schema)
+	assertEqual(t, err, nil)
+	defer response.Body.Close()
+	assertEqual(t, response.StatusCode, http.StatusOK)
+	kafka.Produce(t, "a", int64(1<<63-1), args{"schema": "a-value"})
+	assertEqual(t, string(kafka.Records(t, "a")[0].Decoded), "9223372036854775807")
+	var untyped []map[string]any
+	kafka.Call(t, "records", args{"topic": "a"}, &untyped)
+	assertEqual(t, untyped[0]["decoded"], json.Number("9223372036854775807"))
+}
+
+func TestADurationIsSentAsSeconds(t *testing.T) {
+	err := pykbroker.Start(t).TryCall("wait_for_records", args{"topic": "a", "timeout": time.Millisecond}, nil)
+	var failure *pykbroker.Error
+	if !errors.As(err, &failure) || failure.Kind != "TimeoutError" || !strings.Contains(err.Error(), "0 of 1 records") {
+		t.Fatal(err)
+	}
+}
+
+func TestParallelTestsHaveSeparateKits(t *testing.T) {
+	for i := 0; i < 40; i++ {
+		topic := fmt.Sprint("topic-", i)
+		t.Run(topic, func(t *testing.T) {
+			kafka := pykbroker.Start(t, pykbroker.Topics(topic))
+			t.Parallel()
+			runtime.GC() // must not close the program's standard input
+			assertEqual(t, kafka.Topics(t), []string{topic})
+		})
+	}
+}
+
+func TestGoroutinesShareAKit(t *testing.T) {
+	kafka := pykbroker.Start(t, pykbroker.Topics("a"))
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	for i := 0; i < 8; i++ {
+		writers.Add(1)
+		go func(i int) {
+			defer writers.Done()
+			if err := kafka.TryCall("produce", args{"topic": "a", "value": i}, nil); err != nil {
+				t.Error(err)
+			}
+		}(i)
+	}
+	assertEqual(t, len(kafka.WaitForRecords(t, "a", 8, args{"timeout": time.Minute})), 8)
+}
+
+func TestKitsAreDeleted(t *testing.T) {
+	var own *pykbroker.Kit
+	t.Run("own", func(t *testing.T) { own = pykbroker.Start(t) })
+	shared, err := pykbroker.StartShared()
+	assertEqual(t, err, nil)
+	t.Run("shared", func(t *testing.T) { shared.Use(t) })
+	assertEqual(t, shared.Topics(t), []string{})
+	assertEqual(t, shared.Close(), nil)
+	for _, kit := range []*pykbroker.Kit{own, shared.Kit} {
+		if err := kit.TryCall("topics", nil, nil); err == nil || !strings.Contains(err.Error(), "there is no kit") {
+			t.Error(err)
+		}
+	}
+}
+
+func TestNoGoroutineIsLeft(t *testing.T) {
+	t.Run("kit", func(t *testing.T) { pykbroker.Start(t).Produce(t, "a", "tea") })
+	stacks := make([]byte, 1<<20)
+	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
+		running := string(stacks[:runtime.Stack(stacks, true)])
+		if !strings.Contains(running, "net/http.") && !strings.Contains(running, "os/exec.") {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatal(running)
+		}
+	}
+}

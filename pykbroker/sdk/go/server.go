@@ -1,0 +1,88 @@
+package pykbroker
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+)
+
+const urlVariable = "PYKBROKER_HTTP_URL"
+
+// An Error is an error response of the broker.
+type Error struct {
+	Status  int    `json:"-"`     // the HTTP status
+	Kind    string `json:"error"` // such as "TimeoutError"
+	Message string `json:"message"`
+	Code    int    `json:"code"` // Kafka's error code, or 0
+}
+
+func (e *Error) Error() string {
+	return "pykbroker: " + e.Message
+}
+
+// The client uses no proxy, and has no timeout, because shaking extends the broker's waits. It keeps no idle
+// connections, because leak checkers would report their goroutines.
+var client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+
+// A server is the HTTP API of a pykbroker process.
+type server struct {
+	url, token string
+}
+
+// findServer reads the variable in every test, so that Go's test cache does not reuse the result of another run.
+func findServer() (server, error) {
+	if url := strings.TrimSpace(os.Getenv(urlVariable)); url != "" {
+		return server{strings.TrimRight(url, "/"), strings.TrimSpace(os.Getenv("PYKBROKER_HTTP_TOKEN"))}, nil
+	}
+	url, err := ownProgramURL()
+	return server{url: url}, err
+}
+
+func (s server) request(method, path string, args Args, result any) error {
+	status, body, err := s.send(method, path, args)
+	if err != nil {
+		return fmt.Errorf("pykbroker: the request to %s failed: %w", s.url, err)
+	}
+	if status >= http.StatusMultipleChoices {
+		failure := &Error{Status: status}
+		if json.Unmarshal(body, failure) != nil || failure.Message == "" {
+			failure.Message = fmt.Sprintf("%s%s responded with status %d: %.200s", s.url, path, status, body)
+		}
+		return failure
+	}
+	if result == nil {
+		return nil
+	}
+	decoder := json.NewDecoder(bytes.NewReader(body))
+	decoder.UseNumber()
+	if err := decoder.Decode(result); err != nil {
+		return fmt.Errorf("pykbroker: cannot decode the response of %s%s: %w", s.url, path, err)
+	}
+	return nil
+}
+
+func (s server) send(method, path string, args Args) (status int, body []byte, err error) {
+	content, err := json.Marshal(encodable(args, false))
+	if err != nil {
+		return 0, nil, err
+	}
+	request, err := http.NewRequest(method, s.url+path, bytes.NewReader(content))
+	if err != nil {
+		return 0, nil, err
+	}
+	request.Header.Set("Content-Type", "application/json")
+	if s.token != "" {
+		request.Header.Set("Authorization", "Bearer "+s.token)
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer response.Body.Close()
+	body, err = io.ReadAll(response.Body)
+	return response.StatusCode, body, err
+}

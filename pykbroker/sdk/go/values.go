@@ -1,0 +1,132 @@
+package pykbroker
+
+import (
+	"encoding/json"
+	"reflect"
+	"time"
+	"unicode/utf8"
+)
+
+// Args are the named arguments of an operation. Strings and byte slices keep their exact bytes, and a time.Duration is
+// sent as seconds.
+type Args map[string]any
+
+func (a Args) with(more []Args) Args {
+	for _, args := range more {
+		for name, value := range args {
+			a[name] = value
+		}
+	}
+	return a
+}
+
+// A Record is a record as the broker has stored it. A missing key or value is nil.
+type Record struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+	Key       []byte `json:"-"`
+	Value     []byte `json:"-"`
+	Headers   []Header
+	Timestamp int64 // in milliseconds since 1970
+
+	// A key or value that has a schema is also decoded to JSON, or else the error says why that failed.
+	Decoded         json.RawMessage
+	DecodedKey      json.RawMessage `json:"decoded_key"`
+	DecodedError    string          `json:"decoded_error"`
+	DecodedKeyError string          `json:"decoded_key_error"`
+}
+
+// UnmarshalJSON reads a record of the HTTP API.
+func (r *Record) UnmarshalJSON(data []byte) error {
+	type plain Record // without this method
+	return json.Unmarshal(data, &struct {
+		*plain
+		Key, Value *exactBytes
+	}{(*plain)(r), (*exactBytes)(&r.Key), (*exactBytes)(&r.Value)})
+}
+
+// A Header is one header of a record. Several may have the same key.
+type Header struct {
+	Key   string
+	Value []byte
+}
+
+// MarshalJSON writes the pair that the HTTP API expects.
+func (h Header) MarshalJSON() ([]byte, error) {
+	return json.Marshal([2]exactBytes{exactBytes(h.Key), h.Value})
+}
+
+// UnmarshalJSON reads a pair of the HTTP API.
+func (h *Header) UnmarshalJSON(data []byte) error {
+	var pair [2]exactBytes
+	err := json.Unmarshal(data, &pair)
+	h.Key, h.Value = string(pair[0]), pair[1]
+	return err
+}
+
+// exactBytes is a JSON string if it is valid UTF-8, and otherwise {"base64": "..."}.
+type exactBytes []byte
+
+type base64Object struct {
+	Bytes []byte `json:"base64"`
+}
+
+func (b exactBytes) MarshalJSON() ([]byte, error) {
+	switch {
+	case b == nil:
+		return json.Marshal(nil)
+	case utf8.Valid(b):
+		return json.Marshal(string(b))
+	}
+	return json.Marshal(base64Object{b})
+}
+
+func (b *exactBytes) UnmarshalJSON(data []byte) error {
+	if data[0] == '"' {
+		var text string
+		err := json.Unmarshal(data, &text)
+		*b = exactBytes(text)
+		return err
+	}
+	var object base64Object
+	err := json.Unmarshal(data, &object)
+	*b = object.Bytes
+	return err
+}
+
+// encodable replaces what encoding/json would silently change: it turns bytes into base64 text, invalid UTF-8 into
+// U+FFFD and durations into nanoseconds. Inside a record's key or value, the rules of encoding/json apply.
+func encodable(value any, isKeyOrValue bool) any {
+	switch typed := value.(type) {
+	case json.Marshaler, json.Number:
+		return value
+	case time.Duration:
+		if !isKeyOrValue {
+			return typed.Seconds()
+		}
+	}
+	reflected := reflect.ValueOf(value)
+	switch kind := reflected.Kind(); {
+	case kind == reflect.String:
+		return exactBytes(reflected.String())
+	case kind == reflect.Slice && reflected.Type().Elem().Kind() == reflect.Uint8:
+		return exactBytes(reflected.Bytes())
+	case isKeyOrValue:
+		return value
+	case kind == reflect.Slice || kind == reflect.Array:
+		items := make([]any, reflected.Len())
+		for i := range items {
+			items[i] = encodable(reflected.Index(i).Interface(), false)
+		}
+		return items
+	case kind == reflect.Map && reflected.Type().Key().Kind() == reflect.String:
+		fields := map[string]any{}
+		for entries := reflected.MapRange(); entries.Next(); {
+			name := entries.Key().String()
+			fields[name] = encodable(entries.Value().Interface(), name == "key" || name == "value")
+		}
+		return fields
+	}
+	return value
+}

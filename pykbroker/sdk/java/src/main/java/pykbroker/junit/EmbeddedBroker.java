@@ -1,0 +1,218 @@
+package pykbroker.junit;
+
+import java.lang.reflect.Array;
+import java.lang.reflect.Method;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
+import java.util.stream.Stream;
+import org.aopalliance.intercept.MethodInterceptor;
+import org.aopalliance.intercept.MethodInvocation;
+import org.apache.kafka.clients.admin.AdminClient;
+import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.consumer.Consumer;
+import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
+import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.aop.support.AopUtils;
+import org.springframework.util.ReflectionUtils;
+
+/**
+ * The methods of Spring's EmbeddedKafkaBroker, for a kit.
+ *
+ * <p>That type is a class before Spring Kafka 3.1, and an interface since. So a proxy of the type calls the method
+ * here that has the same signature.
+ */
+final class EmbeddedBroker {
+    private static final Duration ASSIGNMENT_TIMEOUT = Duration.ofSeconds(60);
+
+    private final Kit kit;
+    private final KitOptions options;
+    private final Set<String> topics = ConcurrentHashMap.newKeySet();
+
+    private EmbeddedBroker(Kit kit, KitOptions options) {
+        this.kit = kit;
+        this.options = options;
+        topics.addAll(options.topics);
+    }
+
+    static Object create(Class<?> type, Kit kit, KitOptions options) {
+        var factory = new ProxyFactory();
+        factory.setTargetClass(type);
+        factory.setProxyTargetClass(true);
+        factory.setOpaque(true);
+        factory.addAdvice((MethodInterceptor) new EmbeddedBroker(kit, options)::invoke);
+        return factory.getProxy(type.getClassLoader());
+    }
+
+    private Object invoke(MethodInvocation call) throws Throwable {
+        Method called = call.getMethod();
+        if (called.getName().equals("getBrokerAddresses")) { // its return type is not available at compile time
+            Class<?> type = called.getReturnType().getComponentType();
+            String[] servers = kit.bootstrapServers().split(",");
+            Object addresses = Array.newInstance(type, servers.length);
+            for (int index = 0; index < servers.length; index++) {
+                Array.set(addresses, index, type.getMethod("fromAddress", String.class).invoke(null, servers[index]));
+            }
+            return addresses;
+        }
+        Method own = ReflectionUtils.findMethod(getClass(), called.getName(), called.getParameterTypes());
+        if (own == null) {
+            throw new UnsupportedOperationException("@Pykbroker does not support EmbeddedKafkaBroker."
+                + called.getName() + "(). Configure the broker in the annotation, and control it through Kit.call().");
+        }
+        return AopUtils.invokeJoinpointUsingReflection(this, own, call.getArguments());
+    }
+
+    String getBrokersAsString() {
+        return kit.bootstrapServers();
+    }
+
+    int getPartitionsPerTopic() {
+        return options.partitionsPerTopic();
+    }
+
+    Set<String> getTopics() {
+        return new HashSet<>(topics);
+    }
+
+    void destroy() {
+        kit.call("stop");
+    }
+
+    void afterPropertiesSet() {
+        kit.call("start");
+    }
+
+    void doWithAdmin(java.util.function.Consumer<AdminClient> action) {
+        try (AdminClient admin = admin()) {
+            action.accept(admin);
+        }
+    }
+
+    <T> T doWithAdminFunction(Function<AdminClient, T> action) {
+        try (AdminClient admin = admin()) {
+            return action.apply(admin);
+        }
+    }
+
+    private AdminClient admin() {
+        return AdminClient.create(Map.<String, Object>of("bootstrap.servers", kit.bootstrapServers()));
+    }
+
+    void addTopics(String... names) {
+        addTopics(newTopics(names));
+    }
+
+    void addTopics(NewTopic... added) {
+        addTopicsWithResults(added).forEach((name, error) -> {
+            if (error != null) {
+                throw new KafkaException("Cannot create topic " + name + ": " + error.getMessage(), error);
+            }
+        });
+    }
+
+    Map<String, Exception> addTopicsWithResults(String... names) {
+        return addTopicsWithResults(newTopics(names));
+    }
+
+    /** Returns the error of each topic, or null for a topic that was created. */
+    Map<String, Exception> addTopicsWithResults(NewTopic... added) {
+        Map<String, Exception> errors = new HashMap<>();
+        doWithAdmin(admin -> admin.createTopics(List.of(added)).values().forEach((name, creation) -> {
+            topics.add(name); // also if it exists already, so that the consumeFrom methods accept it
+            try {
+                creation.get(options.adminTimeout, TimeUnit.SECONDS);
+                errors.put(name, null);
+            } catch (ExecutionException | TimeoutException error) {
+                errors.put(name, error);
+            } catch (InterruptedException error) {
+                Thread.currentThread().interrupt();
+                errors.put(name, error);
+            }
+        }));
+        return errors;
+    }
+
+    private NewTopic[] newTopics(String... names) {
+        return Stream.of(names).distinct()
+            .map(name -> new NewTopic(name, getPartitionsPerTopic(), (short) options.brokers)).toArray(NewTopic[]::new);
+    }
+
+    void consumeFromAllEmbeddedTopics(Consumer<?, ?> consumer) {
+        subscribe(consumer, false, getTopics());
+    }
+
+    void consumeFromAllEmbeddedTopics(Consumer<?, ?> consumer, boolean seekToEnd) {
+        subscribe(consumer, seekToEnd, getTopics());
+    }
+
+    void consumeFromAnEmbeddedTopic(Consumer<?, ?> consumer, String topic) {
+        subscribe(consumer, false, List.of(topic));
+    }
+
+    void consumeFromAnEmbeddedTopic(Consumer<?, ?> consumer, boolean seekToEnd, String topic) {
+        subscribe(consumer, seekToEnd, List.of(topic));
+    }
+
+    void consumeFromEmbeddedTopics(Consumer<?, ?> consumer, String... names) {
+        subscribe(consumer, false, List.of(names));
+    }
+
+    void consumeFromEmbeddedTopics(Consumer<?, ?> consumer, boolean seekToEnd, String... names) {
+        subscribe(consumer, seekToEnd, List.of(names));
+    }
+
+    /** Returns when the consumer has its partitions, and is at their beginning or their end. */
+    private void subscribe(Consumer<?, ?> consumer, boolean seekToEnd, Collection<String> names) {
+        if (names.isEmpty() || !topics.containsAll(names)) {
+            throw new IllegalStateException("Cannot consume from " + names + ", because the embedded topics are "
+                + topics + ". List the topics in @Pykbroker, or call addTopics().");
+        }
+        var assigned = new Assignment();
+        consumer.subscribe(names, assigned);
+        long start = System.nanoTime();
+        while (!assigned.isDone) {
+            if (System.nanoTime() - start > ASSIGNMENT_TIMEOUT.toNanos()) {
+                throw new IllegalStateException("The consumer got no partitions of " + names + ": "
+                    + kit.call("reasons"));
+            }
+            consumer.poll(Duration.ofMillis(20));
+        }
+        if (seekToEnd) {
+            consumer.seekToEnd(consumer.assignment());
+            consumer.assignment().forEach(consumer::position); // a seek is lazy, and would skip later records
+        } else {
+            consumer.seekToBeginning(consumer.assignment());
+        }
+    }
+
+    private static final class Assignment implements ConsumerRebalanceListener {
+        private boolean isDone;
+
+        @Override
+        public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
+            isDone = true;
+        }
+
+        @Override
+        public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
+            isDone = false;
+        }
+    }
+
+    @Override
+    public String toString() {
+        return kit.toString();
+    }
+}

@@ -1,0 +1,138 @@
+package pykbroker.junit;
+
+import java.net.URLEncoder;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** A temporary Kafka cluster with a schema registry. Its methods throw {@link PykbrokerException}. */
+public final class Kit implements AutoCloseable {
+    private final Map<?, ?> created;
+    private final AtomicBoolean isClosed = new AtomicBoolean();
+    /** Counts the owner and the running tests, because a test reports its result after Spring closes its context. */
+    private final AtomicInteger users = new AtomicInteger(1);
+
+    private Kit(Map<?, ?> created) {
+        this.created = created;
+    }
+
+    /** Starts a kit that the caller must close. The options are the arguments of {@code POST /api/kits}. */
+    public static Kit start(String test, Map<String, ?> options) {
+        Map<String, Object> arguments = new HashMap<>(options);
+        arguments.put("test", test);
+        try {
+            return new Kit((Map<?, ?>) Server.get().send("POST", "/api/kits", arguments));
+        } catch (PykbrokerException error) {
+            if (error.status() == 400 && error.getMessage().matches("kit has no '(test|partitions)'.*")) {
+                throw new PykbrokerException("The running pykbroker is too old. " + KitsProcess.INSTALL, error);
+            }
+            throw error;
+        }
+    }
+
+    /** Returns the brokers' addresses, separated by commas. */
+    public String bootstrapServers() {
+        return (String) created.get("bootstrap_servers");
+    }
+
+    public String schemaRegistryUrl() {
+        return (String) created.get("schema_registry_url");
+    }
+
+    public void createTopic(String name) {
+        call("create_topic", Map.of("name", name));
+    }
+
+    public void createTopic(String name, int partitions) {
+        call("create_topic", Map.of("name", name, "partitions", partitions));
+    }
+
+    /** Returns the names of all topics except the internal ones. */
+    public List<String> topics() {
+        return ((List<?>) call("topics")).stream().map(String.class::cast).toList();
+    }
+
+    /** Writes a record without a key. A String or byte[] is stored unchanged, and a Map, List or number as JSON. */
+    public KitRecord produce(String topic, Object value) {
+        return produce(topic, null, value);
+    }
+
+    public KitRecord produce(String topic, Object key, Object value) {
+        return produce(topic, key, value, Map.of());
+    }
+
+    /** Writes a record. The options are further arguments of the operation, such as headers, partition or schema. */
+    public KitRecord produce(String topic, Object key, Object value, Map<String, ?> options) {
+        Map<String, Object> arguments = new HashMap<>(options);
+        arguments.put("topic", topic);
+        arguments.put("key", key);
+        arguments.put("value", value);
+        return new KitRecord(call("produce", arguments));
+    }
+
+    /** Returns the topic's committed records in order of arrival. */
+    public List<KitRecord> records(String topic) {
+        return asRecords(call("records", Map.of("topic", topic)));
+    }
+
+    /** Waits up to 10 seconds until the topic has at least {@code count} records, and returns all of them. */
+    public List<KitRecord> waitForRecords(String topic, int count) {
+        return asRecords(call("wait_for_records", Map.of("topic", topic, "count", count)));
+    }
+
+    public List<KitRecord> waitForRecords(String topic, int count, Duration timeout) {
+        return asRecords(call("wait_for_records", Map.of("topic", topic, "count", count, "timeout", timeout)));
+    }
+
+    /** Waits up to 10 seconds until the group has committed all records of its topics. */
+    public void waitUntilConsumed(String group) {
+        call("wait_until_consumed", Map.of("group", group));
+    }
+
+    public void waitUntilConsumed(String group, Duration timeout) {
+        call("wait_until_consumed", Map.of("group", group, "timeout", timeout));
+    }
+
+    public Object call(String operation) {
+        return call(operation, Map.of());
+    }
+
+    /** Runs any operation of the HTTP API. Returns a Map, List, String, Long, BigDecimal, Boolean or null. */
+    public Object call(String operation, Map<String, ?> arguments) {
+        String path = created.get("path") + "/" + URLEncoder.encode(operation, StandardCharsets.UTF_8);
+        return Server.get().send("POST", path, arguments);
+    }
+
+    /** Stops the kit and deletes its data. A kit that {@link Pykbroker} has started lasts until the test ends. */
+    @Override
+    public void close() {
+        if (!isClosed.getAndSet(true)) {
+            release();
+        }
+    }
+
+    void retain() {
+        if (users.getAndUpdate(count -> count == 0 ? 0 : count + 1) == 0) {
+            throw new IllegalStateException("An earlier test has closed the shared kit: remove its call of close()");
+        }
+    }
+
+    void release() {
+        if (users.decrementAndGet() == 0) {
+            Server.get().send("DELETE", (String) created.get("path"), Map.of());
+        }
+    }
+
+    private static List<KitRecord> asRecords(Object records) {
+        return ((List<?>) records).stream().map(KitRecord::new).toList();
+    }
+
+    @Override
+    public String toString() {
+        return "pykbroker at " + bootstrapServers();
+    }
+}

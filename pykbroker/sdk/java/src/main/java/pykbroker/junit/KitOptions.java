@@ -1,0 +1,142 @@
+package pykbroker.junit;
+
+import java.io.IOException;
+import java.io.StringReader;
+import java.io.UncheckedIOException;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Properties;
+import java.util.TreeMap;
+import java.util.function.UnaryOperator;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+/** Translates the annotation into the arguments of POST /api/kits. The broker validates the settings. */
+final class KitOptions {
+    private static final Pattern LISTENER =
+        Pattern.compile("([\\w-]+)://(?:localhost|127\\.0\\.0\\.1|0\\.0\\.0\\.0|):(\\d{1,5})");
+
+    final List<String> topics;
+    final int brokers;
+    /** The partitions of the listed topics, or -1 for the broker's default. */
+    final int partitions;
+    final int adminTimeout;
+    private final Map<String, String> settings = new TreeMap<>();
+    private int port;
+
+    /** Reads the annotation of a test that has no Spring context. */
+    KitOptions(Pykbroker annotation) {
+        this(annotation, -1, UnaryOperator.identity(), new Properties());
+        if (!annotation.brokerPropertiesLocation().isBlank()) {
+            throw invalid("brokerPropertiesLocation needs a Spring test context. Use settings instead");
+        }
+    }
+
+    /** Reads the annotation. {@code resolve} replaces placeholders, and {@code defaults} holds further settings. */
+    KitOptions(Pykbroker annotation, int defaultPartitions, UnaryOperator<String> resolve, Properties defaults) {
+        topics = Stream.of(annotation.topics()).map(resolve).distinct().toList();
+        partitions = annotation.partitions() == -1 ? defaultPartitions : annotation.partitions();
+        adminTimeout = annotation.adminTimeout();
+        int[] counts = IntStream.of(annotation.brokers(), annotation.count(), annotation.value())
+            .filter(count -> count != 1).distinct().toArray();
+        if (counts.length > 1) {
+            throw invalid("brokers, count and value mean the same, but differ. Give only one of them");
+        }
+        brokers = counts.length == 0 ? 1 : counts[0];
+
+        defaults.forEach((name, value) -> settings.put((String) name, resolve.apply((String) value).strip()));
+        Stream.of(annotation.brokerProperties(), annotation.settings()).flatMap(Stream::of).map(resolve)
+            .forEach(this::readSetting);
+        settings.keySet().removeAll(List.of("log.dir", "log.dirs")); // a kit always has a new temporary directory
+        readPorts(annotation.ports());
+        readListeners("listeners");
+        readListeners("advertised.listeners");
+        String oldPort = settings.remove("port"); // as in Kafka, listeners take precedence
+        if (oldPort != null && port == 0) {
+            if (!oldPort.matches("\\d{1,5}")) {
+                throw invalid("port=" + oldPort + " is not a port number");
+            }
+            port = Integer.parseInt(oldPort);
+        }
+    }
+
+    Kit start(String test) {
+        Map<String, Object> arguments = new HashMap<>(Map.of("brokers", brokers, "port", port, "settings", settings));
+        arguments.put("topics", topics);
+        if (partitions != -1 && settings.containsKey("num.partitions")) { // which then applies only to other topics
+            Map<String, Integer> counts = new TreeMap<>();
+            topics.forEach(topic -> counts.put(topic, partitions));
+            arguments.put("topics", counts);
+        } else if (partitions != -1) {
+            arguments.put("partitions", partitions);
+        }
+        return Kit.start(test, arguments);
+    }
+
+    /** Returns the partitions that the listed topics have. */
+    int partitionsPerTopic() {
+        return partitions == -1 ? Integer.parseInt(settings.getOrDefault("num.partitions", "1")) : partitions;
+    }
+
+    private void readSetting(String line) {
+        var parsed = new Properties();
+        try {
+            parsed.load(new StringReader(line));
+        } catch (IOException error) {
+            throw new UncheckedIOException(error);
+        }
+        parsed.forEach((name, value) -> settings.put((String) name, ((String) value).strip()));
+    }
+
+    private void readPorts(int[] ports) {
+        if (IntStream.of(ports).allMatch(given -> given == 0)) {
+            return;
+        }
+        if (ports[0] == 0 || !Arrays.equals(ports, IntStream.range(ports[0], ports[0] + brokers).toArray())) {
+            throw invalid("ports must have one port for each of the " + brokers
+                + " broker(s), and they must be consecutive, but are " + Arrays.toString(ports));
+        }
+        port = ports[0];
+    }
+
+    /** Moves the first listener's port to the argument `port`, because a kit's listeners must have port 0. */
+    private void readListeners(String setting) {
+        String given = settings.remove(setting);
+        if (given == null) {
+            return;
+        }
+        List<String> listeners = new ArrayList<>();
+        for (String entry : given.split(",")) {
+            Matcher listener = LISTENER.matcher(entry.strip());
+            if (!listener.matches()) {
+                throw invalid(setting + " has the entry \"" + entry + "\", but a kit needs NAME://localhost:PORT");
+            }
+            if (listener.group(1).equals("CONTROLLER")) {
+                continue; // the kit configures its own controller
+            }
+            int fixed = Integer.parseInt(listener.group(2));
+            if (fixed != 0) {
+                if (!listeners.isEmpty() || port != 0 && port != fixed) {
+                    throw invalid(setting + "=" + given + " asks for a second fixed port, but a kit can have only"
+                        + " one, for its first listener. Write 0 instead of " + fixed);
+                }
+                port = fixed;
+            }
+            listeners.add(listener.group(1) + "://localhost:0");
+        }
+        // EXTERNAL is the name of the plaintext listener in Spring's KRaft broker.
+        String joined = String.join(",", listeners);
+        if (settings.containsKey("listener.security.protocol.map") || !joined.matches("(PLAINTEXT|EXTERNAL):[^,]*")) {
+            settings.put(setting, joined);
+        }
+    }
+
+    private static IllegalArgumentException invalid(String message) {
+        return new IllegalArgumentException("@Pykbroker: " + message);
+    }
+}

@@ -1,0 +1,61 @@
+package pykbroker.junit;
+
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Inherited;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+/**
+ * Starts a {@link Kit} for each test of the class, and passes it to parameters of that type.
+ *
+ * <p>A kit that a {@code @BeforeAll} method or a {@code PER_CLASS} constructor takes is shared by the class. In a
+ * Spring test, each application context has one kit, and this annotation replaces {@code @EmbeddedKafka}.
+ */
+@Documented
+@Inherited
+@Target(ElementType.TYPE)
+@Retention(RetentionPolicy.RUNTIME)
+@ExtendWith(KitExtension.class)
+public @interface Pykbroker {
+    /** The topics to create. */
+    String[] topics() default {};
+
+    /** The partitions of the listed and of automatically created topics (default: 1, or 2 in a Spring test). */
+    int partitions() default -1;
+
+    /** The number of brokers. */
+    int brokers() default 1;
+
+    /** Broker settings, each as {@code name=value}. */
+    String[] settings() default {};
+
+    /** The port of each broker. The ports must be consecutive (default: free ports). */
+    int[] ports() default {};
+
+    /** Spring's name for {@link #brokers}. */
+    int value() default 1;
+
+    /** Spring's other name for {@link #brokers}. */
+    int count() default 1;
+
+    /** Spring's name for {@link #settings}. */
+    String[] brokerProperties() default {};
+
+    /** A Spring resource with further broker settings. Those in the annotation take precedence. */
+    String brokerPropertiesLocation() default "";
+
+    /** The Spring property that gets the kit's addresses, in addition to {@code spring.embedded.kafka.brokers}. */
+    String bootstrapServersProperty() default "spring.kafka.bootstrap-servers";
+
+    /** The seconds that {@code EmbeddedKafkaBroker.addTopics} waits. */
+    int adminTimeout() default 10;
+
+    /** Has no effect, because the operations {@code stop} and {@code kill} choose how a broker ends. */
+    boolean controlledShutdown() default false;
+
+    /** Has no effect, because a kit always uses KRaft. */
+    boolean kraft() default true;
+}

@@ -1,0 +1,215 @@
+"""The Node package with Vitest, Jest and node:test."""
+
+import json
+import re
+import signal
+import threading
+from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from compat_tests.node.programs import install
+from compat_tests.sdk.project import INSTALL_COMMAND, Project
+from pykbroker import __version__
+
+pytestmark = [pytest.mark.own_broker, pytest.mark.node, pytest.mark.timeout(600)]
+
+SOURCE = Path(__file__).resolve().parent / "node"
+VITEST = ("node", "node_modules/vitest/vitest.mjs", "run", "--no-color")
+JEST = ("node", "node_modules/jest/bin/jest.js", "--no-cache", "--transform={}", "--ci")
+NODE_TEST = ("node", "--test", "--test-reporter=spec")
+START = 'require("pykbroker").startKafka()'
+
+
+@pytest.fixture(scope="module")
+def tools(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A folder in which the test runners, the linter, the type checker and KafkaJS are installed."""
+    folder = tmp_path_factory.mktemp("node")
+    (folder / ".npmrc").write_text("prefer-offline=true\n")  # or else npm revalidates some 400 cached packages
+    install(folder, SOURCE / "eslint.config.js", SOURCE)
+    return folder
+
+
+@pytest.fixture
+def package(project: Project) -> Path:
+    return project.clone / "pykbroker" / "sdk" / "node"
+
+
+@pytest.fixture
+def linked(project: Project, package: Path, tools: Path) -> Project:
+    """A project in which the package is a symbolic link, as after `npm install FOLDER`."""
+    project.write("package.json", "{}")
+    (modules := project.folder / "node_modules").mkdir()
+    for target in (tools / "node_modules").glob("[!.]*"):
+        (modules / target.name).symlink_to(target)
+    (modules / "pykbroker").symlink_to(package)
+    return project
+
+
+class FakeServer(ThreadingHTTPServer):
+    """Records the outcomes that the package reports. The operation `crash` makes a kit behave like a crashed one."""
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), _Handler)
+        self.variables = {"PYKBROKER_HTTP_URL": f"http://127.0.0.1:{self.server_port}", "PYKBROKER_HTTP_TOKEN": "t0k"}
+        self.is_old = False
+        self.names: dict[str, str] = {}
+        self.deleted: set[str] = set()
+        self.crashed: set[str] = set()
+        self.results: list[dict[str, Any]] = []
+
+    def respond(self, method: str, path: str, arguments: dict[str, Any]) -> tuple[int, object]:
+        if path == "/api/kits":
+            if self.is_old:
+                return 400, {"message": "kit has no 'test': it takes settings, users, tls, version, brokers, port"}
+            kit = f"/api/kits/{len(self.names)}"
+            self.names[kit] = arguments["test"]
+            return 201, {"path": kit, "bootstrap_servers": "", "schema_registry_url": ""}
+        kit, _, operation = path.rpartition("/")
+        if method == "DELETE":
+            self.deleted.add(path)
+        elif kit in self.deleted:
+            return 404, {"message": "there is no kit"}
+        elif operation == "crash":
+            self.crashed.add(kit)
+        elif operation in ("test_result", "check_brokers") and kit in self.crashed:
+            return 500, {"message": "broker 1 has crashed"}
+        elif operation == "test_result":
+            self.results.append(arguments)
+            return 200, {"report": f"diagnoses of {self.names[kit]}" if arguments["outcome"] == "failed" else ""}
+        return 200, None
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: FakeServer
+
+    def do_POST(self) -> None:
+        arguments = json.loads(self.rfile.read(int(self.headers["Content-Length"] or 0)) or "{}")
+        is_allowed = self.headers["Authorization"] == "Bearer t0k"
+        status, result = self.server.respond(self.command, self.path, arguments) if is_allowed else (401, None)
+        self.send_response_only(status)
+        self.send_header("Content-Type", "application/json")
+        self.end_headers()
+        self.wfile.write(json.dumps(result).encode())
+
+    def do_DELETE(self) -> None:
+        self.do_POST()
+
+
+@pytest.fixture
+def server() -> Iterator[FakeServer]:
+    with FakeServer() as fake:
+        threading.Thread(target=fake.serve_forever, args=(0.01,)).start()
+        yield fake
+        fake.shutdown()
+
+
+def test_package_has_the_brokers_version_and_no_dependency(package: Path) -> None:
+    manifest = json.loads((package / "package.json").read_text())
+    assert manifest["version"] == __version__
+    assert not [field for field in manifest if "dependencies" in field.lower()]
+
+
+@pytest.mark.program("ps")
+def test_own_tests_pass_and_leave_nothing(project: Project, package: Path) -> None:
+    assert re.search(r"pass [1-9]", project.run(*NODE_TEST, cwd=package, PYKBROKER_HTTP_URL=" "))
+    project.assert_nothing_is_left()
+
+
+def test_linter_and_type_checker_accept_the_package(linked: Project, package: Path, tools: Path) -> None:
+    linked.run(tools / "node_modules/.bin/eslint", "--max-warnings=0", "-c", tools / "eslint.config.js", cwd=package)
+    linked.write("usage.mts", (SOURCE / "usage.mts").read_text())
+    options = "--strict", "--noEmit", "--module", "nodenext", "--lib", "es2022", "--types", "node"
+    linked.run(tools / "node_modules/.bin/tsc", *options, "usage.mts")
+
+
+def test_manual_page_works(linked: Project, tools: Path) -> None:
+    # npm would replace the links of `linked`, so the tools are in the parent folder, where Node finds them too.
+    (linked.folder / "node_modules" / "pykbroker").unlink()
+    (linked.folder / "node_modules").rename(linked.folder.parent / "node_modules")
+    (linked.folder.parent / "node_modules" / ".bin").symlink_to(tools / "node_modules" / ".bin")
+    linked.follow("javascript")
+    assert not (linked.folder / "node_modules" / "pykbroker").is_symlink()
+
+
+@pytest.mark.parametrize(
+    ("command", "file", "kits"),
+    [
+        (VITEST, "vitest.test.mjs", 18),
+        (JEST, "jest.test.js", 16),
+        (JEST, "jest-inner.test.js", 2),
+        (NODE_TEST, "node.test.mjs", 13),
+    ],
+)
+def test_each_test_reports_its_real_outcome(
+    linked: Project, server: FakeServer, command: tuple[str, ...], file: str, kits: int
+) -> None:
+    linked.copy(SOURCE / "outcomes")
+    passes_on_retry = file == "jest-inner.test.js"
+    output = linked.run(*command, file, expect=0 if passes_on_retry else 1, cwd=None, **server.variables)
+    assert len(server.names) == kits
+    assert server.deleted == set(server.names)
+    for name in set(server.names.values()):
+        outcomes = [result["outcome"] for result in server.results if result["test"] == name]
+        assert name.startswith(f"{file} > ")
+        assert ",".join(outcomes) == ("" if "crashes" in name else name.split()[-1]), name
+        if name.endswith(" failed") and "missing failure" not in name:  # Vitest replaces the errors of that test
+            assert f"diagnoses of {name}" in output
+    if not passes_on_retry:
+        errors = {result["test"]: result["error"] for result in server.results}
+        assert re.search(r"no tea\n.*common\.js:\d+", errors[f"{file} > throws failed"])
+        assert errors[f"{file} > suite > ends the file passed"] is None
+        assert "broker 1 has crashed" in output
+
+
+@pytest.mark.parametrize(
+    ("command", "tests"),
+    [
+        ((*VITEST, "--globals", "--pool=threads"), 'for (const name of "ab") test.concurrent(name, use);'),
+        (JEST, 'for (const name of "ab") test.concurrent(name, use);'),
+        (NODE_TEST, 'describe("both", { concurrency: 2 }, () => { for (const name of "ab") test(name, use); });'),
+    ],
+    ids=["vitest", "jest", "node"],
+)
+def test_concurrent_tests_get_an_error(
+    linked: Project, server: FakeServer, command: tuple[str, ...], tests: str
+) -> None:
+    imports = 'const { describe, test } = require("node:test");' if command == NODE_TEST else ""
+    start = 'const kafka = require("pykbroker").useKafka(); const use = () => kafka.topics();'
+    linked.write("both.test.js", imports + start + tests)
+    assert "cannot tell concurrent tests apart" in linked.run(*command, expect=1, cwd=None, **server.variables)
+    assert "passed" not in [result["outcome"] for result in server.results]
+
+
+@pytest.mark.program("ps")
+def test_jest_files_share_one_broker_that_is_no_open_handle(linked: Project) -> None:
+    for name in "abc":
+        linked.write(
+            f"{name}.test.js", 'const kafka = require("pykbroker").useKafka(); test("t", () => kafka.topics());'
+        )
+    assert "open handle" not in linked.run(*JEST, "--detectOpenHandles")
+    assert len(linked.started_pids()) == 1
+    linked.assert_nothing_is_left()
+
+
+@pytest.mark.program("ps")
+def test_broker_ends_after_kill_9(linked: Project) -> None:
+    linked.run("node", "-e", f'{START}.then(() => process.kill(process.pid, "SIGKILL"))', expect=-signal.SIGKILL)
+    linked.assert_nothing_is_left()
+
+
+def test_missing_or_old_program_is_reported_with_the_install_command(linked: Project, server: FakeServer) -> None:
+    server.is_old = True
+    for variables, cause in [
+        ({"PYKBROKER": "no-such-program"}, "no-such-program was not found"),
+        ({"PYKBROKER": str(linked.old_program)}, "may be too old.*no command 'kits'"),
+        (server.variables, "is too old"),
+    ]:
+        program = f"{START}.catch((error) => console.log(error.message))"
+        output = linked.run("node", "-e", program, expect=0, cwd=None, **variables)
+        assert re.search(cause, output, re.DOTALL)
+        assert INSTALL_COMMAND in output
+        assert "PYKBROKER" in output

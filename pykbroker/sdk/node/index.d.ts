@@ -1,0 +1,88 @@
+export interface KitOptions {
+  /** Topics to create: their names, or each name with its partition count. */
+  topics?: readonly string[] | Readonly<Record<string, number>>;
+  /** The partition count of the listed topics that have none, and of automatically created topics. */
+  partitions?: number;
+  /** The number of brokers, from 1 to 9. */
+  brokers?: number;
+  /** Broker settings, by their names in Kafka. */
+  settings?: Readonly<Record<string, string | number | bigint | boolean>>;
+}
+
+/** A string if the bytes are valid UTF-8, and otherwise a Buffer. */
+export type Bytes = string | Uint8Array;
+
+export interface KafkaRecord {
+  topic: string;
+  partition: number;
+  offset: number;
+  /** Milliseconds since 1970. */
+  timestamp: number;
+  key: Bytes | null;
+  value: Bytes | null;
+  headers: [name: string, value: Bytes | null][];
+  /** The decoded value, if it has a schema. An integer that a number cannot hold exactly is a bigint. */
+  decoded?: unknown;
+  decodedKey?: unknown;
+  decodedError?: string;
+  decodedKeyError?: string;
+}
+
+export interface TopicOptions {
+  partitions?: number;
+  replicas?: number;
+  settings?: KitOptions["settings"];
+}
+
+export interface ProduceOptions {
+  key?: unknown;
+  headers?: Readonly<Record<string, unknown>> | readonly (readonly [string, unknown])[];
+  partition?: number;
+  timestamp?: number;
+  partitioner?: "java" | "librdkafka";
+  /** The subject whose latest version encodes the value. */
+  schema?: string;
+  /** The subject whose latest version encodes the key. */
+  keySchema?: string;
+  /** The value's Protobuf message (default: the first). */
+  message?: string;
+}
+
+export interface WaitOptions {
+  /** Default: 10,000. */
+  timeoutMs?: number;
+}
+
+/** A temporary broker or cluster, with its own data and ports. */
+export interface Kit {
+  /** The addresses, separated by commas. */
+  readonly bootstrapServers: string;
+  /** The same addresses as an array, which KafkaJS takes. */
+  readonly brokers: string[];
+  readonly schemaRegistryUrl: string;
+  /** Creates a topic and returns its name, which is generated if none is given. */
+  createTopic(name?: string, options?: TopicOptions): Promise<string>;
+  /** Returns the names of all topics except the internal ones. */
+  topics(): Promise<string[]>;
+  /** Writes one record: bytes unchanged, a string as UTF-8, null as a tombstone, and any other value as JSON. */
+  produce(topic: string, value: unknown, options?: ProduceOptions): Promise<KafkaRecord>;
+  /** Returns the topic's records. Those of open and aborted transactions are left out unless `committed` is false. */
+  records(topic: string, options?: { partition?: number; committed?: boolean }): Promise<KafkaRecord[]>;
+  /** Waits until the topic has at least `count` records (default: 1), and returns all of them. */
+  waitForRecords(topic: string, count?: number, options?: WaitOptions): Promise<KafkaRecord[]>;
+  /** Waits until the group has committed all records, in `topic` or in all of its topics. */
+  waitUntilConsumed(group: string, topic?: string, options?: WaitOptions): Promise<void>;
+  /** Runs any operation of the HTTP API. Arguments and result have the API's names and units. */
+  call<Result = unknown>(operation: string, args?: Readonly<Record<string, unknown>>): Promise<Result>;
+}
+
+export interface StartedKit extends Kit {
+  /** Stops the kit and deletes its data. Rejects if a broker has crashed. */
+  close(): Promise<void>;
+}
+
+/** Starts a kit, which the caller closes. */
+export function startKafka(options?: KitOptions): Promise<StartedKit>;
+
+/** Gives each test of this file or `describe` a new kit. The result stands for the kit of the running test. */
+export function useKafka(options?: KitOptions): Kit;

@@ -1,0 +1,12 @@
+"use strict";
+
+const builtin = require("./builtin.js");
+
+const RUNNERS = [require("./vitest.js"), require("./jest.js")];
+
+/** Returns the module for the test runner of this process. node:test leaves no sign, so it is the default. */
+function findRunner() {
+  return RUNNERS.find((runner) => runner.isRunning()) ?? builtin;
+}
+
+module.exports = { findRunner };

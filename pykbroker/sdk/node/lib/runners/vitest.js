@@ -1,0 +1,33 @@
+"use strict";
+
+// Vitest stores its exports here. require() cannot load them, and import() fails if this package is a symbolic link.
+const findVitest = () => globalThis.__vitest_index__;
+
+const isRunning = () => findVitest() !== undefined;
+
+const file = () => findVitest().expect.getState().testPath;
+
+function outcomeOf({ result, fails }) {
+  if (result.pending || result.state === "skip") return "skipped";
+  return result.state === (fails ? "fail" : "pass") ? "passed" : "failed";
+}
+
+function addHooks(current) {
+  findVitest().beforeEach(async ({ task, onTestFinished }) => {
+    const names = [];
+    for (let level = task; level && level !== task.file; level = level.suite) names.unshift(level.name);
+    if (task.concurrent) current.rejectConcurrency();
+    const earlierErrors = task.result.errors?.length ?? 0; // of the attempts before a retry
+    // These callbacks run after all afterEach hooks, and the first to be added runs last.
+    onTestFinished(() => {
+      const outcome = outcomeOf(task);
+      const errors = outcome === "failed" ? task.result.errors?.slice(earlierErrors) : [];
+      return current.finish(outcome, errors, (message) => {
+        (task.result.errors ??= []).push({ name: "pykbroker", message, stack: message });
+      });
+    }, current.hookTimeoutMs);
+    await current.start(names);
+  }, current.hookTimeoutMs);
+}
+
+module.exports = { addHooks, file, isRunning };

@@ -1,0 +1,82 @@
+"use strict";
+
+const assert = require("node:assert/strict");
+const { describe, test } = require("node:test");
+const { startKafka, useKafka } = require("..");
+const json = require("../lib/json.js");
+
+describe("a kit", () => {
+  const kafka = useKafka({ topics: ["orders"], partitions: 2 });
+
+  test("has the topics of its options", async () => {
+    assert.equal(await kafka.createTopic("audit", { partitions: 3 }), "audit");
+    assert.deepEqual((await kafka.topics()).sort(), ["audit", "orders"]);
+    assert.equal((await kafka.produce("audit", "a", { partition: 2 })).partition, 2);
+    assert.equal((await kafka.produce("orders", "a", { partition: 1 })).partition, 1);
+  });
+
+  test("has nothing of the previous test", async () => {
+    assert.deepEqual(await kafka.topics(), ["orders"]);
+    assert.deepEqual(await kafka.records("orders"), []);
+  });
+
+  test("keeps bytes, text and tombstones", async () => {
+    const bytes = Buffer.from([0xff, 0x00]);
+    await kafka.produce("orders", new Uint8Array([1, 0xff, 0]).subarray(1), { key: "größe", headers: { id: bytes } });
+    await kafka.produce("orders", null, { key: bytes });
+    const records = await kafka.waitForRecords("orders", 2);
+    assert.deepEqual(
+      records.map(({ key, value, headers }) => [key, value, headers]),
+      [
+        ["größe", bytes, [["id", bytes]]],
+        [bytes, null, []],
+      ],
+    );
+  });
+
+  test("keeps 64-bit integers, also through a schema", async () => {
+    const id = 2n ** 63n - 1n;
+    assert.equal((await kafka.produce("orders", { id })).value, `{"id":${id}}`);
+    await fetch(`${kafka.schemaRegistryUrl}/subjects/ids/versions`, {
+      method: "POST",
+      headers: { "Content-Type": "application/json" },
+      body: JSON.stringify({ schema: '"long"' }),
+    });
+    const record = await kafka.produce("orders", id, { key: 7, schema: "ids", keySchema: "ids" });
+    assert.deepEqual([record.decoded, record.decodedKey], [id, 7]);
+  });
+
+  test("takes timeouts in milliseconds, and rejects with the broker's message", async () => {
+    await kafka.produce("orders", "tea");
+    await assert.rejects(kafka.waitForRecords("orders", 2, { timeoutMs: 10 }), /0\.01 s/);
+    await assert.rejects(kafka.waitUntilConsumed("mailer", "orders", { timeoutMs: 10 }), /mailer/);
+    await assert.rejects(kafka.call("create_topics"), /create_topic\b/);
+  });
+
+  test("rejects what it would otherwise drop or change", async () => {
+    await assert.rejects(kafka.waitForRecords("orders", 1, { timeout: 5000 }), /timeoutMs/);
+    await assert.rejects(kafka.waitForRecords("orders", 1, { where: () => false }), /"where" is a function/);
+    await assert.rejects(kafka.waitForRecords("orders", 1, 5000), /must be an object/);
+    await assert.rejects(kafka.produce("orders"), /undefined/);
+    await assert.rejects(kafka.produce("orders", { price: NaN }), /"price" is NaN/);
+    await assert.rejects(kafka.produce("orders", "tea", { kye: "a" }), /kye/);
+  });
+});
+
+test("startKafka() starts separate kits, which can be closed twice", async () => {
+  const [one, three] = await Promise.all([startKafka(), startKafka({ brokers: 3 })]);
+  assert.deepEqual([one.brokers.length, three.brokers.length], [1, 3]);
+  assert.equal(three.brokers.join(), three.bootstrapServers);
+  await Promise.all([one.close(), one.close(), three.close()]);
+  await assert.rejects(one.topics(), /there is no kit/);
+});
+
+test("a mistake in the options is not blamed on the version", async () => {
+  await assert.rejects(startKafka({ topic: "test" }), ({ message }) => /topic/.test(message) && !/old/.test(message));
+});
+
+test("only integers that a number cannot hold become bigints", () => {
+  const text = '[9007199254740991,-9007199254740993,"\\" 9007199254740993",0.12345678901234566]';
+  assert.deepEqual(json.parse(text), [2 ** 53 - 1, -(2n ** 53n) - 1n, '" 9007199254740993', 0.12345678901234566]);
+  assert.equal(json.stringify(json.parse(text)), text);
+});

@@ -17,7 +17,7 @@ from pykbroker.config.definitions import BROKER, GROUP, TOPIC
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.types import INERT
 from pykbroker.image.schema_registry.variables import PREFIX, read_settings
-from pykbroker.testing import Fault, KafkaBroker
+from pykbroker.testing import KafkaBroker
 from tests.support.brokers import READY, ROOT
 from tools.bench.__main__ import ALL as BENCHMARKS
 
@@ -95,10 +95,13 @@ def zookeeper(text: str, person: Person) -> None:
 
 
 def java_go_node(text: str, person: Person) -> None:
-    """Each operation that the examples call is a method of the test kit."""
-    names = set(re.findall(r'(?:call\("|kit\+"/|\{kit\}/)([a-z_]+)', text))
-    assert len(names) > 3
-    assert [name for name in names if not hasattr(KafkaBroker, name) and not hasattr(Fault, name)] == []
+    """Each package reads the variables that the page names, and the command that they start ends with its input."""
+    variables = set(re.findall(r"`(PYKBROKER\w*)`", text))
+    assert variables
+    for language, pattern in (("java", "src/main/**/*.java"), ("go", "*.go"), ("node", "lib/*.js")):
+        source = "\n".join(path.read_text("utf-8") for path in (ROOT / "pykbroker" / "sdk" / language).glob(pattern))
+        assert variables <= set(re.findall(r"PYKBROKER\w*", source)), language
+    person.run(["bash", "-c", "true | " + _find("for each test process, as `(.+?)`", text)])
 
 
 def platforms(text: str, person: Person) -> None:

@@ -17,7 +17,6 @@ class NotRun(NamedTuple):
         return page == self.page and block.content.lstrip().startswith(self.start)
 
 
-_EXAMPLES = "compat_tests/testing/test_http_examples.py"
 NOT_RUN = (
     NotRun(
         "README",
@@ -55,9 +54,6 @@ NOT_RUN = (
         "a diagram",
         "compat_tests/web/test_demo.py::test_shipping_falls_behind_and_catches_up",
     ),
-    NotRun("java-go-node", "import static org.junit.", "needs JUnit", f"{_EXAMPLES}::test_java"),
-    NotRun("java-go-node", "package orders", "needs Go's test runner", f"{_EXAMPLES}::test_go"),
-    NotRun("java-go-node", "import assert from", "needs Node's test runner", f"{_EXAMPLES}::test_node"),
     NotRun(
         "metrics",
         "scrape_configs:",

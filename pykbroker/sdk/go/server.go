@@ -33,7 +33,12 @@ type server struct {
 	url, token string
 }
 
-// findServer reads the variable in every test, so that Go's test cache does not reuse the result of another run.
+// bypassTestCache keeps `go test` from reusing the result of another `pykbroker run`. The cache's key has the variables
+// that a test reads, and the run id differs in each start of the command.
+func bypassTestCache() {
+	_, _ = os.Getenv("PYKBROKER_RUN_ID"), os.Getenv(urlVariable)
+}
+
 func findServer() (server, error) {
 	if url := strings.TrimSpace(os.Getenv(urlVariable)); url != "" {
 		return server{strings.TrimRight(url, "/"), strings.TrimSpace(os.Getenv("PYKBROKER_HTTP_TOKEN"))}, nil

@@ -56,6 +56,7 @@ func Setting(name, value string) Option {
 // has the broker's diagnoses.
 func Start(t testing.TB, options ...Option) *Kit {
 	t.Helper()
+	bypassTestCache()
 	kit, err := start(nameOf(t), options)
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +88,7 @@ func StartShared(options ...Option) (*SharedKit, error) {
 // Use declares that the test uses the kit. The test then prints the diagnoses if it fails, and shaking can name it.
 func (k *SharedKit) Use(t testing.TB) {
 	t.Helper()
-	os.Getenv(urlVariable) // Go's test cache notices only the variables that are read during m.Run
+	bypassTestCache()
 	t.Cleanup(func() {
 		t.Helper()
 		k.reportResult(t)

@@ -1,0 +1,110 @@
+"""The Go package: its own tests and linters, its page of the manual, its process, and a suite with planted bugs."""
+
+import json
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from compat_tests.franz_go.programs import SOURCE as FRANZ_GO
+from compat_tests.sdk.project import INSTALL_COMMAND, TIMEOUT_SECONDS, Project
+from compat_tests.shake.shaking import all_but
+from pykbroker import __version__
+
+pytestmark = [pytest.mark.own_broker, pytest.mark.go, pytest.mark.timeout(TIMEOUT_SECONDS)]
+
+STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2"
+SUITES = Path(__file__).resolve().parent / "go"
+PLANTED_BUGS = {
+    "example.com/shop/mailer.TestSecond": "evict-before-commit",
+    "example.com/shop/orders.TestFirst/it's_a_subtest": "write-unconfirmed",
+}
+
+
+@pytest.fixture
+def package(project: Project) -> Path:
+    return project.clone / "pykbroker" / "sdk" / "go"
+
+
+@pytest.fixture
+def module(project: Project) -> Project:
+    """Returns a project that requires the tested version of franz-go."""
+    for name in ("go.mod", "go.sum"):
+        shutil.copy(FRANZ_GO / name, project.folder)
+    project.run("go", "mod", "edit", "-module", "example.com/shop")
+    return project
+
+
+def add_suite(module: Project, package: Path, name: str) -> None:
+    module.copy(SUITES / name)
+    module.run("go", "mod", "edit", "-require", "pykbroker@v0.0.0", "-replace", f"pykbroker={package}")
+
+
+@pytest.fixture
+def lifecycle(module: Project, package: Path) -> Project:
+    add_suite(module, package, "lifecycle")
+    return module
+
+
+@pytest.mark.program("gcc", "ps")  # the race detector needs a C compiler
+def test_the_tests_of_the_package_pass(project: Project, package: Path) -> None:
+    assert "--- PASS: TestOptions" in project.run("go", "test", "-race", "-v", cwd=package)
+    assert len(project.started_pids()) == 1
+    project.assert_nothing_is_left()
+
+
+def test_the_linters_find_nothing(project: Project, package: Path) -> None:
+    gofmt = Path(project.run("go", "env", "GOROOT").strip(), "bin", "gofmt")
+    assert project.run(gofmt, "-d", package, SUITES) == ""
+    project.run("go", "vet", cwd=package)
+    project.run("go", "run", STATICCHECK, "-checks=all", ".", cwd=package)
+
+
+def test_the_package_has_our_version_and_no_dependency(project: Project, package: Path) -> None:
+    assert f'const Version = "{__version__}"' in project.run("go", "doc", "Version", cwd=package)
+    assert project.run("go", "list", "-m", "all", cwd=package).split() == ["pykbroker"]
+
+
+def test_the_page_works(module: Project) -> None:
+    module.follow("go")
+
+
+def test_a_failed_test_prints_the_diagnoses(lifecycle: Project) -> None:
+    output = lifecycle.run("go", "test", "-run", "TestFails", expect=1)
+    assert re.search(r"lifecycle_test.go:\d+: pykbroker: .*ordres has 0 of 1 records", output)
+    assert "fault fail(Produce, NOT_ENOUGH_REPLICAS)" in output
+
+
+@pytest.mark.program("ps")
+def test_the_program_ends_with_a_killed_test(lifecycle: Project) -> None:
+    output = lifecycle.run("go", "test", "-run", "TestIsKilled", expect=1, BROKER_DATA=str(lifecycle.temporary))
+    assert "signal: killed" in output
+    lifecycle.assert_nothing_is_left()
+
+
+def test_a_missing_or_old_program_fails_the_test_with_the_install_command(lifecycle: Project) -> None:
+    for program, problem in (
+        (lifecycle.folder / "absent", "is missing.*absent"),
+        (lifecycle.old_program, "too old.*no command 'kits'"),
+    ):
+        output = lifecycle.run("go", "test", "-run", "TestPasses", expect=1, PYKBROKER=str(program))
+        assert re.search(f"{problem}.*{re.escape(INSTALL_COMMAND)}.*PYKBROKER", output, re.DOTALL)
+
+
+def test_a_run_uses_its_own_broker_and_no_result_of_another_run(lifecycle: Project) -> None:
+    """The three starts have the same URL, like the rounds of shaking. The second shows that the cache is in use."""
+    test = "go test -run TestPasses ."
+    output = lifecycle.run("pykbroker", "run", "--", "sh", "-c", f"{test} && {test} && PYKBROKER_RUN_ID=next {test}")
+    assert ["(cached)" in line for line in output.splitlines() if line.startswith("ok")] == [False, True, False]
+    assert len(lifecycle.started_pids()) == 1
+
+
+def test_shaking_names_exactly_the_tests_with_planted_bugs(module: Project, package: Path) -> None:
+    add_suite(module, package, "shop")
+    command = ("--", "go", "test", "./...")
+    left_out = [f"--shake-except={name}" for name in all_but(PLANTED_BUGS.values())]
+    module.run("pykbroker", "run", "--shake", "--shake-report=report.json", *left_out, *command, expect=1)
+    tests = json.loads((module.folder / "report.json").read_text("utf-8"))["tests"]
+    assert {test["id"] for test in tests if test["verdict"] == "broke"} == set(PLANTED_BUGS)
+    assert [test["verdict"] for test in tests if test["id"] not in PLANTED_BUGS] == ["passed"] * 3

@@ -17,7 +17,7 @@ def root(_: Call) -> Decision:
 
 
 def types(_: Call) -> Decision:
-    return Decision(list(TYPES))
+    return Decision(sorted(TYPES, key=lambda name: name == "AVRO"))  # Confluent's order: JSON, PROTOBUF, AVRO
 
 
 def associations(_: Call, *__: str) -> Decision:

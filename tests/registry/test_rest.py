@@ -37,7 +37,7 @@ def test_read_endpoints_return_the_registered_schemas(api):
         assert (type(text), text) == (RawSchema, A)
     assert api("GET /subjects/s/versions?offset=1&limit=5&deleted_only=True") == [2]
     assert api("GET /") == {}
-    assert api("GET /schemas/types") == ["AVRO", "JSON", "PROTOBUF"]
+    assert api("GET /schemas/types") == ["JSON", "PROTOBUF", "AVRO"]
     assert api("GET /associations/resources/-/orders?resourceType=topic") == []
     assert api("GET /v1/metadata/id")["scope"]["clusters"]["kafka-cluster"] == "cluster"
     assert api("GET /v1/metadata/version")["version"]

@@ -34,6 +34,10 @@ class Step(NamedTuple):
     broker: int = 0
 
 
+class Abandoned(Exception):
+    """Is thrown into judge() if the test cannot be run any more. The message says why."""
+
+
 @dataclass
 class Judging:
     """State shared by all tests of one command. `is_strict` turns warnings into failures."""
@@ -106,7 +110,12 @@ class _Trial(Generic[R]):
             verdict.not_shaken = "all its mishaps are left out" if self._objections else _why_not_shaken(plans)
         for number, (broker, named, numbered) in enumerate(todo, 1):
             self._doubt = (plans[broker].doubts or {}).get(named)
-            yield from self._try(broker, named, numbered, f"{number}/{len(todo)}")
+            try:
+                yield from self._try(broker, named, numbered, f"{number}/{len(todo)}")
+            except Abandoned as error:
+                done = f"after {number - 1} of {count(len(todo), 'mishap')}, " if number > 1 else ""
+                verdict.not_shaken = f"{done}{error}"
+                break
             if self._passes_again is False:
                 if untried := len(todo) - number:
                     reason = "because the test fails when it is repeated. Reset the state that it leaves behind"
@@ -116,7 +125,7 @@ class _Trial(Generic[R]):
         for index, finding in enumerate(verdict.findings):
             if finding.others:
                 verdict.findings[index] = finding._replace(lines=[*finding.lines, wording.also_under(finding.others)])
-        if todo and not verdict.reached and not verdict.unstable:
+        if not (verdict.not_shaken or verdict.reached or verdict.unstable):
             verdict.not_shaken = "none of its mishaps was reached"
         return verdict
 
@@ -186,8 +195,8 @@ class _Trial(Generic[R]):
         elif state.is_batch_cut:
             self._unstable(text, "it failed, but a producer's batch was cut")
             self._warn(["cut batch"], text, self._failure_lines(text, state, result, is_warning=True), result)
-        else:
-            self._blame(text, state, result, origin)
+        else:  # a test that is judged at the same time may have confirmed the cause meanwhile
+            self._blame(text, state, result, origin or self._origin_of(text, result))
 
     def _dismissal(self, result: R) -> str | None:
         """Returns why the failure says nothing about the program."""

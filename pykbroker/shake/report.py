@@ -17,8 +17,8 @@ _MAX_NAMED_TESTS = 3
 class Tally(NamedTuple):
     """A test's verdict, as the reports use it. Its fields are plain values, so pytest-xdist can send them.
 
-    A finding has the keys level, mishap (the text that replays it), others, lines and is_repeat. `notes` are warnings
-    about the runs, and not about the program.
+    A finding has the keys level, mishap, replay (the text that replays it), others, lines and is_repeat. `notes` are
+    warnings about the runs, and not about the program.
     """
 
     runs: int
@@ -32,11 +32,13 @@ class Tally(NamedTuple):
     notes: list[str]
 
 
-def tally_of(verdict: Verdict[Any], notes: Iterable[str] = ()) -> Tally:
+def tally_of(verdict: Verdict[Any], notes: Iterable[str] = (), *, test: str | None = None) -> Tally:
+    """`test` is given if the text that replays a mishap must name the test."""
     findings = [
         {
             "level": each.level,
             "mishap": each.mishap,
+            "replay": each.replay_text(test),
             "lines": each.lines,
             "is_repeat": each.same_as is not None,
             "others": list(each.others),
@@ -103,7 +105,7 @@ def warnings_of(tallies: Mapping[str, Tally]) -> list[str]:
         for finding in tally.findings:
             if finding["level"] == "warning":
                 headline, *details = finding["lines"]
-                replay = [f"  The mishap: {finding['mishap']}"] if finding["mishap"] else []
+                replay = [f"  The mishap: {finding['replay']}"] if finding["mishap"] else []
                 short = (f"{headline[:-1]}.", *(details[-1:] if finding["others"] else ()))
                 warnings.append(short if finding["is_repeat"] else (headline, *details, *replay))
         for warning in warnings:
@@ -183,6 +185,6 @@ def _write(file: Path, text: str) -> None:
 
 
 def _as_json(finding: Mapping[str, Any]) -> dict[str, str | None]:
-    mishap, lines = finding["mishap"], [line.strip() for line in finding["lines"]]
+    mishap, lines = finding["replay"], [line.strip() for line in finding["lines"]]
     text = " ".join([*lines, f"The mishap: {mishap}"] if mishap else lines)
     return {"mishap": mishap and name_of(mishap), "level": finding["level"], "text": text}

@@ -6,7 +6,7 @@ from typing import Generic, Literal, NamedTuple, Protocol, TypeVar
 
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
-from pykbroker.shake.target import name_of
+from pykbroker.shake.target import name_of, with_test
 
 Level = Literal["failure", "warning"]
 
@@ -56,6 +56,9 @@ class Finding(NamedTuple, Generic[R]):
     run: R
     same_as: Origin | None = None
     others: tuple[str, ...] = ()
+
+    def replay_text(self, test: str | None) -> str | None:
+        return with_test(self.mishap, test) if self.mishap and test else self.mishap
 
     @property
     def text(self) -> str:

@@ -104,7 +104,7 @@ class KitObserver(Protocol):
 
     def started(self, link: ThreadLink, options: Options, test: str | None) -> None: ...
 
-    def tested(self, link: ThreadLink, result: KitTestResult) -> None: ...
+    def tested(self, link: ThreadLink, result: KitTestResult, report: str) -> None: ...
 
     def ending(self, link: ThreadLink) -> None: ...
 
@@ -167,10 +167,11 @@ class FreshKits:
         """Raises BrokerFailure if a broker of the kit has crashed, so that the test fails."""
         link = self._link(name)
         _check_test(result.test)
+        text = await self.call(name, report, {}) if result.outcome == "failed" else ""
         if self._observer:
-            await trio.to_thread.run_sync(self._observer.tested, link, result, limiter=self._threads)
+            await trio.to_thread.run_sync(self._observer.tested, link, result, text, limiter=self._threads)
         link.check_brokers()
-        return KitTestReport(await self.call(name, report, {}) if result.outcome == "failed" else "")
+        return KitTestReport(text)
 
     async def end(self, name: str) -> None:
         link = self._link(name)

@@ -9,7 +9,7 @@ import pytest
 from confluent_kafka import Producer
 
 from pykbroker.cli.main import main
-from pykbroker.cli.run import shake
+from pykbroker.cli.run import whole_command
 from pykbroker.cli.run.matching import Birth, Traits, confusable, masked
 from pykbroker.cli.run.once import Outcome
 from pykbroker.cli.run.shaken_run import Run
@@ -45,13 +45,16 @@ class Command:
             self.call("POST", f"{kit['path']}/create_topic", name=topic)
             if has_fault:
                 self.call("POST", f"{kit['path']}/fail", api="Fetch", error="NOT_LEADER_OR_FOLLOWER")
-            errors = []
-            producer = Producer({"bootstrap.servers": kit["bootstrap_servers"], "retries": 0, "linger.ms": 0})
-            producer.list_topics(topic)
-            producer.produce(topic, b"1", on_delivery=lambda error, _: errors.append(error))
-            producer.flush()
-            del producer
-            self.code |= bool(is_buggy and errors[0])
+            self.code |= self.write(kit, topic) and is_buggy
+
+    def write(self, kit, topic: str) -> bool:
+        """Returns whether the write has failed."""
+        errors = []
+        producer = Producer({"bootstrap.servers": kit["bootstrap_servers"], "retries": 0, "linger.ms": 0})
+        producer.list_topics(topic)
+        producer.produce(topic, b"1", on_delivery=lambda error, _: errors.append(error))
+        producer.flush()
+        return bool(errors[0])
 
 
 @pytest.fixture
@@ -131,7 +134,7 @@ def test_a_run_is_stuck_only_if_it_is_old_and_all_its_used_kits_are(run, monkeyp
 
 
 def test_kits_beyond_the_limit_are_named(run, monkeypatch):
-    monkeypatch.setattr(shake, "MAX_SHAKEN_KITS", 1)
+    monkeypatch.setattr(whole_command, "MAX_SHAKEN_KITS", 1)
     code, errors = run(lambda command: [command.test(topic) for topic in "ab"], *ONE_MISHAP)
     assert code == 0
     assert "broker=3: left out 1 kit" in errors

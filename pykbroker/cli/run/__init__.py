@@ -1,13 +1,21 @@
 """`pykbroker run -- COMMAND`: runs a test command against a temporary broker.
 
-main        parses the options, and prints the outcome
-once        runs the command once against a fresh test kit
-shake       --shake and --mishap, which run it under mishaps
-shaken_run  one run under a mishap: its output, its time limit and its cause
-kits        prepares and reads the brokers of one shaken run, including the kits of POST /api/kits
-matching    recognizes the kits of the clean run in later runs
-serve_kits  `pykbroker kits`, which serves kits to a test process that `pykbroker run` has not started
-acls        --acls, which prints the ACLs that the command needs
-variables   the environment variables that give the command the addresses
-watchdog    a process that cleans up if `pykbroker run` is killed
+main           parses the options, and prints the outcome
+once           runs the command once against a fresh test kit
+serve_kits     `pykbroker kits`, which serves kits to a test process that `pykbroker run` has not started
+acls           --acls, which prints the ACLs that the command needs
+variables      the environment variables that give the command the addresses
+watchdog       a process that cleans up if `pykbroker run` is killed
+
+shake          --shake, which runs the command under all mishaps
+replay         --mishap, which runs it under one
+suite          judges each test that has named its kits
+rounds         decides which of those tests get a mishap at each start
+reported       the results and the output of those tests
+whole_command  judges the other brokers by the exit code
+shaken_run     one run under mishaps: its output, its time limit and its cause
+named_kits     sorts the kits of one run by their names
+kits           prepares and reads the kits with one name, or those without
+matching       recognizes the kits and tests of the clean run in later runs
+printing       the findings, the progress and the report
 """

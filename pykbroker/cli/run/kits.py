@@ -9,16 +9,16 @@ from typing import NamedTuple
 from pykbroker.admin.faults.registry import Faults
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options
+from pykbroker.admin.shaken_waits import settling
 from pykbroker.cli.run.matching import Birth, Traits, candidates, masked
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.shake.observation.baseline import Baseline
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.observation.recorder import Recorder
-from pykbroker.shake.operations import MishapState, ShakenRun, mishap_state, watch_for_mishaps
+from pykbroker.shake.operations import MishapState, ShakenRun, mishap_state, settle_after_mishap, watch_for_mishaps
 from pykbroker.shake.plan import MishapPlan, plan_mishaps
 from pykbroker.shake.run import find_damage, prepare_shaken_run, settle_clients, take_baseline, why_stuck
 from pykbroker.testing.thread_link import ThreadLink
-from pykbroker.web.fresh_kits import KitHook, KitTestResult
 
 
 class CleanKit(NamedTuple):
@@ -45,8 +45,8 @@ class _Kit:
     lock: threading.Lock = field(default_factory=threading.Lock)  # keeps the kit open while another thread reads it
 
 
-class _Kits:
-    """The observer of a run and of its fresh kits. It reads each kit once, before the kit is deleted."""
+class Kits:
+    """Observes the kits with one name, or those without. It reads each kit once, before the kit is deleted."""
 
     def __init__(self) -> None:
         self._live: dict[ThreadLink, _Kit] = {}
@@ -55,17 +55,7 @@ class _Kits:
         self._lock = threading.Lock()
         self._failure: BrokerFailure | None = None
 
-    def begin(self, link: ThreadLink, options: Options) -> None:
-        async def observe(kit: LocalCluster) -> None:
-            kit.part(KitHook).observer = self
-
-        self.started(link, options, None)
-        link.call(observe)
-
-    def tested(self, link: ThreadLink, result: KitTestResult) -> None:
-        """The exit code judges all kits."""
-
-    def started(self, link: ThreadLink, options: Options, test: str | None) -> None:
+    def started(self, link: ThreadLink, options: Options) -> None:
         # The users and the port are left out, because they are often random.
         chosen = repr((sorted(options.settings.items()), sorted(masked(options.topics)), options.brokers))
         with self._lock:
@@ -75,6 +65,13 @@ class _Kits:
             self._live[link] = kit
             self._started += 1
             self._ranks[chosen] += 1
+
+    def settle(self, link: ThreadLink) -> None:
+        """Lets the clients react to the mishap after a test, because they may be closed before the kit ends."""
+        if kit := self._live.get(link):
+            with kit.lock:
+                if not kit.is_read:
+                    link.call(_settle_after_test)
 
     def ending(self, link: ThreadLink) -> None:
         if (kit := self._live.get(link)) is None:
@@ -116,7 +113,7 @@ class _Kits:
         raise NotImplementedError
 
 
-class CleanKits(_Kits):
+class CleanKits(Kits):
     """Records the clean run, and plans the mishaps of each kit."""
 
     def __init__(self, leave_out: list[str], also: list[str]) -> None:
@@ -138,7 +135,7 @@ class CleanKits(_Kits):
         self._results.append(CleanKit(traits, plan, call(take_baseline), call(find_damage)))
 
 
-class ShakenKits(_Kits):
+class ShakenKits(Kits):
     """Gives all kits the longer waits, and each the mishap that `choose` returns for it, if any."""
 
     def __init__(self, choose: Callable[[Birth], str | None], clean: Sequence[CleanKit] = ()) -> None:
@@ -148,14 +145,14 @@ class ShakenKits(_Kits):
         self.delay = 0.0  # the longest that a mishap causes, in seconds
         self.results: list[ShakenKit] = []
 
-    def why_stuck(self) -> str | None:
-        """Returns a reason only if every running kit that has had a client can make no more progress."""
+    def why_stuck(self) -> list[str | None]:
+        """Returns for each running kit that has had a client why it can make no more progress, or None."""
         reasons: list[str | None] = []
         for kit in self._running():
             with kit.lock:
                 if not kit.is_read and kit.link.call(_has_client):
                     reasons.append(kit.link.call(why_stuck))
-        return reasons[-1] if reasons and all(reasons) else None
+        return reasons
 
     def _prepare(self, kit: _Kit) -> None:
         mishap = self._choose(kit.birth)
@@ -173,6 +170,12 @@ class ShakenKits(_Kits):
 
 async def _has_client(cluster: LocalCluster) -> bool:
     return cluster.part(Recorder).history.has_client
+
+
+async def _settle_after_test(cluster: LocalCluster) -> None:
+    if cluster.part(Recorder).has_connections:
+        with settling():
+            await settle_after_mishap(cluster)
 
 
 async def _set_baseline(cluster: LocalCluster, baseline: Baseline) -> None:

@@ -156,12 +156,13 @@ def _run_in_mode(command: list[str], options: Namespace) -> "tuple[Outcome, int]
         return run_and_list(command, setup), 0
     if not options.shake and options.mishap is None:
         return run_once(command, setup), 0
-    from pykbroker.cli.run import shake
+    from pykbroker.cli.run.replay import replay
+    from pykbroker.cli.run.shake import Choices, shake
 
-    choices = shake.Choices(options.shake_except, options.shake_also, options.shake_strict, options.shake_report)
+    choices = Choices(options.shake_except, options.shake_also, options.shake_strict, options.shake_report)
     if options.shake:
-        return shake.shake(command, setup, choices)
-    return shake.replay(command, setup, options.mishap, choices)
+        return shake(command, setup, choices)
+    return replay(command, setup, options.mishap, choices)
 
 
 def _setup(options: Namespace) -> "Setup":
@@ -201,7 +202,7 @@ def _advice(program: str) -> str:
 
     if program in NAMES:
         return "separate the names of mishaps with a comma and no space"
-    if re.match(r"(topic|group|transactional_id|nth|seconds|broker)=", program):
+    if re.match(r"(topic|group|transactional_id|nth|seconds|broker|test)=", program):
         return 'put a mishap and its options in one pair of quotes, as in "write-outage topic=audit"'
     if re.match(r"\w+=", program):
         return "set a variable with --env NAME=TEXT"
@@ -219,19 +220,25 @@ def _with_option_names(message: str) -> str:
 
 
 def _mishap(text: str) -> str:
-    from pykbroker.shake.target import split_broker
+    from pykbroker.shake.target import split_broker, split_test
 
     try:
-        split_broker(text)
+        split_broker(split_test(text)[0])
     except ValueError as error:
         raise ArgumentTypeError(str(error)) from None
     return text
 
 
 def _left_out(text: str) -> list[str]:
-    from pykbroker.shake.mishaps.text import read_left_out
+    from pykbroker.shake.mishaps.text import parse_exception, split_entries
+    from pykbroker.shake.target import split_test
 
-    return _selection(read_left_out, text)
+    def read(values: list[str]) -> list[str]:
+        for entry in (entries := split_entries(values)):
+            parse_exception(split_test(entry)[0])
+        return entries
+
+    return _selection(read, text)
 
 
 def _added(text: str) -> list[str]:

@@ -1,5 +1,6 @@
 """The environment variables that give a command the addresses of its broker."""
 
+import os
 import re
 from argparse import ArgumentTypeError
 from collections.abc import Mapping
@@ -13,6 +14,8 @@ STANDARD = {
     "PYKBROKER_HTTP_URL": "{http}",
     RUN_VARIABLE: "{http} {bootstrap}",
 }
+# Go caches a test's result until a variable that the test reads has changed. The URLs stay if the ports are fixed.
+RUN_ID = "PYKBROKER_RUN_ID"
 _PLACEHOLDER = re.compile(r"\{(\w+)\}")
 
 
@@ -42,5 +45,5 @@ def fill(templates: Mapping[str, str], addresses: Addresses) -> dict[str, str]:
     """Returns the standard variables and those of `templates`, with the placeholders replaced."""
     return {
         name: _PLACEHOLDER.sub(lambda match: getattr(addresses, match[1]), template)
-        for name, template in {**STANDARD, **templates}.items()
+        for name, template in {**STANDARD, RUN_ID: os.urandom(8).hex(), **templates}.items()
     }

@@ -32,17 +32,17 @@ def check_selection(leave_out: Iterable[str] | None, also: Iterable[str] | None 
 
 def read_left_out(values: Iterable[str]) -> list[str]:
     """Returns the entries in the values of --shake-except. Raises ValueError."""
-    check_selection(entries := _entries(values))
+    check_selection(entries := split_entries(values))
     return entries
 
 
 def read_added(values: Iterable[str]) -> list[str]:
     """Returns the names in the values of --shake-also. Raises ValueError."""
-    check_selection(None, names := _entries(values))
+    check_selection(None, names := split_entries(values))
     return names
 
 
-def _entries(values: Iterable[str]) -> list[str]:
+def split_entries(values: Iterable[str]) -> list[str]:
     """Splits at the commas that are outside quotes."""
     return [entry.strip() for text in values for entry in re.split(r""",(?=(?:[^'"]|'[^']*'|"[^"]*")*$)""", text)]
 

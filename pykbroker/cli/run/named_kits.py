@@ -1,0 +1,112 @@
+"""Sorts the kits of one run by the test that they are named after, and keeps the results that the tests report."""
+
+import threading
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from time import monotonic
+from typing import Generic, TypeVar
+
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local.options import Options
+from pykbroker.cli.run.kits import Kits
+from pykbroker.node.shared_server import BrokerFailure
+from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.text.escaping import one_line
+from pykbroker.web.fresh_kits import KitHook, KitTestResult
+
+K = TypeVar("K", bound=Kits)
+_MAX_EVENTS = 1000  # of one name that count as progress, so that a test which creates kits for ever is ended
+
+
+@dataclass
+class Named(Generic[K]):
+    """The kits with one name. `kits` is None if they are not observed. `reports` are those of its failed tests."""
+
+    kits: K | None
+    results: list[KitTestResult] = field(default_factory=list)
+    reports: list[str] = field(default_factory=list)
+    events: int = 0
+
+
+class RunKits(Generic[K]):
+    """The observer of one run. `unnamed` observes the run's own broker and the kits without a name.
+
+    `observer_for` returns the observer for the kits with a name. `rename` returns the name that they had before.
+    """
+
+    def __init__(
+        self,
+        unnamed: K | None,
+        observer_for: Callable[[str], K | None] = lambda _: None,
+        rename: Callable[[str], str] = str,
+    ) -> None:
+        self.unnamed, self._observer_for, self._rename = unnamed, observer_for, rename
+        self._owners: dict[ThreadLink, Named[K]] = {}
+        self._lock = threading.Lock()
+        self._failure: BrokerFailure | None = None
+        self._began_at = self._active_at = monotonic()
+        self.named: dict[str, Named[K]] = {}
+
+    @property
+    def active_age(self) -> float:
+        """The run's age when a named kit last started or ended, or got a result, in seconds."""
+        return self._active_at - self._began_at
+
+    def observers(self) -> Iterator[K]:
+        with self._lock:
+            return filter(None, [self.unnamed, *(each.kits for each in self.named.values())])
+
+    def begin(self, link: ThreadLink, options: Options) -> None:
+        async def observe(kit: LocalCluster) -> None:
+            kit.part(KitHook).observer = self
+
+        self.started(link, options, None)
+        link.call(observe)
+        self._began_at = self._active_at = monotonic()
+
+    def started(self, link: ThreadLink, options: Options, test: str | None) -> None:
+        kits = self.unnamed
+        if test is not None:
+            name = self._rename(one_line(test))  # a replay line must be able to show it
+            with self._lock:
+                if name not in self.named:
+                    self.named[name] = Named(self._observer_for(name))
+                owner = self._owners[link] = self.named[name]
+            kits = owner.kits
+            self._note_progress(owner)
+        if kits:
+            kits.started(link, options)
+
+    def tested(self, link: ThreadLink, result: KitTestResult, report: str) -> None:
+        """Raises BrokerFailure, like finish() later."""
+        try:
+            link.check_brokers()
+        except BrokerFailure as failure:
+            self._failure = failure
+            raise
+        if (owner := self._owners.get(link)) is None:
+            return
+        owner.results.append(result._replace(test=one_line(result.test)))
+        owner.reports += filter(None, [report])
+        if owner.kits:
+            owner.kits.settle(link)
+        self._note_progress(owner)
+
+    def ending(self, link: ThreadLink) -> None:
+        owner = self._owners.pop(link, None)
+        if kits := owner.kits if owner else self.unnamed:
+            kits.ending(link)
+        if owner:
+            self._note_progress(owner)
+
+    def finish(self) -> None:
+        """Reads the kits that remain. Raises BrokerFailure if a broker of any kit has crashed."""
+        for kits in self.observers():
+            kits.finish()
+        if self._failure:
+            raise self._failure
+
+    def _note_progress(self, owner: Named[K]) -> None:
+        owner.events += 1
+        if owner.events <= _MAX_EVENTS:
+            self._active_at = monotonic()

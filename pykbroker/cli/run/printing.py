@@ -1,0 +1,81 @@
+"""Prints the findings and the progress of --shake and --mishap, and writes the report."""
+
+import shlex
+import shutil
+import sys
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import Any
+
+from pykbroker.cli.run.reported import Reported
+from pykbroker.cli.run.shaken_run import Run
+from pykbroker.shake import report
+from pykbroker.shake.target import with_test
+from pykbroker.shake.verdict import Verdict
+from pykbroker.system.terminal import enable_ansi_escapes
+from pykbroker.text.escaping import one_line
+from pykbroker.text.words import listed
+
+
+def print_failures(program: str, verdict: Verdict[Any], test: str | None = None) -> None:
+    """`test` is None for the verdict of the whole command."""
+    for finding in verdict.failures:
+        run, lines, names = finding.run, list(finding.lines), verdict.names_to_accept(finding)
+        is_explained = run.passed or (finding.same_as is not None and finding.same_as.test == (test or program))
+        if test:
+            print_lines([f"____ {test} ____"])
+            names = [_quoted(with_test(name, test)) for name in names]
+        if not is_explained and isinstance(run, Run) and run.output.strip():
+            print(f"The output under the mishap:\n{run.output.rstrip()}", file=sys.stderr)
+        if text := finding.replay_text(test):
+            lines.append(f"To replay it:  --mishap {_quoted(text)}")
+        if names:
+            lines.append("To accept it:  " + " ".join(f"--shake-except {name}" for name in names))
+        print_lines([*lines, *([] if is_explained else _evidence(program, run)), ""])
+
+
+def _evidence(program: str, run: Run | Reported) -> list[str]:
+    if isinstance(run, Run):
+        return [f"{program} {run.ending}.", *_indented(run.outcome.diagnoses or ())]
+    lines = []
+    for test, text in run.failures.items():
+        lines += [f"{test} failed{':' if text else '.'}", *_indented(text.expandtabs(2).splitlines())]
+    return [*lines, "What the broker saw:", *_indented(run.report.splitlines())] if run.report else lines
+
+
+def _indented(lines: Iterable[str]) -> list[str]:
+    return [f"  {line}" for line in lines]
+
+
+def naming_failed_tests(test: str, verdict: Verdict[Any]) -> Verdict[Any]:
+    """Adds to each finding of a shared kit which of its tests have failed."""
+    for index, finding in enumerate(verdict.findings):
+        if isinstance(finding.run, Reported) and (failed := list(finding.run.failures)) not in ([], [test]):
+            verdict.findings[index] = finding._replace(lines=[*finding.lines, f"  It failed {listed(failed)}."])
+    return verdict
+
+
+def write_report(file: Path | None, tallies: Mapping[str, report.Tally]) -> bool:
+    """Returns False after printing why the file could not be written."""
+    try:
+        if file is not None:
+            report.write_report(file, tallies)
+    except OSError as error:
+        print_lines([f"pykbroker run: --shake-report: cannot write {file}: {error.strerror}"])
+        return False
+    return True
+
+
+def _quoted(text: str) -> str:
+    """Prefers double quotes, which every shell understands."""
+    return shlex.quote(text) if set(text) & set('"$`\\!') else f'"{text}"'
+
+
+def print_lines(lines: list[str]) -> None:
+    print(*map(one_line, lines), sep="\n", file=sys.stderr)
+
+
+def show_progress(line: str) -> None:
+    if enable_ansi_escapes(sys.stderr):
+        width = shutil.get_terminal_size().columns - 1
+        print(f"{one_line(line):{width}.{width}}", end="\r", file=sys.stderr, flush=True)

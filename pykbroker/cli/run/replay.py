@@ -1,0 +1,111 @@
+"""--mishap: runs the command once, under one mishap."""
+
+import os
+from collections.abc import Callable, Sequence
+
+from pykbroker.cli.run import matching, printing
+from pykbroker.cli.run.kits import ShakenKit, ShakenKits
+from pykbroker.cli.run.matching import Birth, mask_of
+from pykbroker.cli.run.named_kits import RunKits
+from pykbroker.cli.run.once import Outcome, Setup, run_once
+from pykbroker.cli.run.reported import Expected
+from pykbroker.cli.run.shake import Choices
+from pykbroker.cli.run.shaken_run import Run
+from pykbroker.cli.run.suite import start_of
+from pykbroker.cli.run.whole_command import with_mishap
+from pykbroker.shake import report, wording
+from pykbroker.shake.target import split_broker, split_test
+from pykbroker.shake.verdict import Finding, Result, Verdict
+from pykbroker.system.exit_codes import BROKEN
+from pykbroker.text.escaping import one_line
+from pykbroker.text.near_names import most_similar
+from pykbroker.text.words import count
+
+
+def replay(command: Sequence[str], setup: Setup, text: str, choices: Choices) -> tuple[Outcome, int]:
+    """Runs the command under one mishap. Returns the outcome, and the exit code to use if the command's own is 0."""
+    rest, test = split_test(text)
+    name, verdict = test or os.path.basename(command[0]), Verdict[Result](not_shaken="the replay was stopped")
+    replaying = _Replay(command, setup, text, is_strict=choices.is_strict)
+    try:
+        outcome, judged = replaying.of_test(rest, one_line(test)) if test else replaying.of_command()
+        if outcome.is_interrupted or outcome.broker_failure:
+            return outcome, 0
+        verdict = printing.naming_failed_tests(name, judged)
+    finally:
+        is_written = printing.write_report(choices.report, {name: report.tally_of(verdict)})
+    if verdict.not_shaken:
+        printing.print_lines([f"pykbroker run: {text}: {verdict.not_shaken}{replaying.hint}"])
+    for finding in verdict.findings:
+        printing.print_lines(finding.lines)
+    return outcome, BROKEN if verdict.not_shaken or verdict.failures or not is_written else 0
+
+
+class _Replay:
+    """`hint` is advice for the case that the mishap was not reached."""
+
+    def __init__(self, command: Sequence[str], setup: Setup, text: str, *, is_strict: bool) -> None:
+        self._command, self._setup, self._text, self._is_strict = command, setup, text, is_strict
+        self.hint = ""
+
+    def of_command(self) -> tuple[Outcome, Verdict[Result]]:
+        mishap, place = split_broker(self._text)
+
+        def start(is_chosen: Callable[[Birth], bool]) -> tuple[Run, list[ShakenKit], list[str]]:
+            kits = ShakenKits(lambda birth: mishap if is_chosen(birth) else None)
+            run = self._run(observer := RunKits(kits))
+            return run.seen_by(next(iter(with_mishap(kits.results)), None)), kits.results, list(observer.named)
+
+        run, kits, tests = start(lambda birth: birth.place == place)
+        names = matching.names_in(mishap)
+        users = [kit.traits.birth.place for kit in kits if names and names <= kit.traits.names]
+        if place and len(users) == 1 and users[0] not in (0, place) and not run.outcome.is_interrupted:
+            _say(f"the kits started in another order. Running again, with {mishap} for each of them")
+            run, kits, tests = start(lambda birth: birth.place > 0)
+        if len(kits) > 1:
+            self.hint = f" The command created {count(len(kits) - 1, 'kit')}: broker=2 selects the first one."
+        elif tests:
+            self.hint = f" The kits are named after tests: select one with test=NAME, such as {tests[0]!r}."
+        elif place:
+            self.hint = " The command created no kit with POST /api/kits."
+        return run.outcome, self._verdict(run)
+
+    def of_test(self, text: str, test: str) -> tuple[Outcome, Verdict[Result]]:
+        mishap, place = split_broker(text)
+
+        def observer_for(name: str) -> ShakenKits | None:
+            return ShakenKits(lambda birth: mishap if birth.place == place else None) if name == test else None
+
+        def rename(name: str) -> str:
+            return test if mask_of(name) == mask_of(test) else name
+
+        run = self._run(kits := RunKits(None, observer_for))
+        if test not in kits.named and list(map(rename, kits.named)).count(test) == 1 and not run.outcome.is_interrupted:
+            _say("the test's name differs in each run. Running again, with the mishap for the similar name")
+            run = self._run(kits := RunKits(None, observer_for, rename))
+        start = start_of(run, kits.named, lambda _: Expected([]))
+        if (seen := start.tests.get(test)) is None:
+            similar = most_similar(test, kits.named)
+            self.hint = f" Did you mean {similar!r}?" if similar else ""
+            return run.outcome, Verdict(not_shaken="The mishap was not reached, because no kit has this name.")
+        is_told = seen.status == "failed" or (seen.status == "passed" and start.has_failed_test)
+        return run.outcome, self._verdict(seen.reported if is_told else seen.by_exit_code)
+
+    def _run(self, kits: RunKits[ShakenKits]) -> Run:
+        return Run(run_once(self._command, self._setup._replace(observer=kits)))
+
+    def _verdict(self, run: Result) -> Verdict[Result]:
+        if not (run.state and run.state.reached):
+            return Verdict(not_shaken=wording.why_not_reached(run.state))
+        verdict = Verdict[Result](reached=1)
+        if not run.passed:
+            lines = wording.explanation(wording.REPLAYED, run.state)
+            verdict.findings.append(Finding("failure", self._text, lines, run))
+        elif run.damage:
+            lines = wording.damaged(run.damage, run.state)
+            verdict.findings.append(Finding("failure" if self._is_strict else "warning", self._text, lines, run))
+        return verdict
+
+
+def _say(message: str) -> None:
+    printing.print_lines([f"pykbroker run: {message}"])

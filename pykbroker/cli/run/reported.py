@@ -1,0 +1,108 @@
+"""What the tests of a suite have reported in one run, and which part of the command's output belongs to each."""
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from pykbroker.cli.run.kits import ShakenKit
+from pykbroker.cli.run.matching import Names
+from pykbroker.cli.run.rounds import Status
+from pykbroker.cli.run.shaken_run import without_varying
+from pykbroker.shake.commit_errors import after_crash
+from pykbroker.shake.observation.damage import Damage
+from pykbroker.shake.operations import MishapState
+from pykbroker.shake.reported_errors import unless_reported, with_reported_error
+from pykbroker.web.fresh_kits import KitTestResult
+
+# Go does not tell a package why a test has failed. It prints the test's log below this line, indented further.
+_GO_FAILURE = re.compile(r"^( *)--- FAIL: (\S+) \(.*\n((?:\1    (?!--- ).*\n)*)", re.MULTILINE)
+
+
+class Reported(NamedTuple):
+    """One run of the tests that use the kits of one name. `failures` has the text of each failed test, by name."""
+
+    failures: Mapping[str, str] = {}
+    state: MishapState | None = None
+    damage: Sequence[Damage] = ()
+    report: str = ""
+
+    @property
+    def passed(self) -> bool:
+        return not self.failures
+
+    @property
+    def cause(self) -> str | None:
+        """Only the first failure counts, because it often makes the later tests of a shared kit fail too."""
+        return without_varying(next(iter(self.failures.values()), "")) or None
+
+    @property
+    def error(self) -> str | None:
+        return next((text.splitlines()[0] for text in self.failures.values() if text), None)
+
+
+class Expected:
+    """The results that the clean run has reported for the kits of one name."""
+
+    def __init__(self, results: Sequence[KitTestResult]) -> None:
+        self.failing = list(dict.fromkeys(each.test for each in results if each.outcome == "failed"))
+        passes = (each.test for each in results if each.outcome == "passed")
+        self.passes = Counter(test for test in passes if test not in self.failing)
+        self.tests = frozenset(each.test for each in results)
+        self._names = Names(self.tests)
+
+    def new_failures(self, results: Iterable[KitTestResult]) -> list[KitTestResult]:
+        failures = (each for each in results if each.outcome == "failed")
+        return [each for each in failures if self._names.find(each.test) not in self.failing]
+
+    def status(self, results: Sequence[KitTestResult], *, has_command_failed: bool) -> Status:
+        """Each test that has passed in the clean run must pass again. Without any results, the exit code counts."""
+        if self.new_failures(results):
+            return "failed"
+        if not self.tests and not results:
+            return "unknown" if has_command_failed else "passed"
+        missing = self.passes - Counter(self._names.find(each.test) for each in results if each.outcome == "passed")
+        if not missing:
+            return "passed"
+        skipped = Counter(self._names.find(each.test) for each in results if each.outcome == "skipped")
+        return "unknown" if missing - skipped else "skipped"
+
+
+class Output:
+    """The output of one run, without the brokers' reports, which name errors that the program may have ignored."""
+
+    def __init__(self, text: str, reports: Iterable[str], errors: Iterable[str]) -> None:
+        text = _without_lines(text, reports)
+        self._go_logs = {match[2]: match[3] for match in _GO_FAILURE.finditer(text)}
+        self._shared = _without_lines(_GO_FAILURE.sub("", text), errors)
+
+    def reported(self, failed: Sequence[KitTestResult], kit: ShakenKit | None, report: str) -> Reported:
+        failures = {each.test: self._text_of(each) for each in failed}
+        if kit is None:
+            return Reported(failures, report=report)
+        own = "\n".join(failures.values())
+        state, damage = kit.state, kit.damage
+        for text in (own, self._shared):  # a service logs its errors outside the test's failure
+            state = state and with_reported_error(state, text)
+            damage = damage and unless_reported(damage, text)
+        return Reported(failures, state and after_crash(state, own), damage, report)
+
+    def _text_of(self, failure: KitTestResult) -> str:
+        name = failure.test
+        # The name begins with the Go package, and both parts may have dots.
+        logs = (self._go_logs.get(name[dot.end() :]) for dot in re.finditer(r"\.", name))
+        log = "\n".join(line.strip() for line in next(filter(None, logs), "").splitlines())
+        error = (failure.error or "").strip()
+        return log if error in log else "\n".join(filter(None, [error, log]))
+
+
+def _without_lines(text: str, others: Iterable[str]) -> str:
+    """A framework indents the lines of a text, and may put a prefix such as "kit.go:12: " before them."""
+    unwanted = {line.strip() for other in others for line in other.splitlines()} - {""}
+    if not unwanted:
+        return text
+
+    def is_unwanted(line: str) -> bool:
+        return line in unwanted or line.partition(" ")[2].strip() in unwanted
+
+    return "".join(line for line in text.splitlines(keepends=True) if not is_unwanted(line.strip()))

@@ -1,0 +1,100 @@
+"""Shakes the tests that have named their kits, each by itself, in the same starts of the command."""
+
+from collections.abc import Callable, Mapping
+from functools import partial
+
+from pykbroker.cli.run.kits import CleanKit, CleanKits, ShakenKit, ShakenKits
+from pykbroker.cli.run.matching import Birth, Names
+from pykbroker.cli.run.named_kits import Named, RunKits
+from pykbroker.cli.run.reported import Expected, Output, Reported
+from pykbroker.cli.run.rounds import Round, Rounds, Seen, Start, Trial
+from pykbroker.cli.run.shaken_run import Launch, Run
+from pykbroker.shake import wording
+from pykbroker.shake.judge import Judging, Step, judge
+from pykbroker.shake.verdict import Result, Verdict
+from pykbroker.text.words import count, listed
+
+
+class Suite:
+    """`is_clean` is whether the command has succeeded in the clean run. The attributes are set by judge()."""
+
+    def __init__(self, named: Mapping[str, Named[CleanKits]], launch: Launch, *, is_clean: bool) -> None:
+        self._launch, self._is_clean = launch, is_clean
+        self._kits: dict[str, list[CleanKit]] = {name: each.kits.results for name, each in named.items() if each.kits}
+        self._expected = {name: Expected(each.results) for name, each in named.items()}
+        self._names = Names(named)
+        self.has_lost_tests = False
+        self.unexplained: list[str] = []
+
+    @property
+    def has_failing_tests(self) -> bool:
+        return any(expected.failing for expected in self._expected.values())
+
+    def judge(self, judging: Judging) -> dict[str, Verdict[Result]]:
+        """Returns the verdicts by name. They are sorted, because parallel tests start in any order."""
+        obstacles = {name: self._obstacle(name) for name in sorted(self._expected)}
+        trials = {name: self._trial(name, judging) for name, obstacle in obstacles.items() if obstacle is None}
+        rounds = Rounds(trials, self._are_related, is_clean=self._is_clean)
+        playing = rounds.play()
+        steps = next(playing, None)
+        while steps is not None:
+            start = self._start(steps, f"{len(rounds.verdicts)} of {count(len(trials), 'test')} done")
+            try:
+                steps = playing.send(start)
+            except StopIteration:
+                break
+        self.has_lost_tests, self.unexplained = bool(rounds.lost), list(dict.fromkeys(rounds.unexplained))
+        for name, verdict in rounds.verdicts.items():
+            if failing := self._expected[name].failing:
+                verdict.left_out.append(f"left out {listed(failing)}, because {wording.FAILS_ANYWAY}")
+        return {name: rounds.verdicts.get(name) or Verdict(not_shaken=reason) for name, reason in obstacles.items()}
+
+    def _obstacle(self, name: str) -> str | None:
+        expected = self._expected[name]
+        if expected.passes:
+            return None
+        if expected.tests:
+            return wording.FAILS_ANYWAY if expected.failing else "it was skipped"
+        return None if self._is_clean else "it reported no result, and the command fails without a mishap"
+
+    def _trial(self, name: str, judging: Judging) -> Trial:
+        kits = self._kits[name]
+        clean: Result = Reported(damage=[damage for kit in kits for damage in kit.damage])
+        return judge([kit.plan for kit in kits], clean, name, judging)
+
+    def _are_related(self, one: str, other: str) -> bool:
+        """A test may use the kits of two names, and a Go test fails with its subtests."""
+        is_nested = one.startswith(f"{other}/") or other.startswith(f"{one}/")
+        return is_nested or not self._expected[one].tests.isdisjoint(self._expected[other].tests)
+
+    def _start(self, steps: Round, progress: str) -> Start:
+        def observer_for(name: str) -> ShakenKits | None:
+            return ShakenKits(partial(_mishap_for, steps[name]), self._kits[name]) if name in steps else None
+
+        kits = RunKits(None, observer_for, self._names.find)
+        run = self._launch(kits, progress)
+        return start_of(run, kits.named, lambda name: self._expected.get(name) or Expected([]))
+
+
+def start_of(run: Run, named: Mapping[str, Named[ShakenKits]], expected_of: Callable[[str], Expected]) -> Start:
+    """Splits one run of the command into the runs of its tests."""
+    reports = [report for each in named.values() for report in each.reports]
+    errors = [result.error for each in named.values() for result in each.results if result.error]
+    output, tests = Output(run.whole_output, reports, errors), {}
+    for name, each in named.items():
+        expected, kit = expected_of(name), _judged_kit(each.kits.results if each.kits else [])
+        reported = output.reported(expected.new_failures(each.results), kit, next(iter(each.reports), ""))
+        tests[name] = Seen(expected.status(each.results, has_command_failed=not run.passed), reported, run.seen_by(kit))
+    return Start(tests, not run.passed, run.outcome.has_timed_out, run.error)
+
+
+def _mishap_for(step: Step, birth: Birth) -> str | None:
+    return step.mishap if birth.place == step.broker else None
+
+
+def _judged_kit(kits: list[ShakenKit]) -> ShakenKit | None:
+    """Returns the kit that had the mishap. If there is none, returns the damage of all kits as that of one."""
+    if not kits:
+        return None
+    merged = kits[0]._replace(damage=[damage for kit in kits for damage in kit.damage])
+    return next((kit for kit in kits if kit.state), merged)

@@ -1,0 +1,99 @@
+"""Shakes a command as one test: its own broker and the kits without a name, judged by the exit code."""
+
+import os
+from collections.abc import Callable, Sequence
+
+from pykbroker.cli.run import matching
+from pykbroker.cli.run.kits import CleanKit, ShakenKit, ShakenKits
+from pykbroker.cli.run.matching import Birth
+from pykbroker.cli.run.named_kits import RunKits
+from pykbroker.cli.run.once import Outcome
+from pykbroker.cli.run.shaken_run import Launch, Run
+from pykbroker.shake.judge import NO_CLIENT, Judging, Step, drive, judge
+from pykbroker.shake.plan import MishapPlan
+from pykbroker.shake.verdict import Verdict
+from pykbroker.text.words import count
+
+MAX_SHAKEN_KITS = 8  # each mishap of each kit costs a run of the whole command
+_ATTEMPTS = 3  # for a mishap that has hit the kit of another test
+_DECOY = "write-unconfirmed topic=pykbroker.unused"
+_INVISIBLE = "a broker that a Python test starts itself is not visible here: shake it with `pytest --kafka-shake`"
+
+
+class WholeCommand:
+    def __init__(self, command: Sequence[str], launch: Launch, clean: Outcome, kits: list[CleanKit]) -> None:
+        self._command, self._launch, self._clean, self._kits = command, launch, clean, kits
+        self._known = [kit.traits for kit in kits]
+        self._repeats = 0
+        self._is_order_fixed = not any(kit.later_kits for kit in self._known[1:])
+
+    def judge(self, program: str, is_strict: bool) -> Verdict[Run]:
+        plans, left_out = _limited([kit.plan for kit in self._kits])
+        clean = Run(self._clean, damage=[damage for kit in self._kits for damage in kit.damage])
+        verdict = drive(judge(plans, clean, program, Judging(is_strict)), self._run)
+        verdict.runs += self._repeats
+        verdict.left_out += left_out
+        if places := [place for place in matching.confusable(self._known) if plans[place].mishaps]:
+            verdict.left_out.append(
+                f"{_brokers(places)}: kits with the same topics and groups ran at the same time, so some may have "
+                "missed a mishap. Give each test names of its own, or run one test at a time"
+            )
+        if verdict.not_shaken == NO_CLIENT or any(os.path.basename(word) == "pytest" for word in self._command):
+            verdict.left_out.append(_INVISIBLE)
+        return verdict
+
+    def _run(self, step: Step) -> Run:
+        if (mishap := step.mishap) is None:
+            # The kits of other tests may get a mishap that they never reach. A test can notice even that.
+            run, kits = self._start(step, lambda birth: None if self._is_order_fixed or not birth.place else _DECOY)
+            return run._replace(damage=[damage for kit in kits for damage in kit.damage])
+        target = self._known[step.broker]
+
+        def choose(birth: Birth) -> str | None:
+            names = set() if self._is_order_fixed else matching.names_in(mishap)
+            return mishap if matching.may_be(birth, target, self._known, names) else None
+
+        for attempt in range(_ATTEMPTS):
+            self._repeats += bool(attempt)
+            run, kits = self._start(step, choose)
+            hit = with_mishap(kits)
+            if all(target in matching.candidates(kit.traits, self._known) for kit in hit):
+                return run.seen_by(hit[0] if hit else None)
+            if len(hit) > 1 and not _is_reached(hit[0]):  # each kit had the mishap, so the right one had it too
+                return run.seen_by(hit[0])
+            self._is_order_fixed = False
+        assert hit[0].state is not None
+        what = "The mishap was not reached, because the kit of another test got it. Run one test at a time."
+        return run._replace(state=hit[0].state._replace(reached=False, is_name_unused=False, what=what))
+
+    def _start(self, step: Step, choose: Callable[[Birth], str | None]) -> tuple[Run, list[ShakenKit]]:
+        kits = ShakenKits(choose, self._kits)
+        return self._launch(RunKits(kits), step.progress), kits.results
+
+
+def _is_reached(kit: ShakenKit) -> bool:
+    return bool(kit.state and kit.state.reached)
+
+
+def with_mishap(kits: list[ShakenKit]) -> list[ShakenKit]:
+    """Returns the kits that have reached the mishap, or else all that had it, first those that use its names."""
+    return [kit for kit in kits if _is_reached(kit)] or sorted(
+        (kit for kit in kits if kit.state), key=lambda kit: bool(kit.state and kit.state.is_name_unused)
+    )
+
+
+def _limited(plans: list[MishapPlan]) -> tuple[list[MishapPlan], list[str]]:
+    """Empties the plans after the first MAX_SHAKEN_KITS that have mishaps. Also returns a line that says so."""
+    if not (places := [place for place, plan in enumerate(plans) if plan.mishaps][MAX_SHAKEN_KITS:]):
+        return plans, []
+    line = (
+        f"{_brokers(places)}: left out {count(len(places), 'kit')}, because only {MAX_SHAKEN_KITS} are shaken for one "
+        "command. Shake the other tests with a command of their own"
+    )
+    return [plan if place < places[0] else MishapPlan([], None, [], []) for place, plan in enumerate(plans)], [line]
+
+
+def _brokers(places: list[int]) -> str:
+    if len(places) > 2 and places[-1] - places[0] == len(places) - 1:
+        return f"broker={places[0] + 1} to broker={places[-1] + 1}"
+    return ", ".join(f"broker={place + 1}" for place in places)

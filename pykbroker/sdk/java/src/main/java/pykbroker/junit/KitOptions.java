@@ -53,6 +53,9 @@ final class KitOptions {
         Stream.of(annotation.brokerProperties(), annotation.settings()).flatMap(Stream::of).map(resolve)
             .forEach(this::readSetting);
         settings.keySet().removeAll(List.of("log.dir", "log.dirs")); // a kit always has a new temporary directory
+        if (brokers > 1) {
+            settings.putIfAbsent("default.replication.factor", Integer.toString(brokers)); // as in @EmbeddedKafka
+        }
         readPorts(annotation.ports());
         readListeners("listeners");
         readListeners("advertised.listeners");

@@ -6,6 +6,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ParameterContext;
@@ -131,10 +132,12 @@ final class SpringKits implements ContextCustomizerFactory {
      */
     private static Map<String, Object> runVariables(Kit kit) {
         Map<String, Object> variables = new HashMap<>();
-        if (Server.variable("PYKBROKER_HTTP_URL", null) != null) {
+        String servers = Server.variable("KAFKA_BOOTSTRAP_SERVERS", null);
+        if (Server.variable("PYKBROKER_HTTP_URL", null) != null && servers != null) {
+            Pattern address = Pattern.compile(Pattern.quote(servers) + "(?!\\d)"); // --env can put it into a text
             System.getenv().forEach((name, value) -> {
-                if (value.equals(Server.variable("KAFKA_BOOTSTRAP_SERVERS", null))) {
-                    variables.put(name, kit.bootstrapServers());
+                if (address.matcher(value).find()) {
+                    variables.put(name, address.matcher(value).replaceAll(kit.bootstrapServers()));
                 } else if (value.equals(Server.variable("SCHEMA_REGISTRY_URL", null))) {
                     variables.put(name, kit.schemaRegistryUrl());
                 }

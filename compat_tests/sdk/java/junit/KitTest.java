@@ -1,0 +1,141 @@
+import static org.junit.jupiter.api.Assertions.*;
+
+import java.lang.annotation.*;
+import java.math.BigDecimal;
+import java.time.Duration;
+import java.util.*;
+import java.util.concurrent.*;
+import org.junit.jupiter.api.*;
+import org.junit.jupiter.api.parallel.*;
+import pykbroker.junit.*;
+
+/** All these tests pass. */
+@Pykbroker(partitions = 2, topics = "orders")
+class KitTest {
+    Kit before;
+
+    static int partitions(Kit kafka, String topic) {
+        return ((Long) ((Map<?, ?>) kafka.call("describe_topic", Map.of("topic", topic))).get("partitions")).intValue();
+    }
+
+    @BeforeEach
+    void setUp(Kit kafka) {
+        before = kafka;
+    }
+
+    @AfterEach
+    void tearDown(Kit kafka) {
+        assertSame(before, kafka);
+        assertFalse(kafka.topics().isEmpty());
+    }
+
+    @RepeatedTest(2)
+    void eachTestHasANewKit(Kit kafka) {
+        assertSame(before, kafka);
+        assertEquals(2, partitions(kafka, "orders"));
+        kafka.produce("orders", "tea");
+        assertEquals(1, kafka.records("orders").size());
+    }
+
+    @Test
+    void recordsSurviveUnchanged(Kit kafka) {
+        String text = "\"\\/\b\f\n\r\t\0\u00e9\u2028\ud83d\ude00";
+        byte[] binary = {-1, 0};
+        long time = (1L << 53) + 1;
+        kafka.createTopic("exact", 3);
+        var options = Map.of("headers", Map.of("h", binary), "partition", 2, "timestamp", 5);
+        KitRecord written = kafka.produce("exact", binary, text, options);
+        KitRecord read = kafka.waitForRecords("exact", 1).get(0);
+        assertEquals(written, read);
+        assertEquals(List.of("exact", 2, 0L, 5L, text),
+            List.of(read.topic(), read.partition(), read.offset(), read.timestamp(), read.value()));
+        assertArrayEquals(binary, read.keyBytes());
+        assertArrayEquals(binary, read.headers().get(0).value());
+        assertThrows(IllegalStateException.class, read::key);
+        assertThrows(IllegalStateException.class, read::decoded);
+        assertNull(kafka.produce("exact", "k", null).value());
+        assertEquals("{\"id\":9007199254740993}", kafka.produce("exact", Map.of("id", time)).value());
+        assertThrows(IllegalArgumentException.class, () -> kafka.produce("exact", new Object()));
+        assertThrows(PykbrokerException.class, () -> kafka.produce("exact", "\ud83d"));
+    }
+
+    @Test
+    void recordsWithASchemaAreDecoded(Kit kafka) {
+        assertTrue(kafka.schemaRegistryUrl().startsWith("http://"));
+        String schema = "{\"type\": \"record\", \"name\": \"Order\", \"fields\": ["
+            + "{\"name\": \"id\", \"type\": \"long\"}, {\"name\": \"price\", \"type\": \"double\"}]}";
+        kafka.call("register_schema", Map.of("subject", "orders-value", "schema", schema));
+        var order = Map.of("id", Long.MAX_VALUE, "price", new BigDecimal("1.5"));
+        assertEquals(order, kafka.produce("orders", null, order, Map.of("schema", "orders-value")).decoded());
+    }
+
+    @Test
+    void errorsHaveTheBrokersMessage(Kit kafka) {
+        var timeout = assertThrows(PykbrokerException.class, () -> kafka.waitUntilConsumed("idle", Duration.ZERO));
+        assertEquals(504, timeout.status());
+        assertTrue(timeout.getMessage().contains("idle"), timeout.getMessage());
+        var typo = assertThrows(PykbrokerException.class, () -> kafka.call("topisc"));
+        assertTrue(typo.getMessage().contains("did you mean topics?"), typo.getMessage());
+    }
+
+    @Test
+    void springIsAbsent() {
+        assertThrows(ClassNotFoundException.class, () -> Class.forName("org.springframework.core.SpringVersion"));
+    }
+
+    @Nested
+    class WithoutAnnotation {
+        @Test
+        void usesTheOuterAnnotation(Kit kafka) {
+            assertEquals(List.of("orders"), kafka.topics());
+        }
+    }
+
+    @Retention(RetentionPolicy.RUNTIME)
+    @Inherited
+    @Pykbroker(topics = "composed", brokers = 3, settings = "num.partitions = 4")
+    @interface Composed {
+    }
+
+    @Composed
+    abstract static class Base {
+    }
+
+    @Nested
+    class WithInheritedAnnotation extends Base {
+        @Test
+        void usesItsOwnAnnotation(Kit kafka) {
+            assertEquals(List.of("composed"), kafka.topics());
+            assertEquals(4, partitions(kafka, "composed"));
+            assertEquals(3, kafka.bootstrapServers().split(",").length);
+        }
+    }
+}
+
+@Pykbroker
+@Execution(ExecutionMode.CONCURRENT)
+class ParallelTest {
+    static final CyclicBarrier BOTH = new CyclicBarrier(2);
+
+    @RepeatedTest(2)
+    void concurrentTestsHaveSeparateKits(Kit kafka) throws Exception {
+        kafka.produce("orders", "tea");
+        BOTH.await(60, TimeUnit.SECONDS);
+        assertEquals(1, kafka.records("orders").size());
+    }
+}
+
+@Pykbroker
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+class ConstructorTest {
+    final Kit shared;
+
+    ConstructorTest(Kit kafka) {
+        shared = kafka;
+    }
+
+    @RepeatedTest(2)
+    void sharesTheKit(Kit kafka) {
+        assertSame(shared, kafka);
+    }
+}

@@ -47,7 +47,11 @@ LAYERS: list[set[str]] = [
     {"image"},
 ]
 LAYER_OF = {package: layer for layer, packages in enumerate(LAYERS) for package in packages}
-KIT_USERS = {"web/kit_routes.py", "web/fresh_kits.py", "cli/run/once.py", "cli/run/kits.py"}
+KIT_USERS = {
+    "web/kit_routes.py",
+    "web/fresh_kits.py",
+    *(f"cli/run/{name}.py" for name in ("once", "kits", "named_kits", "acls")),
+}
 CLIENT_USERS = {"cli", "demo", "image"}
 # Each group of files that import each other, counting lazy imports and those for the type checker. Do not add to it.
 FILE_CYCLES = [

@@ -158,6 +158,12 @@ def raise_open_files_limit() -> None:
         return
 
 
+def lower_open_files_limit(limit: int) -> None:
+    """Undoes raise_open_files_limit(), for the programs that this process starts later."""
+    if limit < open_files_limit():
+        resource.setrlimit(resource.RLIMIT_NOFILE, (limit, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+
+
 def send_file(socket_fd: int, file_fd: int, position: int, length: int) -> int:
     """Sends part of a file to a socket, and returns the number of bytes sent. Raises OSError."""
     return os.sendfile(socket_fd, file_fd, position, length)

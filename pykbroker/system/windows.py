@@ -200,6 +200,10 @@ def raise_open_files_limit() -> None:
     """Does nothing, because the limit is fixed on Windows."""
 
 
+def lower_open_files_limit(limit: int) -> None:
+    """Does nothing, because the limit is fixed on Windows."""
+
+
 def send_file(socket_fd: int, file_fd: int, position: int, length: int) -> int:
     """Copies part of a file to a socket through a buffer, and returns the number of bytes sent. Raises OSError."""
     data = read_at(file_fd, min(length, _PIECE), position)

@@ -115,12 +115,13 @@ class KitHook:
     def __init__(self, _: object) -> None:
         self.observer: KitObserver | None = None
         self.defaults = KitDefaults()
+        self.has_named_kits = False  # whether one has been created
 
 
 class FreshKits:
     def __init__(self, hook: KitHook | None = None) -> None:
-        hook = hook or KitHook(None)
-        self._observer, self._defaults = hook.observer, hook.defaults
+        self._hook = hook or KitHook(None)
+        self._observer = self._hook.observer
         self._kits: dict[str, tuple[FreshKit, ThreadLink]] = {}
         self._starting = 0
         # The connection limit already bounds these threads. Trio's default limiter is reserved for the broker.
@@ -131,7 +132,7 @@ class FreshKits:
 
     async def make(self, options: KitOptions) -> FreshKit:
         """Starts a new kit. Raises HttpError, ValueError, ConfigError, StartError."""
-        defaults = KitDefaults() if options.test is None else self._defaults
+        defaults = KitDefaults() if options.test is None else self._hook.defaults
         chosen = _chosen(options, defaults.options)
         _check_room(len(self._kits) + self._starting)
         self._starting += 1
@@ -152,6 +153,7 @@ class FreshKits:
         name = secrets.token_hex(6)
         kit = FreshKit(name, f"/api/kits/{name}", servers, options.test, registry)
         self._kits[name] = kit, link
+        self._hook.has_named_kits |= options.test is not None
         return kit
 
     async def call(self, name: str, operation: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:

@@ -7,7 +7,6 @@ import pytest
 
 from pykbroker.admin.catalog import catalog
 from pykbroker.testing.own_address import OwnAddress
-from pykbroker.web.fresh_kits import MAX_KITS
 from tests.support.http_broker import JSON, served
 
 
@@ -42,6 +41,10 @@ def test_values_may_be_text_json_or_base64(api):
         ("create_topic", {"name": "a b"}, 422, "INVALID_TOPIC"),
         ("wait_for_records", {"topic": "absent", "timeout": 0}, 504, "absent"),
         ("openapi.json", {}, 405, "takes GET"),
+        ("kits", {"test": " "}, 400, "name of the test is empty"),
+        ("kits", {"partitions": 0}, 400, "give 1 or more"),
+        ("kits/1/test_result", {"test": "a", "outcome": "ok"}, 400, "one of passed, failed, skipped"),
+        ("kits/1/test_result", {"test": "a", "outcome": "passed"}, 404, "no kit 1"),
         ("kits", {"settings": {"log.dirs": ""}}, 400, "cannot be given"),
         ("kits", {"settings": {"listeners": "PLAINTEXT://0.0.0.0:0"}}, 400, "cannot be given"),
         ("kits", {"settings": {"listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:1"}}, 400, "cannot be given"),
@@ -111,9 +114,8 @@ def test_a_fresh_kit_listens_on_the_given_port(api):
 
 
 @pytest.mark.slow
-def test_fresh_kits_are_isolated_and_limited_in_number(api):
-    kits = [api.call("kits", brokers=3), *(api.call("kits") for _ in range(MAX_KITS - 1))]
-    assert api.ask("/api/kits")[0] == 429
+def test_fresh_kits_are_isolated(api):
+    kits = [api.call("kits", brokers=3), *(api.call("kits") for _ in range(40))]
     assert api.ask("/api/kits", method="GET") == (200, kits)
     api.call(f"kits/{kits[0]['id']}/create_topic", name="own", replicas=3)
     assert api.call(f"kits/{kits[1]['id']}/topics") == []

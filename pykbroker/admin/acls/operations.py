@@ -48,9 +48,16 @@ async def acls_needed(cluster: Cluster) -> NeededAcls:
     They are listed for each principal, or for each client id if the client has not authenticated. The broker needs no
     authorizer for this. Print the result to get a table and the `kafka-acls.sh` commands.
     """
+    return needed_by(await access_logs(cluster))
+
+
+async def access_logs(cluster: Cluster) -> list[Recorded]:
     from pykbroker.admin.acls.recording import ControllerAccess
 
-    logs = [_contents(cluster.part(ControllerAccess).log), *await call_each_process(cluster, recorded_access)]
+    return [_contents(cluster.part(ControllerAccess).log), *await call_each_process(cluster, recorded_access)]
+
+
+def needed_by(logs: list[Recorded]) -> NeededAcls:
     notes = [_JUST_STARTED] if any(log.is_new for log in logs) else []
     if any(log.is_full for log in logs):
         notes.append(_INCOMPLETE)

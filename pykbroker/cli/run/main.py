@@ -186,6 +186,8 @@ def _report(program: str, outcome: "Outcome") -> None:
         _say(outcome.broker_failure)
     elif outcome.diagnoses is not None:
         verdict = "The broker's diagnoses:" if outcome.diagnoses else "The broker has diagnosed no problem."
+        if outcome.has_named_kits and not outcome.diagnoses:
+            verdict = "Each failed test prints the diagnoses of its own kit."
         _say(f"{program} exited with code {outcome.exit_code}. {verdict}")
         for line in outcome.diagnoses:
             print(f"  {one_line(line)}", file=sys.stderr)

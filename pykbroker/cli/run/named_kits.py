@@ -6,13 +6,12 @@ from dataclasses import dataclass, field
 from time import monotonic
 from typing import Generic, TypeVar
 
-from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options
 from pykbroker.cli.run.kits import Kits
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.text.escaping import one_line
-from pykbroker.web.fresh_kits import KitHook, KitTestResult
+from pykbroker.web.fresh_kits import KitTestResult
 
 K = TypeVar("K", bound=Kits)
 _MAX_EVENTS = 1000  # of one name that count as progress, so that a test which creates kits for ever is ended
@@ -57,11 +56,7 @@ class RunKits(Generic[K]):
             return filter(None, [self.unnamed, *(each.kits for each in self.named.values())])
 
     def begin(self, link: ThreadLink, options: Options) -> None:
-        async def observe(kit: LocalCluster) -> None:
-            kit.part(KitHook).observer = self
-
         self.started(link, options, None)
-        link.call(observe)
         self._began_at = self._active_at = monotonic()
 
     def started(self, link: ThreadLink, options: Options, test: str | None) -> None:

@@ -8,12 +8,14 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from typing import NamedTuple, Protocol
 
+from pykbroker import system
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options
 from pykbroker.admin.report import diagnoses
 from pykbroker.cli.run import variables
 from pykbroker.cli.run.watchdog import NO_COMMAND, watchdog
 from pykbroker.config.sources import java_options
+from pykbroker.log.descriptors import raise_limit
 from pykbroker.network.listener import BindError, bind
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.system import foreground
@@ -21,14 +23,14 @@ from pykbroker.system.scratch import make_scratch_folder
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.text.addresses import split_address
 from pykbroker.web.diagnostics.private_port import open_private_port
-from pykbroker.web.fresh_kits import KitDefaults, KitHook
+from pykbroker.web.fresh_kits import KitDefaults, KitHook, KitObserver
 from pykbroker.web.port import PAGE_SITE, REGISTRY_SITE, Page, port_error, serve_forever
 
 _HOST = "127.0.0.1"
 
 
-class RunObserver(Protocol):
-    """Is called in the main thread, just before the command starts and just after it has ended."""
+class RunObserver(KitObserver, Protocol):
+    """Is also called in the main thread, just before the command starts and just after it has ended."""
 
     def begin(self, link: ThreadLink, options: Options) -> None: ...
 
@@ -38,8 +40,8 @@ class RunObserver(Protocol):
 class Setup(NamedTuple):
     """The brokers, ports and variables for one run of a command.
 
-    `variables` has the templates of --env. Each of `preparations` runs on the kit's event loop before the command,
-    and each of `inspections` after it.
+    `variables` has the templates of --env. Each of `preparations` runs on the kit's event loop before the command, and
+    on that of each kit which is named after a test.
     """
 
     kit: Options
@@ -47,7 +49,6 @@ class Setup(NamedTuple):
     http_port: int = 0
     registry_port: int = 0
     preparations: Sequence[Callable[[LocalCluster], Awaitable[None]]] = ()
-    inspections: Sequence[Callable[[LocalCluster], Awaitable[None]]] = ()
     observer: RunObserver | None = None
 
 
@@ -60,6 +61,7 @@ class Outcome(NamedTuple):
     seconds: float
     diagnoses: Sequence[str] | None = None
     broker_failure: str | None = None
+    has_named_kits: bool = False
 
 
 class CommandError(Exception):
@@ -73,20 +75,26 @@ class CommandError(Exception):
 def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unattended | None = None) -> Outcome:
     """Starts the brokers, runs the command, and deletes the brokers. Raises ConfigError, StartError or CommandError."""
     environ = foreground.original_environment()
-    with serving(setup) as (link, addresses, report_pid):
+    with ExitStack() as stack:
+        stack.callback(system.lower_open_files_limit, system.open_files_limit())
+        link, addresses, report_pid = stack.enter_context(serving(setup))
+
+        def on_start(pid: int) -> None:
+            report_pid(pid)
+            raise_limit()  # for hundreds of kits, and only now, because the command must inherit the original limit
+
         environ |= variables.fill(setup.variables, addresses)
         started = time.monotonic()
         try:
-            outcome = Outcome(*foreground.run(command, environ, report_pid, unattended), time.monotonic() - started)
+            outcome = Outcome(*foreground.run(command, environ, on_start, unattended), time.monotonic() - started)
         except OSError as error:
             raise CommandError(error) from error
         report_pid(NO_COMMAND)
+        outcome = outcome._replace(has_named_kits=link.call(_has_named_kits))
         try:
             link.check_brokers()
             if setup.observer:
                 setup.observer.finish()
-            for inspect in setup.inspections:
-                link.call(inspect)
             return outcome._replace(diagnoses=link.call(diagnoses)) if outcome.exit_code else outcome
         except BrokerFailure as failure:
             return outcome._replace(broker_failure=str(failure))
@@ -108,14 +116,19 @@ def serving(setup: Setup) -> Iterator[tuple[ThreadLink, variables.Addresses, Cal
         link = stack.enter_context(closing(ThreadLink(setup.kit)))
         for prepare in setup.preparations:
             link.call(prepare)
-        link.call(_pass_on, KitDefaults(setup.kit, setup.preparations))
+        link.call(_hook_kits, setup)
         if setup.observer:
             setup.observer.begin(link, setup.kit)
         yield link, link.call(_serve_http, page, registry), report_pid
 
 
-async def _pass_on(kit: LocalCluster, defaults: KitDefaults) -> None:
-    kit.part(KitHook).defaults = defaults
+async def _has_named_kits(kit: LocalCluster) -> bool:
+    return kit.part(KitHook).has_named_kits
+
+
+async def _hook_kits(kit: LocalCluster, setup: Setup) -> None:
+    hook = kit.part(KitHook)
+    hook.observer, hook.defaults = setup.observer, KitDefaults(setup.kit, setup.preparations)
 
 
 @contextmanager

@@ -213,3 +213,14 @@ def test_missing_or_old_program_is_reported_with_the_install_command(linked: Pro
         assert re.search(cause, output, re.DOTALL)
         assert INSTALL_COMMAND in output
         assert "PYKBROKER" in output
+
+
+def test_shaking_names_exactly_the_two_tests_with_a_bug(linked: Project) -> None:
+    linked.copy(SOURCE / "planted")
+    slow = "delivery-pause,write-outage,rebalance-mid-input,evict-after-commit"
+    output = linked.run("pykbroker", "run", "--shake", "--shake-except", slow, "--", *NODE_TEST, expect=1)
+    assert sorted(re.findall(r"^node\.test\.js > (.*): broke under (\S+)", output, re.MULTILINE)) == [
+        ("checkout > that only retries", "write-unconfirmed"),
+        ("mailer > that mails everything", "evict-before-commit"),
+    ]
+    assert re.search(r"4 tests, \d+ runs, 2 broke, 0 unstable, .* 0 tests not shaken", output)

@@ -2,7 +2,7 @@
 // Jest passes no outcome to its hooks, so this file reads the state of jest-circus, which is Jest's default runner.
 
 function findState() {
-  const symbol = Object.getOwnPropertySymbols(globalThis).find(({ description }) => description === "JEST_STATE_SYMBOL");
+  const symbol = Object.getOwnPropertySymbols(globalThis).find((key) => key.description === "JEST_STATE_SYMBOL");
   return symbol && globalThis[symbol];
 }
 

@@ -6,7 +6,7 @@ import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.junit.jupiter.api.*;
-import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.annotation.*;
 import org.springframework.boot.test.context.SpringBootTest;
@@ -161,12 +161,13 @@ class NoContextTest {
     }
 }
 
-@ExtendWith(SpringExtension.class)
-@ContextHierarchy({
-    @ContextConfiguration(classes = Application.class), @ContextConfiguration(classes = Application.class)})
+@ContextHierarchy({@ContextConfiguration(classes = Application.class), @ContextConfiguration(classes = Object.class)})
 @Pykbroker(topics = "orders", brokerProperties = {
     "listeners=EXTERNAL://localhost:0,CONTROLLER://localhost:0", "auto.create.topics.enable=${create:false}"})
 class HierarchyTest {
+    @RegisterExtension
+    static final SpringExtension SPRING = new SpringExtension();
+
     @Test
     void hasOneKitThatCanBeRestarted(Kit kafka, @Autowired ApplicationContext context, EmbeddedKafkaBroker broker)
             throws Exception {

@@ -1,10 +1,12 @@
 package pykbroker.junit;
 
+import static org.junit.platform.commons.support.AnnotationSupport.findAnnotatedFields;
 import static org.junit.platform.commons.support.AnnotationSupport.findAnnotation;
 import static org.junit.platform.commons.support.AnnotationSupport.findRepeatableAnnotations;
 import static org.junit.platform.commons.support.AnnotationSupport.isAnnotated;
 
 import java.lang.reflect.Constructor;
+import java.lang.reflect.Field;
 import java.lang.reflect.Method;
 import java.util.Map;
 import java.util.Objects;
@@ -24,6 +26,7 @@ import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolutionException;
 import org.junit.jupiter.api.extension.ParameterResolver;
 import org.junit.jupiter.api.extension.ReflectiveInvocationContext;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.extension.TestWatcher;
 
 /**
@@ -177,9 +180,14 @@ final class KitExtension implements ParameterResolver, InvocationInterceptor, Be
 
     /** Compares names, because Spring may be absent. */
     private static boolean usesSpring(ExtensionContext context) {
-        return classes(context).flatMap(type -> findRepeatableAnnotations(type, ExtendWith.class).stream())
-            .flatMap(annotation -> Stream.of(annotation.value()))
+        return classes(context).flatMap(KitExtension::extensions)
             .anyMatch(extension -> extension.getName().equals(SPRING_EXTENSION));
+    }
+
+    private static Stream<Class<?>> extensions(Class<?> test) {
+        return Stream.concat(
+            findRepeatableAnnotations(test, ExtendWith.class).stream().flatMap(with -> Stream.of(with.value())),
+            findAnnotatedFields(test, RegisterExtension.class).stream().map(Field::getType));
     }
 
     private static Stream<Class<?>> classes(ExtensionContext context) {

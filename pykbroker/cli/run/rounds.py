@@ -94,12 +94,14 @@ class Rounds:
         is_explained = bool(failed) and not start.has_timed_out
         silent = [] if is_explained else [test for test in reached if start.status_of(test) in ("unknown", "skipped")]
         held = [test for test in passed if start.has_reached(test)] if self._is_unexplained(start) else []
-        if len(tests) == 1 or (len(reached) == 1 and (silent or held)):
-            return (yield from self._alone((reached or tests)[0], start))
+        if len(tests) == 1:
+            return (yield from self._alone(tests[0], start))
         if not (failed or silent or held):
             for test in [test for test in tests if start.status_of(test) != "passed"]:
                 self._miss(test, start)
         self._pass_on(_without([*failed, *passed], [*doubted, *held]), start)
+        if len(reached) == 1 and (silent or held):
+            return (yield from self._alone(reached[0], start))
         is_blamed = yield from self._search([*doubted, *silent])
         if held and not is_blamed and (yield from self._passes_without_mishaps()):
             return (yield from self._search(held))

@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 import shutil
 from pathlib import Path
 
@@ -38,6 +39,7 @@ def module(project: Project) -> Project:
 
 def add_suite(module: Project, package: Path, name: str) -> None:
     module.copy(SUITES / name)
+    module.environment["GOFLAGS"] = "-vet=off"  # saves time in each start
     module.run("go", "mod", "edit", "-require", "pykbroker@v0.0.0", "-replace", f"pykbroker={package}")
 
 
@@ -49,7 +51,7 @@ def lifecycle(module: Project, package: Path) -> Project:
 
 @pytest.mark.program("gcc", "ps")  # the race detector needs a C compiler
 def test_the_tests_of_the_package_pass(project: Project, package: Path) -> None:
-    assert "--- PASS: TestOptions" in project.run("go", "test", "-race", "-v", cwd=package)
+    assert "--- PASS: TestOptions" in project.run("go", "test", "-race", "-v", cwd=package, GORACE="atexit_sleep_ms=0")
     assert len(project.started_pids()) == 1
     project.assert_nothing_is_left()
 
@@ -84,11 +86,12 @@ def test_the_program_ends_with_a_killed_test(lifecycle: Project) -> None:
 
 
 def test_a_missing_or_old_program_fails_the_test_with_the_install_command(lifecycle: Project) -> None:
+    lifecycle.run("go", "test", "-c", "-o", "tests")
     for program, problem in (
         (lifecycle.folder / "absent", "is missing.*absent"),
         (lifecycle.old_program, "too old.*no command 'kits'"),
     ):
-        output = lifecycle.run("go", "test", "-run", "TestPasses", expect=1, PYKBROKER=str(program))
+        output = lifecycle.run("./tests", "-test.run", "TestPasses", expect=1, PYKBROKER=str(program))
         assert re.search(f"{problem}.*{re.escape(INSTALL_COMMAND)}.*PYKBROKER", output, re.DOTALL)
 
 
@@ -104,7 +107,12 @@ def test_shaking_names_exactly_the_tests_with_planted_bugs(module: Project, pack
     add_suite(module, package, "shop")
     command = ("--", "go", "test", "./...")
     left_out = [f"--shake-except={name}" for name in all_but(PLANTED_BUGS.values())]
-    module.run("pykbroker", "run", "--shake", "--shake-report=report.json", *left_out, *command, expect=1)
+    output = module.run("pykbroker", "run", "--shake", "--shake-report=report.json", *left_out, *command, expect=1)
     tests = json.loads((module.folder / "report.json").read_text("utf-8"))["tests"]
     assert {test["id"] for test in tests if test["verdict"] == "broke"} == set(PLANTED_BUGS)
     assert [test["verdict"] for test in tests if test["id"] not in PLANTED_BUGS] == ["passed"] * 3
+    assert "sent mails to [ann ann bob bob]" in output
+
+    [replay] = re.findall(r"^To replay it:  (.*write-unconfirmed.*)", output, re.MULTILINE)
+    output = module.run("pykbroker", "run", *shlex.split(replay), *command, expect=1)
+    assert re.findall(r"--- FAIL: (\S+)", output) == ["TestFirst", "TestFirst/it's_a_subtest"]

@@ -11,19 +11,36 @@ import (
 	"pykbroker"
 )
 
-// sendMails returns the recipients once the context has ended.
-func sendMails(ctx context.Context, client *kgo.Client, skipsDuplicates bool) (sent []string) {
+type mailer struct {
+	skipsDuplicates bool
+	sent            []string
+}
+
+// run starts a new client after each failed commit, and returns once the context has ended.
+func (m *mailer) run(ctx context.Context, addresses []string) error {
 	for ctx.Err() == nil {
-		records := client.PollFetches(ctx).Records()
-		for _, record := range records {
-			if name := string(record.Value); !skipsDuplicates || !slices.Contains(sent, name) {
-				sent = append(sent, name)
-			}
+		client, err := kgo.NewClient(kgo.SeedBrokers(addresses...), kgo.ConsumerGroup("mailer"),
+			kgo.ConsumeTopics("signups"), kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+			kgo.HeartbeatInterval(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
+		if err != nil {
+			return err
 		}
-		// After a failed commit, Kafka delivers the records again.
-		_ = client.CommitRecords(ctx, records...)
+		for err == nil && ctx.Err() == nil {
+			records := client.PollFetches(ctx).Records()
+			for _, record := range records {
+				m.send(string(record.Value))
+			}
+			err = client.CommitRecords(ctx, records...)
+		}
+		client.Close()
 	}
-	return sent
+	return nil
+}
+
+func (m *mailer) send(name string) {
+	if !m.skipsDuplicates || !slices.Contains(m.sent, name) {
+		m.sent = append(m.sent, name)
+	}
 }
 
 func checkMailer(t *testing.T, skipsDuplicates bool) {
@@ -31,20 +48,16 @@ func checkMailer(t *testing.T, skipsDuplicates bool) {
 	kafka := pykbroker.Start(t, pykbroker.Setting("group.initial.rebalance.delay.ms", "0"))
 	kafka.Produce(t, "signups", "ann", pykbroker.Args{"key": "a"})
 	kafka.Produce(t, "signups", "bob", pykbroker.Args{"key": "b"})
-	client, err := kgo.NewClient(kgo.SeedBrokers(kafka.Addresses...), kgo.ConsumerGroup("mailer"),
-		kgo.ConsumeTopics("signups"), kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.HeartbeatInterval(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	result := make(chan []string, 1)
-	go func() { result <- sendMails(ctx, client, skipsDuplicates) }()
+	service, result := mailer{skipsDuplicates: skipsDuplicates}, make(chan error, 1)
+	go func() { result <- service.run(ctx, kafka.Addresses) }()
 	kafka.WaitUntilConsumed(t, "mailer", pykbroker.Args{"timeout": time.Minute})
 	stop()
-	if sent := slices.Sorted(slices.Values(<-result)); !slices.Equal(sent, []string{"ann", "bob"}) {
+	if err := <-result; err != nil {
+		t.Fatal(err)
+	}
+	if sent := slices.Sorted(slices.Values(service.sent)); !slices.Equal(sent, []string{"ann", "bob"}) {
 		t.Fatalf("sent mails to %v", sent)
 	}
 }

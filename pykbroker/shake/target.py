@@ -24,6 +24,8 @@ def split_broker(text: str) -> tuple[str, int]:
 
 def with_test(mishap: str, test: str) -> str:
     """Adds the option. A name with a comma is quoted too, because --shake-except splits its value at commas."""
+    if "'" in test and not set(test) & set('"\\'):
+        return f'{mishap} test="{test}"'
     quoted = shlex.quote(test)
     return f"{mishap} test='{test}'" if quoted == test and "," in test else f"{mishap} test={quoted}"
 

@@ -12,6 +12,7 @@ import pytest
 from pykbroker import system
 from pykbroker.admin.local.options import Options
 from pykbroker.cli.run.once import Setup, run_once
+from pykbroker.cli.run.printing import _quoted
 from pykbroker.shake.mishaps import NAMES
 from pykbroker.shake.mishaps.text import split_entries
 from pykbroker.shake.target import split_test, with_test
@@ -71,9 +72,9 @@ def test_shaking_names_the_buggy_tests_and_the_option_replays_one(tmp_path_facto
     assert (code, errors.splitlines()[0]) == (1, "Failed under this mishap:")
 
 
-@pytest.mark.parametrize("name", [ODD_NAME, "a,b", "broker=2", "a\\b", "[1] x=y test=z"])
+@pytest.mark.parametrize("name", [ODD_NAME, "a,b", "broker=2", "a\\b", "[1] x=y test=z", "it's, too", '"a"'])
 def test_any_name_survives_in_the_text_of_a_mishap(name):
-    entries = split_entries([f"{with_test('write-outage', name)},small-fetches"])
+    entries = split_entries(shlex.split(_quoted(f"{with_test('write-outage', name)},small-fetches")))
     assert list(map(split_test, entries)) == [("write-outage", name), ("small-fetches", None)]
 
 

@@ -68,7 +68,7 @@ def write_report(file: Path | None, tallies: Mapping[str, report.Tally]) -> bool
 
 def _quoted(text: str) -> str:
     """Prefers double quotes, which every shell understands."""
-    return shlex.quote(text) if set(text) & set('"$`\\!') else f'"{text}"'
+    return shlex.quote(text) if set(text) & set("$`\\!") else '"' + text.replace('"', '\\"') + '"'
 
 
 def print_lines(lines: list[str]) -> None:

@@ -1,4 +1,4 @@
-"""Builds the files that a release uploads: the sdist, the pure wheel and this platform's compiled wheel.
+"""Builds the files that a release uploads: the sdist, the wheels, the jar and the npm tarball.
 
 Usage: python -m tools.dist [--out FOLDER] [--no-compiled]. Nothing is uploaded.
 """
@@ -13,10 +13,12 @@ from pathlib import Path
 
 from tools import environment
 from tools.environment import PROGRAMS, PYTHON, RELEASE_PINS, ROOT
+from tools.testrun import programs
 
 # If this variable is 1, the build compiles the modules that pyproject.toml lists for mypyc.
 COMPILE = "HATCH_BUILD_HOOK_ENABLE_MYPYC"
 RELEASE_VENV = environment.VENV / "release"
+SDK = ROOT / "pykbroker" / "sdk"
 
 
 class BuildError(Exception):
@@ -72,8 +74,24 @@ def _build_wheel(sdist: Path, out: Path, *, is_compiled: bool) -> None:
     _run("building a wheel", PYTHON, "-m", "pip", "wheel", *options, sdist, variables=variables)
 
 
-def _move_only_file(folder: Path, out: Path) -> Path:
-    (file,) = folder.iterdir()
+def build_jar(out: Path) -> Path:
+    """Builds from a copy, so that classes from an earlier build cannot get into the jar."""
+    with tempfile.TemporaryDirectory() as scratch:
+        source = shutil.copytree(SDK / "java", Path(scratch, "java"), ignore=shutil.ignore_patterns("target"))
+        options = ("--quiet", "--batch-mode", "-Dmaven.test.skip=true", "--file", str(source / "pom.xml"))
+        _run("building the jar", shutil.which("mvn") or "mvn", *options, "package")
+        return _move_only_file(source / "target", out, "*.jar")
+
+
+def build_npm_tarball(out: Path) -> Path:
+    with tempfile.TemporaryDirectory() as scratch:
+        options = ("--loglevel=error", "--pack-destination", scratch)
+        _run("building the npm tarball", shutil.which("npm") or "npm", "pack", *options, SDK / "node")
+        return _move_only_file(Path(scratch), out)
+
+
+def _move_only_file(folder: Path, out: Path, pattern: str = "*") -> Path:
+    (file,) = folder.glob(pattern)
     out.mkdir(parents=True, exist_ok=True)
     return Path(shutil.move(file, out / file.name))
 
@@ -91,6 +109,11 @@ def build(out: Path, *, with_compiled: bool) -> list[Path]:
     if with_compiled:
         files.append(build_compiled_wheel(sdist, out, release_python))
     check(release_python, *files)
+    for toolchain, name, build_file in (("java", "jar", build_jar), ("node", "npm tarball", build_npm_tarball)):
+        if reason := programs.missing(toolchain):
+            print(f"Warning: the {name} was not built ({reason})", file=sys.stderr)
+        else:
+            files.append(build_file(out))
     return files
 
 

@@ -8,6 +8,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tarfile
 import tomllib
 import venv
 import zipfile
@@ -138,6 +139,29 @@ def test_an_install_from_a_git_url_serves_a_record(tmp_path: Path) -> None:
     for arguments in (("init", "-q"), ("add", "."), ("commit", "-q", "-m", "Test")):
         subprocess.run([*git, *arguments], cwd=repository, env=variables, check=True)
     assert_serves_a_record(f"git+{repository.as_uri()}", tmp_path / "outside")
+
+
+@pytest.mark.java
+def test_the_jar_has_the_annotation(tmp_path: Path) -> None:
+    jar = dist.build_jar(tmp_path)
+    assert jar.name == f"pykbroker-junit-{__version__}.jar"
+    with zipfile.ZipFile(jar) as archive:
+        assert "pykbroker/junit/Pykbroker.class" in archive.namelist()
+
+
+@pytest.mark.node
+def test_the_npm_tarball_has_the_types_and_no_tests(tmp_path: Path) -> None:
+    tarball = dist.build_npm_tarball(tmp_path)
+    assert tarball.name == f"pykbroker-{__version__}.tgz"
+    with tarfile.open(tarball) as archive:
+        names = archive.getnames()
+    assert any(name.endswith(".d.ts") for name in names)
+    assert not any("/test/" in name or "node_modules" in name for name in names)
+
+
+def test_the_wheel_has_no_packages_of_other_languages(pure_wheel: Path) -> None:
+    with zipfile.ZipFile(pure_wheel) as archive:
+        assert [name for name in archive.namelist() if name.startswith("pykbroker/sdk/")] == []
 
 
 def test_the_description_has_no_relative_links(pure_wheel: Path) -> None:

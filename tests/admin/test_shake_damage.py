@@ -34,7 +34,7 @@ def evidence(script, clean=None, *, orders="abc", stay=STAYS):
     for step in script.split():
         tick = history.next_tick()
         if step[0] == "@":
-            history.starts.append(Start(tick, "g", ORDERS, int(step[1:])))
+            history.starts.append(Start(tick, "g", ORDERS, int(step[1:]), tick))
         elif step[0].isdigit():
             history.deliveries.append(Delivery(tick, ORDERS, 0, *map(int, step.split("-")), True))
         elif step[0] in "ct" and step[1:].isdigit():
@@ -165,7 +165,7 @@ def test_the_position_in_a_partition_that_was_fetched_but_not_polled_is_not_one_
 def test_a_partition_without_a_commit(delivered_at, absences, expected):
     run, other = evidence("@0 0-3 c3", "@0 0-3 c3", stay=Stay(None, False, False, True)), TopicPartition("orders", 1)
     run.stored["orders"].committed.append(Record("orders", 1, 0, None, b"d", [], 1))
-    run.history.starts.append(Start(0, "g", other, 0))
+    run.history.starts.append(Start(0, "g", other, 0, 0))
     run.history.deliveries.append(Delivery(delivered_at, other, 0, 0, 1, True))
     run.history.absences = absences
     assert kinds(damage_under_mishap(run)) == expected

@@ -92,8 +92,8 @@ class Rule(Effect):
         """Returns the response. `serve` passes a request on. ConnectionAbortedError closes the client's connection."""
         raise NotImplementedError
 
-    async def pause(self, exchange: LoggedExchange) -> None:
-        """Waits for `seconds`, or until the fault is lifted. Drops the request if the broker stops meanwhile."""
+    async def pause(self, exchange: LoggedExchange, seconds: float | None = None) -> None:
+        """Waits for `seconds` (default: the rule's), or until it is lifted. Drops the request if the broker stops."""
 
         async def end_after(wait: Callable[[], Awaitable[None]]) -> None:
             await wait()
@@ -101,7 +101,7 @@ class Rule(Effect):
 
         self.counters.add("held")
         try:
-            with trio.move_on_after(self.seconds) as scope:
+            with trio.move_on_after(self.seconds if seconds is None else seconds) as scope:
                 async with trio.open_nursery() as nursery:
                     nursery.start_soon(end_after, exchange.broker.wait_until_stopping)
                     await end_after(self._lifted.wait)

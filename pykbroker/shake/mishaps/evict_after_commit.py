@@ -7,11 +7,9 @@ from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.capture.entries import first_error
 from pykbroker.protocol.apis import ApiKey
-from pykbroker.shake.mishaps.evict_before_commit import EvictBeforeCommit
+from pykbroker.shake.mishaps.evict_before_commit import HEARTBEAT_SECONDS, EvictBeforeCommit
 from pykbroker.shake.observation.history import Commit, History
 from pykbroker.text import words
-
-_HEARTBEAT_SECONDS = 3.2  # a little longer than the clients' default heartbeat.interval.ms
 
 
 class EvictAfterCommit(EvictBeforeCommit):
@@ -33,7 +31,7 @@ class EvictAfterCommit(EvictBeforeCommit):
             if commits and all(commit.is_by_member and not commit.is_transactional for commit in commits):
                 yield {"group": group, "nth": 1}
                 if _covers_several_records(commits[0], history):
-                    yield {"group": group, "nth": 1, "seconds": _HEARTBEAT_SECONDS}
+                    yield {"group": group, "nth": 1, "seconds": HEARTBEAT_SECONDS}
 
     async def at_commit(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
         response = await serve(request)

@@ -3,15 +3,25 @@
 from collections.abc import Iterator
 from typing import Any, ClassVar
 
+import trio
+
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.failing import Fail
 from pykbroker.admin.faults.rules import Serve
+from pykbroker.admin.shaken_waits import ShakenWaits
 from pykbroker.admin.timing.eviction import remove_members
+from pykbroker.coordinator.group.classic.clients import is_franz_go
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.shake.mishaps.mishap import Mishap, ordinal
 from pykbroker.shake.observation.history import History
-from pykbroker.shake.observation.recorder import COMMITS
+from pykbroker.shake.observation.recorder import COMMITS, owners
 from pykbroker.state.groups import find_group
+from pykbroker.text import words
+
+HEARTBEAT_SECONDS = 3.2  # a little longer than the clients' default heartbeat.interval.ms
+REDELIVERY_SECONDS = 1.0  # the time for a member that has rejoined to fetch from its committed offset
 
 
 class EvictBeforeCommit(Mishap, Fail):
@@ -60,8 +70,43 @@ class EvictBeforeCommit(Mishap, Fail):
         return await self.at_commit(exchange, request, serve)
 
     async def at_commit(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        offsets = self.recorder.advances(exchange, request)
         await self.evict(exchange, request, "before")
-        return await serve(request)
+        response = await serve(request)
+        if self._would_keep_position(exchange, request.group_id):
+            # The heartbeat waits behind the commit on the same connection, so the broker cannot see it arrive.
+            self.what = f"{self.what} The response to that commit was {words.duration(HEARTBEAT_SECONDS)} late."
+            await self.pause(exchange, HEARTBEAT_SECONDS)
+            self.kit.nursery.start_soon(self._forgive, request.group_id, offsets, name=self.description)
+        return response
+
+    def _would_keep_position(self, exchange: LoggedExchange, group: str) -> bool:
+        """Returns whether the client gives up its partitions only if a heartbeat shows the removal.
+
+        After a failed commit, franz-go rejoins a classic group with its old position, and gets no record again.
+        """
+        attendance = self.history.attendance.get(group)
+        is_classic = attendance is not None and attendance.join_began_at > 0
+        return is_classic and exchange.key == ApiKey.OFFSET_COMMIT and is_franz_go(exchange.session.introduction)
+
+    async def _forgive(self, group: str, offsets: dict[TopicPartition, int]) -> None:
+        """Lets wait_until_consumed() count the rejected offsets if the member returns and does not fetch them again.
+
+        That happens if its heartbeat interval is longer than the delay. It then has no record left to commit.
+        """
+
+        def has_returned() -> bool | None:
+            groups = (name for partition in offsets for _, name, _ in owners(self.kit, partition))
+            return self.is_lifted or group in groups or None
+
+        await self.kit.nodes.changes.until(has_returned)
+        await trio.sleep(REDELIVERY_SECONDS)
+        later = (each for each in self.history.deliveries if each.tick > self.reached_tick)
+        if self.is_lifted or any(each.start < offsets.get(each.partition, 0) for each in later):
+            return
+        self.history.kept_positions.add(group)
+        self.kit.part(ShakenWaits).forgiven[group] = offsets
+        self.kit.nodes.changes.happened()
 
     async def evict(self, exchange: LoggedExchange, request: Any, when: str) -> None:
         self._evicted_session = exchange.session

@@ -252,17 +252,17 @@ def _skipped_input(run: Evidence) -> list[Damage]:
 def _starts_beyond_commit(run: Evidence) -> Iterator[str]:
     history = run.history
     first: dict[object, int] = {}
-    for tick, group, partition, offset in history.starts:
+    for tick, group, partition, offset, since_tick in history.starts:
         is_first = (group, partition) not in first
         began = first.setdefault((group, partition), offset)
-        if is_first or partition.topic not in run.inputs:
+        if is_first or partition.topic not in run.inputs or group in history.kept_positions:
             continue
         # Members may share a client id, so a start can be the fetch of a member that commits before it rejoins.
         if (group, partition, offset) in run.told_offsets:
             continue
         moves = (move for move in history.moves if move.group == group and move.tick < tick)
         committed = [move.offsets[partition] for move in moves if partition in move.offsets]
-        again = [each for each in history.deliveries if each.partition == partition and each.tick > tick]
+        again = [each for each in history.deliveries if each.partition == partition and each.tick > since_tick]
         lowest = min([offset, *(each.start for each in again)])
         if skipped := [each for each in run.readable[partition] if max(committed, default=began) <= each < lowest]:
             position = f"its committed offset was {max(committed)}" if committed else "it had committed nothing"

@@ -59,12 +59,17 @@ class Commit(NamedTuple):
 
 
 class Start(NamedTuple):
-    """The first offset of a partition that a member has fetched after it has joined or rejoined its group."""
+    """The first offset of a partition that a member has fetched after it has joined or rejoined its group.
+
+    The member may have used the deliveries after `since_tick` already. A Fetch that was waiting during the rebalance
+    stays valid if the position is the same, and an incremental Fetch does not name such a partition.
+    """
 
     tick: int
     group: str
     partition: TopicPartition
     offset: int
+    since_tick: int
 
 
 @dataclass
@@ -110,6 +115,7 @@ class History:
     moves: list[Commit] = field(default_factory=list)  # the accepted commits that changed an offset in any way
     starts: list[Start] = field(default_factory=list)
     attendance: dict[str, Attendance] = field(default_factory=dict)  # by group, in the order of their first request
+    kept_positions: set[str] = field(default_factory=set)  # groups whose client library ignored its removal
     absent_in_waits: set[str] = field(default_factory=set)  # groups without a consumer when a wait of the kit returned
     # The groups without a consumer when the clients had settled, and for how long before the test's end they had none.
     absences: dict[str, float] = field(default_factory=dict)

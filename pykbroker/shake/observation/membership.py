@@ -12,7 +12,7 @@ from pykbroker.ids import TopicPartition
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.shake.observation.history import Attendance, History
+from pykbroker.shake.observation.history import Attendance, History, Start
 
 _WITH_EPOCH = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
 _OF_MEMBERS = (ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.LEAVE_GROUP, *_WITH_EPOCH)
@@ -30,6 +30,9 @@ class Membership:
         self._sessions: dict[str, set[Session]] = {}
         # By client id and group: the partitions that the client has fetched since it last joined.
         self._started: dict[str | None, dict[str, set[TopicPartition]]] = {}
+        self._join_ticks: dict[tuple[str | None, str], int] = {}  # by client id and group
+        # By client id, partition and offset: when a ListOffsets response last had that offset.
+        self._lookup_ticks: dict[tuple[str | None, TopicPartition, int], int] = {}
 
     def is_connected(self, group: str) -> bool:
         """Returns whether a client that has joined the group still has that connection."""
@@ -66,6 +69,7 @@ class Membership:
         if exchange.key == ApiKey.JOIN_GROUP or (exchange.key in _WITH_EPOCH and request.member_epoch == 0):
             attendance.removed_at = None
             self._started.setdefault(exchange.client_id, {})[group] = set()
+            self._join_ticks[exchange.client_id, group] = self._history.tick
 
     def _on_close(self, group: str, session: Session) -> None:
         self._sessions[group].discard(session)
@@ -83,8 +87,14 @@ class Membership:
         """Returns the groups that this client has joined, and for which it has not fetched the partition since."""
         return {group for group, fetched in self._started.get(client_id, {}).items() if partition not in fetched}
 
-    def on_start(self, client_id: str | None, group: str, partition: TopicPartition) -> None:
+    def on_lookup(self, client_id: str | None, partition: TopicPartition, offset: int) -> None:
+        self._lookup_ticks[client_id, partition, offset] = self._history.tick
+
+    def on_start(self, client_id: str | None, group: str, partition: TopicPartition, offset: int) -> None:
         self._started[client_id][group].add(partition)
+        # A client that has looked up this offset has moved there, and has discarded what it had received before.
+        since = max(self._join_ticks[client_id, group], self._lookup_ticks.get((client_id, partition, offset), 0))
+        self._history.starts.append(Start(self._history.next_tick(), group, partition, offset, since))
 
 
 def _told_offsets(exchange: LoggedExchange, request: Any) -> Iterator[tuple[str, TopicPartition, int]]:

@@ -21,7 +21,7 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.message_classes import error_of
 from pykbroker.record.batch import BatchHeader, iterate_batches
 from pykbroker.replica.fetch_read import READ_COMMITTED
-from pykbroker.shake.observation.history import Commit, Delivery, History, Start, Write, note_use
+from pykbroker.shake.observation.history import Commit, Delivery, History, Write, note_use
 from pykbroker.shake.observation.membership import GROUP_KEYS, Membership
 from pykbroker.state.groups import coordinated_groups
 
@@ -152,8 +152,7 @@ class Recorder(Part):
                 partition = TopicPartition(topic_name(exchange, topic), row.partition)
                 if groups := self.membership.yet_to_start(exchange.client_id, partition):
                     for group in groups & {group for _, group, _ in owners(self.kit, partition)}:
-                        self.membership.on_start(exchange.client_id, group, partition)
-                        self.history.starts.append(Start(self.history.next_tick(), group, partition, row.fetch_offset))
+                        self.membership.on_start(exchange.client_id, group, partition, row.fetch_offset)
 
     def on_produce_request(self, exchange: LoggedExchange, request: Any) -> None:
         for partition, _ in produced(exchange, request):
@@ -228,6 +227,12 @@ class Recorder(Part):
             self._committed |= {(group, partition): offset for partition, offset in offsets.items()}
             self._moved |= {(group, partition): offset for partition, offset in moved.items()}
 
+    def on_list_offsets_response(self, exchange: LoggedExchange, _: Any) -> None:
+        for topic in exchange.response.topics if exchange.response else ():
+            for row in topic.partitions:
+                partition = TopicPartition(topic_name(exchange, topic), row.partition_index)
+                self.membership.on_lookup(exchange.client_id, partition, row.offset)
+
     def on_fetch_response(self, exchange: LoggedExchange, request: Any) -> None:
         history = self.history
         for partition, start, row in fetched(exchange, request, exchange.response):
@@ -262,6 +267,7 @@ _ON_ARRIVAL: dict[int, Any] = {
 _ON_END: dict[int, Any] = {
     ApiKey.PRODUCE: Recorder.on_produce_response,
     ApiKey.FETCH: Recorder.on_fetch_response,
+    ApiKey.LIST_OFFSETS: Recorder.on_list_offsets_response,
     **dict.fromkeys(COMMITS, Recorder.on_commit_response),
 }
 

@@ -24,8 +24,13 @@ _KAFKA_GO_SUBSCRIPTION: Final = b"\0\1"  # version 1, which other clients send o
 
 def needs_kafkas_delay(ctx: "RequestContext", protocols: "Protocols") -> bool:
     """Returns whether a JoinGroup is from franz-go, kafka-go or kafkajs. The last two send no software name."""
-    version, body = ctx.introduction or (None, b"")
+    version, _ = ctx.introduction or (None, b"")
     assignor, subscription = protocols[0] if protocols else ("", b"")
     is_kafka_go = ctx.api_version <= _KAFKA_GO_MAX_JOIN_VERSION and subscription.startswith(_KAFKA_GO_SUBSCRIPTION)
     is_kafkajs = version == _KAFKAJS_API_VERSIONS or assignor in _KAFKAJS_ASSIGNORS or ctx.client_id == "kafkajs"
-    return body.startswith(_FRANZ_GO) or is_kafka_go or is_kafkajs
+    return is_franz_go(ctx.introduction) or is_kafka_go or is_kafkajs
+
+
+def is_franz_go(introduction: tuple[int, bytes] | None) -> bool:
+    """Returns whether a connection is from franz-go, given the version and body of its ApiVersions request."""
+    return introduction is not None and introduction[1].startswith(_FRANZ_GO)

@@ -2,6 +2,7 @@ package mailer
 
 import (
 	"context"
+	"log"
 	"slices"
 	"testing"
 	"time"
@@ -16,23 +17,23 @@ type mailer struct {
 	sent            []string
 }
 
-// run starts a new client after each failed commit, and returns once the context has ended.
+// run keeps polling after a failed commit, and returns once the context has ended.
 func (m *mailer) run(ctx context.Context, addresses []string) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(addresses...), kgo.ConsumerGroup("mailer"),
+		kgo.ConsumeTopics("signups"), kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.HeartbeatInterval(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
 	for ctx.Err() == nil {
-		client, err := kgo.NewClient(kgo.SeedBrokers(addresses...), kgo.ConsumerGroup("mailer"),
-			kgo.ConsumeTopics("signups"), kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-			kgo.HeartbeatInterval(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
-		if err != nil {
-			return err
+		records := client.PollFetches(ctx).Records()
+		for _, record := range records {
+			m.send(string(record.Value))
 		}
-		for err == nil && ctx.Err() == nil {
-			records := client.PollFetches(ctx).Records()
-			for _, record := range records {
-				m.send(string(record.Value))
-			}
-			err = client.CommitRecords(ctx, records...)
+		if err := client.CommitRecords(ctx, records...); err != nil {
+			log.Print(err)
 		}
-		client.Close()
 	}
 	return nil
 }

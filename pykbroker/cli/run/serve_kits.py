@@ -10,7 +10,7 @@ from pykbroker.system.exit_codes import BROKEN
 
 DESCRIPTION = """Serves test kits over HTTP on a free loopback port, until standard input closes."""
 EPILOG = """\
-The Java, Go and Node packages start this command themselves. It prints one line, `pykbroker http: URL`.
+The Java, Go and Node packages start this command themselves. It prints one line, which ends with its URL.
 It deletes all data when it ends. KAFKA_* and PYKBROKER_HTTP_* variables do not configure it."""
 
 

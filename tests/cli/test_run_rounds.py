@@ -181,3 +181,31 @@ def test_a_go_test_gets_its_own_log_without_the_report_of_the_broker():
     output = Output(text, ["topic orders\n  Produce: UNKNOWN_SERVER_ERROR"], [])
     failed = results("-example.com/shop.TestA -example.com/shop.TestA/v1.2")
     assert list(output.reported(failed, None, "").failures.values()) == ["a_test.go:5: first", "a_test.go:9: got 2"]
+
+
+def test_a_go_test_gets_the_logs_of_its_failed_subtests_and_not_those_of_another_package():
+    text = """\
+--- FAIL: TestSuite (0.10s)
+    --- FAIL: TestSuite/b (0.00s)
+        --- FAIL: TestSuite/b/deep (0.00s)
+            a_test.go:9: got 2
+                --- FAIL: TestQuoted (0.00s)
+    --- PASS: TestSuite/c (0.00s)
+        --- PASS: TestSuite/c/deep (0.00s)
+    --- FAIL: TestSuite/a (0.00s)
+    a_test.go:5: after the subtests
+FAIL
+FAIL\texample.com/shop/a\t0.1s
+--- FAIL: TestSuite (0.10s)
+    b_test.go:7: other
+FAIL\texample.com/shop/b\t0.1s
+"""
+    failed = results("-example.com/shop/a.TestSuite -example.com/shop/b.TestSuite")
+    first, second = Output(text, [], []).reported(failed, None, "").failures.values()
+    assert first.splitlines() == [
+        "a_test.go:5: after the subtests",
+        "TestSuite/a: failed",
+        "TestSuite/b/deep: a_test.go:9: got 2",
+        "--- FAIL: TestQuoted (0.00s)",
+    ]
+    assert second == "b_test.go:7: other"

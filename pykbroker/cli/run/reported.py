@@ -1,10 +1,10 @@
 """What the tests of a suite have reported in one run, and which part of the command's output belongs to each."""
 
-import re
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from pykbroker.cli.run.go_output import GoOutput
 from pykbroker.cli.run.kits import ShakenKit
 from pykbroker.cli.run.matching import Names
 from pykbroker.cli.run.rounds import Status
@@ -14,9 +14,6 @@ from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.reported_errors import unless_reported, with_reported_error
 from pykbroker.web.fresh_kits import KitTestResult
-
-# Go does not tell a package why a test has failed. It prints the test's log below this line, indented further.
-_GO_FAILURE = re.compile(r"^( *)--- FAIL: (\S+) \(.*\n((?:\1    (?!--- ).*\n)*)", re.MULTILINE)
 
 
 class Reported(NamedTuple):
@@ -72,12 +69,12 @@ class Output:
     """The output of one run, without the brokers' reports, which name errors that the program may have ignored."""
 
     def __init__(self, text: str, reports: Iterable[str], errors: Iterable[str]) -> None:
-        text = _without_lines(text, reports)
-        self._go_logs = {match[2]: match[3] for match in _GO_FAILURE.finditer(text)}
-        self._shared = _without_lines(_GO_FAILURE.sub("", text), errors)
+        self._go = GoOutput(_without_lines(text, reports))
+        self._shared = _without_lines(self._go.rest, errors)
 
     def reported(self, failed: Sequence[KitTestResult], kit: ShakenKit | None, report: str) -> Reported:
-        failures = {each.test: self._text_of(each) for each in failed}
+        names = {each.test for each in failed}
+        failures = {each.test: self._text_of(each, names) for each in failed}
         if kit is None:
             return Reported(failures, report=report)
         own = "\n".join(failures.values())
@@ -87,11 +84,8 @@ class Output:
             damage = damage and unless_reported(damage, text)
         return Reported(failures, state and after_crash(state, own), damage, report)
 
-    def _text_of(self, failure: KitTestResult) -> str:
-        name = failure.test
-        # The name begins with the Go package, and both parts may have dots.
-        logs = (self._go_logs.get(name[dot.end() :]) for dot in re.finditer(r"\.", name))
-        log = "\n".join(line.strip() for line in next(filter(None, logs), "").splitlines())
+    def _text_of(self, failure: KitTestResult, reported: Container[str]) -> str:
+        log = self._go.log_of(failure.test, reported)
         error = (failure.error or "").strip()
         return log if error in log else "\n".join(filter(None, [error, log]))
 

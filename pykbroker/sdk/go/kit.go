@@ -42,7 +42,8 @@ func (k *Kit) Produce(t testing.TB, topic string, value any, more ...Args) (reco
 	return record
 }
 
-// Records returns the topic's committed records in order of arrival. Further arguments: partition, committed.
+// Records returns the topic's committed records in order of arrival, or none if the topic does not exist.
+// Further arguments: partition, committed.
 func (k *Kit) Records(t testing.TB, topic string, more ...Args) (records []Record) {
 	t.Helper()
 	k.Call(t, "records", Args{"topic": topic}.with(more), &records)

@@ -61,14 +61,24 @@ func TestValuesKeepTheirBytes(t *testing.T) {
 		"large-number":   {int64(1<<63 - 1), []byte("9223372036854775807")},
 		"struct":         {struct{ Name string }{"<a>"}, []byte(`{"Name":"<a>"}`)},
 		"bytes-in-a-map": {map[string]any{"a": []byte("tea")}, []byte(`{"a":"dGVh"}`)},
+		"base64-field":   {map[string]string{"base64": "aGk="}, []byte(`{"base64":"aGk="}`)},
+		"time":           {time.Unix(0, 0).UTC(), []byte(`"1970-01-01T00:00:00Z"`)},
+		"nil-pointer":    {(*int)(nil), nil},
+		"raw-string":     {json.RawMessage(` "a"`), []byte(` "a"`)},
+		"raw-null":       {json.RawMessage(`null`), []byte(`null`)},
 		"raw-json":       {json.RawMessage(`{"a":1}`), []byte(`{"a":1}`)},
 	} {
 		topic, example := name, example
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			written := kafka.Produce(t, topic, example.sent, args{"key": example.sent})
+			written := kafka.Produce(t, topic, example.sent, args{"key": example.sent, "headers": args{"h": example.sent}})
+			assertEqual(t, written.Headers[0].Value, example.stored)
 			assertEqual(t, [][]byte{written.Key, written.Value}, [][]byte{example.stored, example.stored})
 			assertEqual(t, kafka.Records(t, topic), []pykbroker.Record{written})
+			record := args{"value": example.sent, "headers": [][2]any{{"h", example.sent}}}
+			kafka.Call(t, "fill", args{"topic": topic, "records": []args{record}}, nil)
+			filled := kafka.Records(t, topic)[1]
+			assertEqual(t, [][]byte{filled.Value, filled.Headers[0].Value}, [][]byte{example.stored, example.stored})
 		})
 	}
 }
@@ -94,6 +104,14 @@ func TestSchemas(t *testing.T) {
 	assertEqual(t, response.StatusCode, http.StatusOK)
 	kafka.Produce(t, "a", int64(1<<63-1), args{"schema": "a-value"})
 	assertEqual(t, string(kafka.Records(t, "a")[0].Decoded), "9223372036854775807")
+	fields := []args{{"name": "value", "type": "string"}}
+	kafka.Call(t, "register_schema", args{"subject": "b", "schema": args{"type": "record", "name": "B", "fields": fields}}, nil)
+	value := json.RawMessage(`{"value":"tea"}`)
+	kafka.Produce(t, "b", value, args{"schema": "b", "key": args{"value": "tea"}, "key_schema": "b"})
+	kafka.Call(t, "fill", args{"topic": "b", "schema": "b", "records": []args{{"value": value}}}, nil)
+	records := kafka.Records(t, "b")
+	assertEqual(t, records[0].Key, records[0].Value)
+	assertEqual(t, records[1].Value, records[0].Value)
 	var untyped []map[string]any
 	kafka.Call(t, "records", args{"topic": "a"}, &untyped)
 	assertEqual(t, untyped[0]["decoded"], json.Number("9223372036854775807"))
@@ -104,6 +122,31 @@ func TestADurationIsSentAsSeconds(t *testing.T) {
 	var failure *pykbroker.Error
 	if !errors.As(err, &failure) || failure.Kind != "TimeoutError" || !strings.Contains(err.Error(), "0 of 1 records") {
 		t.Fatal(err)
+	}
+}
+
+func TestTimesGetTheUnitOfTheirName(t *testing.T) {
+	kafka, day := pykbroker.Start(t), 24*time.Hour
+	kafka.CreateTopic(t, "a", args{"settings": args{"retention.ms": time.Hour, "segment.ms": &day}})
+	var topic struct{ Settings map[string]string }
+	kafka.Call(t, "describe_topic", args{"topic": "a"}, &topic)
+	assertEqual(t, topic.Settings, map[string]string{"retention.ms": "3600000", "segment.ms": "86400000"})
+	assertEqual(t, kafka.Produce(t, "a", "tea", args{"timestamp": time.UnixMilli(1234)}).Timestamp, int64(1234))
+}
+
+func TestArgumentsThatWouldBeMisreadAreRejected(t *testing.T) {
+	kafka := pykbroker.Start(t)
+	for problem, given := range map[string]args{
+		"retention.bytes: the name has no unit": {"settings": args{"retention.bytes": time.Hour}},
+		"timestamp: the name has no unit":       {"timestamp": time.Hour},
+		"flush.ms: 1.5ms is not":                {"settings": args{"flush.ms": 1500 * time.Microsecond}},
+		"timeout: only a timestamp":             {"timeout": time.Now()},
+		"records: use pykbroker.Args":           {"records": []struct{ Value []byte }{{}}},
+		"value: json: unsupported type":         {"value": func() {}},
+	} {
+		if err := kafka.TryCall("produce", given, nil); err == nil || !strings.Contains(err.Error(), problem) {
+			t.Errorf("got %v, want %s", err, problem)
+		}
 	}
 }
 

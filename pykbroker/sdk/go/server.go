@@ -48,7 +48,11 @@ func findServer() (server, error) {
 }
 
 func (s server) request(method, path string, args Args, result any) error {
-	status, body, err := s.send(method, path, args)
+	content, err := args.encode()
+	if err != nil {
+		return fmt.Errorf("pykbroker: %w", err)
+	}
+	status, body, err := s.send(method, path, content)
 	if err != nil {
 		return fmt.Errorf("pykbroker: the request to %s failed: %w", s.url, err)
 	}
@@ -70,11 +74,7 @@ func (s server) request(method, path string, args Args, result any) error {
 	return nil
 }
 
-func (s server) send(method, path string, args Args) (status int, body []byte, err error) {
-	content, err := json.Marshal(encodable(args, false))
-	if err != nil {
-		return 0, nil, err
-	}
+func (s server) send(method, path string, content []byte) (status int, body []byte, err error) {
 	request, err := http.NewRequest(method, s.url+path, bytes.NewReader(content))
 	if err != nil {
 		return 0, nil, err

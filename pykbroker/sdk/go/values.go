@@ -2,23 +2,8 @@ package pykbroker
 
 import (
 	"encoding/json"
-	"reflect"
-	"time"
 	"unicode/utf8"
 )
-
-// Args are the named arguments of an operation. Strings and byte slices keep their exact bytes, and a time.Duration is
-// sent as seconds.
-type Args map[string]any
-
-func (a Args) with(more []Args) Args {
-	for _, args := range more {
-		for name, value := range args {
-			a[name] = value
-		}
-	}
-	return a
-}
 
 // A Record is a record as the broker has stored it. A missing key or value is nil.
 type Record struct {
@@ -93,40 +78,4 @@ func (b *exactBytes) UnmarshalJSON(data []byte) error {
 	err := json.Unmarshal(data, &object)
 	*b = object.Bytes
 	return err
-}
-
-// encodable replaces what encoding/json would silently change: it turns bytes into base64 text, invalid UTF-8 into
-// U+FFFD and durations into nanoseconds. Inside a record's key or value, the rules of encoding/json apply.
-func encodable(value any, isKeyOrValue bool) any {
-	switch typed := value.(type) {
-	case json.Marshaler, json.Number:
-		return value
-	case time.Duration:
-		if !isKeyOrValue {
-			return typed.Seconds()
-		}
-	}
-	reflected := reflect.ValueOf(value)
-	switch kind := reflected.Kind(); {
-	case kind == reflect.String:
-		return exactBytes(reflected.String())
-	case kind == reflect.Slice && reflected.Type().Elem().Kind() == reflect.Uint8:
-		return exactBytes(reflected.Bytes())
-	case isKeyOrValue:
-		return value
-	case kind == reflect.Slice || kind == reflect.Array:
-		items := make([]any, reflected.Len())
-		for i := range items {
-			items[i] = encodable(reflected.Index(i).Interface(), false)
-		}
-		return items
-	case kind == reflect.Map && reflected.Type().Key().Kind() == reflect.String:
-		fields := map[string]any{}
-		for entries := reflected.MapRange(); entries.Next(); {
-			name := entries.Key().String()
-			fields[name] = encodable(entries.Value().Interface(), name == "key" || name == "value")
-		}
-		return fields
-	}
-	return value
 }

@@ -8,7 +8,8 @@ from pykbroker.shake.mishaps.inputs import InputMishap, write_transaction
 class AbortedInput(InputMishap):
     WHY = "A topic has such records whenever a transactional producer aborts and retries."
     REMEDY = (
-        "Set isolation.level=read_committed in the consumer, and do not expect consecutive offsets. Leave this mishap "
+        "Set isolation.level=read_committed in the consumer, and do not expect consecutive offsets. With kafka-go's "
+        "Reader, that setting does not hide aborted records, so use another client. Leave this mishap "
         "out if no transactional producer writes the topic."
     )
     _topic: str | None = None

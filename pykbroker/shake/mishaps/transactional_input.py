@@ -27,10 +27,14 @@ class TransactionalInput(InputMishap):
 
     KEYS = (ApiKey.PRODUCE, ApiKey.LIST_OFFSETS)
     OPTIONS = ("topic", "nth")
-    WHY = "Each transaction ends with a marker, which takes an offset and is never passed to the application."
+    WHY = (
+        "Each transaction ends with a marker, which takes an offset. Most clients hide it from the application, but "
+        "kafka-go's Reader passes it on as a record."
+    )
     REMEDY = (
         "Do not wait for a record at the last offset, and do not count records by their offsets. Compare the "
-        "consumer's position with the end offset instead."
+        "consumer's position with the end offset instead. Leave this mishap out if no transactional producer writes "
+        "the topic."
     )
     MISSED = "that record was not written to the topic"
     _topic: str | None = None

@@ -26,6 +26,7 @@ class Command:
 
     def __init__(self, url: str, number: int, unattended: foreground.Unattended | None) -> None:
         self._url, self.number, self.unattended, self.code = url, number, unattended, 0
+        self.has_timed_out = False
 
     def call(self, method: str, path: str, **arguments):
         request = Request(self._url + path, json.dumps(arguments).encode(), {"Content-Type": "application/json"})
@@ -64,7 +65,7 @@ def run(monkeypatch, capsys):
 
         def start(_command, environ, _on_start, unattended) -> foreground.Exit:
             script(command := Command(environ["PYKBROKER_HTTP_URL"], next(numbers), unattended))
-            return foreground.Exit(command.code, False, False)
+            return foreground.Exit(command.code, False, command.has_timed_out)
 
         monkeypatch.setattr(foreground, "run", start)
         monkeypatch.setattr(foreground, "find_program", str)

@@ -1,6 +1,7 @@
 """Sorts the kits of one run by the test that they are named after, and keeps the results that the tests report."""
 
 import threading
+from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from time import monotonic
@@ -43,13 +44,34 @@ class RunKits(Generic[K]):
         self._owners: dict[ThreadLink, Named[K]] = {}
         self._lock = threading.Lock()
         self._failure: BrokerFailure | None = None
-        self._began_at = self._active_at = monotonic()
+        self._began_at = self._active_at = self._last_event_at = monotonic()
         self.named: dict[str, Named[K]] = {}
 
     @property
     def active_age(self) -> float:
         """The run's age when a named kit last started or ended, or got a result, in seconds."""
         return self._active_at - self._began_at
+
+    @property
+    def last_event_age(self) -> float:
+        """Like `active_age`, but however many events a name has had."""
+        return max(self._last_event_at - self._began_at, 0)
+
+    @property
+    def events(self) -> Counter[str]:
+        """How many starts, results and ends the kits of each name have had."""
+        with self._lock:
+            return Counter({name: each.events for name, each in self.named.items()})
+
+    @property
+    def has_failed_test(self) -> bool:
+        with self._lock:
+            return any(result.outcome == "failed" for each in self.named.values() for result in each.results)
+
+    @property
+    def have_all_ended(self) -> bool:
+        """Whether there were named kits, and none of them is running."""
+        return bool(self.named) and not self._owners
 
     def observers(self) -> Iterator[K]:
         with self._lock:
@@ -88,11 +110,12 @@ class RunKits(Generic[K]):
         self._note_progress(owner)
 
     def ending(self, link: ThreadLink) -> None:
-        owner = self._owners.pop(link, None)
+        owner = self._owners.get(link)
         if kits := owner.kits if owner else self.unnamed:
             kits.ending(link)
         if owner:
             self._note_progress(owner)
+            self._owners.pop(link, None)  # only now, because the command waits while its clients settle
 
     def finish(self) -> None:
         """Reads the kits that remain. Raises BrokerFailure if a broker of any kit has crashed."""
@@ -103,5 +126,6 @@ class RunKits(Generic[K]):
 
     def _note_progress(self, owner: Named[K]) -> None:
         owner.events += 1
+        self._last_event_at = monotonic()
         if owner.events <= _MAX_EVENTS:
-            self._active_at = monotonic()
+            self._active_at = self._last_event_at

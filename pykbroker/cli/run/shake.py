@@ -1,6 +1,7 @@
 """--shake: runs the command cleanly, and then has its named tests and the rest of it judged under mishaps."""
 
 import os
+from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -9,7 +10,7 @@ from pykbroker.cli.run import printing
 from pykbroker.cli.run.kits import CleanKit, CleanKits, ShakenKits
 from pykbroker.cli.run.named_kits import RunKits
 from pykbroker.cli.run.once import Outcome, Setup, run_once
-from pykbroker.cli.run.shaken_run import Run, run_unattended
+from pykbroker.cli.run.shaken_run import Run, Yardstick, run_unattended
 from pykbroker.cli.run.suite import Suite
 from pykbroker.cli.run.whole_command import WholeCommand
 from pykbroker.shake import report, wording
@@ -20,6 +21,10 @@ from pykbroker.system.exit_codes import BROKEN
 from pykbroker.text.words import count
 
 _LOST_TESTS = "Some tests could not be repeated, so the exit code is not 0."
+_LINGERED = (
+    "pykbroker run: warning: the command did not exit after its tests, so it was ended. The reported results count. "
+    "Close the clients also when a test fails, or use an option such as Jest's --forceExit."
+)
 
 
 class Choices(NamedTuple):
@@ -56,10 +61,10 @@ class _Shaking:
         self._command, self._setup, self._choices = command, setup, choices
         self._program = os.path.basename(command[0])
         self._exceptions = [split_test(entry) for entry in choices.leave_out]
-        self._starts, self._clean_seconds = 1, 0.0
+        self._starts, self._yardstick = 1, Yardstick(0, 0, Counter())
         self._tests: dict[str, Verdict[Any]] = {}
         self._rest: Verdict[Run] | None = Verdict(not_shaken="the shaking was stopped")
-        self._has_lost_tests = False
+        self._has_lost_tests = self._has_lingered = False
 
     def run(self) -> Outcome:
         """Returns the outcome of the clean run. Raises _Stopped."""
@@ -68,7 +73,7 @@ class _Shaking:
         clean = run_once(self._command, self._setup._replace(observer=kits))
         if clean.is_interrupted or clean.broker_failure:
             raise _Stopped(clean)
-        self._clean_seconds = clean.seconds
+        self._yardstick = Yardstick(clean.seconds, kits.last_event_age, kits.events)
         suite = Suite(kits.named, self._launch, is_clean=not clean.exit_code)
         verdicts = suite.judge(Judging(self._choices.is_strict))
         self._tests = {test: printing.naming_failed_tests(test, verdict) for test, verdict in verdicts.items()}
@@ -100,11 +105,14 @@ class _Shaking:
         self._starts += 1
         printing.show_progress(f"kafka-shake: {progress}")
         try:
-            run = run_unattended(self._command, self._setup, kits, self._clean_seconds)
+            run = run_unattended(self._command, self._setup, kits, self._yardstick)
         finally:
             printing.show_progress("")
         if run.outcome.is_interrupted or run.outcome.broker_failure:
             raise _Stopped(run.outcome._replace(diagnoses=None))
+        if run.has_lingered and not self._has_lingered:
+            self._has_lingered = True
+            printing.print_lines([_LINGERED])
         return run
 
     def tallies(self) -> dict[str, report.Tally]:

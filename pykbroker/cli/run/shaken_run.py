@@ -4,6 +4,7 @@ import math
 import os
 import re
 import tempfile
+from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
@@ -24,8 +25,28 @@ _CAUSE_LINES = 40  # more than the advice that Maven and npm print after every f
 _VARYING = re.compile(r"\b[0-9a-f]{6,}\b|0x[0-9a-f]+|\d+(?:\.\d+)+(?::\d+)?|(?<![:\d])\d+|(?<=\d:)\d+", re.IGNORECASE)
 
 
+class Yardstick(NamedTuple):
+    """The clean run: its duration, its age when its last named kit ended, and the events of each name."""
+
+    seconds: float
+    last_event_age: float
+    events: Counter[str]
+
+    def is_complete(self, kits: RunKits[ShakenKits]) -> bool:
+        """Returns whether every expected test has reported and ended its kits. Unnamed kits must have no mishap."""
+        return kits.unnamed is None and kits.have_all_ended and kits.events >= self.events
+
+    def exit_age(self, kits: RunKits[ShakenKits]) -> float:
+        """Returns the age by which a complete run should exit. A test that fails early does not speed up the others."""
+        rest = max(self.seconds - self.last_event_age, 0)
+        return max(kits.last_event_age, self.last_event_age) + stuck_after(rest)
+
+
 class Run(NamedTuple):
-    """`stuck` says why the command was ended before its time limit. `output` is the end of `whole_output`."""
+    """`stuck` says why the command was ended before its time limit. `output` is the end of `whole_output`.
+
+    `has_lingered`: it was ended after its tests, or after a failed one, while no named kit was running.
+    """
 
     outcome: Outcome
     state: MishapState | None = None
@@ -33,6 +54,7 @@ class Run(NamedTuple):
     output: str = ""
     stuck: str | None = None
     whole_output: str = ""
+    has_lingered: bool = False
 
     @property
     def passed(self) -> bool:
@@ -56,6 +78,8 @@ class Run(NamedTuple):
         if not self.outcome.has_timed_out:
             return f"exited with code {self.outcome.exit_code}"
         reason = f"no client made progress: {self.stuck.rstrip('.')}" if self.stuck else "it reached its time limit"
+        if self.has_lingered:
+            reason = "it did not exit after its tests"
         return f"was ended after {duration(self.outcome.seconds)}, because {reason}"
 
     def seen_by(self, kit: ShakenKit | None) -> "Run":
@@ -72,7 +96,7 @@ def without_varying(text: str) -> str:
     return _VARYING.sub("#", text)
 
 
-def run_unattended(command: Sequence[str], setup: Setup, kits: RunKits[ShakenKits], clean_seconds: float) -> Run:
+def run_unattended(command: Sequence[str], setup: Setup, kits: RunKits[ShakenKits], clean: Yardstick) -> Run:
     """Runs the command without input, keeps its output instead of showing it, and ends it if it hangs.
 
     The limits count from the last start or end of a named test, so that the delays of many mishaps may add up.
@@ -81,17 +105,20 @@ def run_unattended(command: Sequence[str], setup: Setup, kits: RunKits[ShakenKit
 
     def must_end(age: float) -> bool:
         nonlocal stuck
+        if clean.is_complete(kits) and age > clean.exit_age(kits):
+            return True
         observers, seconds = list(kits.observers()), age - kits.active_age
         delay = max((each.delay for each in observers), default=0)
-        if seconds > stuck_after(clean_seconds) + delay:
+        if seconds > stuck_after(clean.seconds) + delay:
             reasons = [reason for each in observers for reason in each.why_stuck()]
             stuck = reasons[-1] if reasons and all(reasons) else None
-        return stuck is not None or (math.isinf(limit) and seconds > time_limit(clean_seconds) + delay)
+        return stuck is not None or (math.isinf(limit) and seconds > time_limit(clean.seconds) + delay)
 
-    limit = time_limit(clean_seconds) if kits.unnamed else math.inf
+    limit = time_limit(clean.seconds) if kits.unnamed else math.inf
     with tempfile.TemporaryFile() as output:
         outcome = run_once(command, setup._replace(observer=kits), Unattended(output, limit, must_end))
         output.seek(max(output.seek(0, os.SEEK_END) - _MAX_SEARCHED_BYTES, 0))
         data = output.read()
     tail, whole = (part.decode(errors="replace") for part in (data[-MAX_OUTPUT_BYTES:], data))
-    return Run(outcome, output=tail, stuck=stuck, whole_output=whole)
+    is_over = clean.is_complete(kits) or (kits.have_all_ended and kits.has_failed_test)
+    return Run(outcome, output=tail, stuck=stuck, whole_output=whole, has_lingered=outcome.has_timed_out and is_over)

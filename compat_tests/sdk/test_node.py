@@ -132,7 +132,11 @@ def test_manual_page_works(linked: Project, tools: Path) -> None:
     (linked.folder / "node_modules").rename(linked.folder.parent / "node_modules")
     (linked.folder.parent / "node_modules" / ".bin").symlink_to(tools / "node_modules" / ".bin")
     linked.follow("javascript")
-    assert not (linked.folder / "node_modules" / "pykbroker").is_symlink()
+    linked.clone.rename(linked.clone.with_name("gone"))  # as on a colleague's machine
+    for command in ("ci", "install"):
+        linked.run("npm", command, "--offline", "--no-audit")
+        assert not (linked.folder / "node_modules" / "pykbroker").is_symlink()
+        assert (linked.folder / "node_modules" / "pykbroker" / "index.js").exists()
 
 
 @pytest.mark.parametrize(
@@ -174,14 +178,26 @@ def test_each_test_reports_its_real_outcome(
     ],
     ids=["vitest", "jest", "node"],
 )
-def test_concurrent_tests_get_an_error(
+def test_only_concurrent_tests_get_an_error(
     linked: Project, server: FakeServer, command: tuple[str, ...], tests: str
 ) -> None:
     imports = 'const { describe, test } = require("node:test");' if command == NODE_TEST else ""
     start = 'const kafka = require("pykbroker").useKafka(); const use = () => kafka.topics();'
-    linked.write("both.test.js", imports + start + tests)
-    assert "cannot tell concurrent tests apart" in linked.run(*command, expect=1, cwd=None, **server.variables)
-    assert "passed" not in [result["outcome"] for result in server.results]
+    linked.write("both.test.js", f'{imports}{start} test("before", use); {tests} test("after", use);')
+    output = linked.run(*command, expect=1, cwd=None, **server.variables)
+    assert "cannot tell concurrent tests apart" in output
+    assert re.search(r"2 failed\W+2 passed|pass 2\n. fail 2", output)
+    passed = [result["test"] for result in server.results if result["outcome"] == "passed"]
+    assert passed == ["both.test.js > before", "both.test.js > after"]
+
+
+def test_kit_of_a_global_setup_is_named_after_its_file(linked: Project, server: FakeServer) -> None:
+    setup = 'import { startKafka } from "pykbroker"; export default async () => (await startKafka()).close;'
+    linked.write("set up (1)/kafka.mjs", setup)
+    linked.write("vitest.config.mjs", 'export default { test: { globalSetup: "set up (1)/kafka.mjs" } };')
+    linked.write("empty.test.js", 'test("empty", () => {});')
+    linked.run(*VITEST, "--globals", "--pool=threads", expect=0, cwd=None, **server.variables)
+    assert list(server.names.values()) == ["set up (1)/kafka.mjs"]
 
 
 @pytest.mark.program("ps")

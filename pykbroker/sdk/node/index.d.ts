@@ -36,9 +36,11 @@ export interface TopicOptions {
 
 export interface ProduceOptions {
   key?: unknown;
-  headers?: Readonly<Record<string, unknown>> | readonly (readonly [string, unknown])[];
+  /** An array as a value gives one header for each item. */
+  headers?: Readonly<Record<string, unknown>> | Iterable<readonly [string, unknown]>;
   partition?: number;
-  timestamp?: number;
+  /** A Date, or milliseconds since 1970. */
+  timestamp?: Date | number | bigint | string;
   partitioner?: "java" | "librdkafka";
   /** The subject whose latest version encodes the value. */
   schema?: string;
@@ -66,7 +68,10 @@ export interface Kit {
   topics(): Promise<string[]>;
   /** Writes one record: bytes unchanged, a string as UTF-8, null as a tombstone, and any other value as JSON. */
   produce(topic: string, value: unknown, options?: ProduceOptions): Promise<KafkaRecord>;
-  /** Returns the topic's records. Those of open and aborted transactions are left out unless `committed` is false. */
+  /**
+   * Returns the topic's records, or none if it does not exist.
+   * Those of open and aborted transactions are left out unless `committed` is false.
+   */
   records(topic: string, options?: { partition?: number; committed?: boolean }): Promise<KafkaRecord[]>;
   /** Waits until the topic has at least `count` records (default: 1), and returns all of them. */
   waitForRecords(topic: string, count?: number, options?: WaitOptions): Promise<KafkaRecord[]>;

@@ -10,22 +10,41 @@ const BIGINT = `bigint-${randomUUID()}:`;
 const MARKED_BIGINT = new RegExp(`"${BIGINT}(-?\\d+)"`, "g");
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
-function replace(name, value) {
-  const original = this[name]; // `value` is the result of toJSON(), which turns a Buffer into a list
-  if (ArrayBuffer.isView(original)) {
-    return { base64: Buffer.from(original.buffer, original.byteOffset, original.byteLength).toString("base64") };
-  }
-  if (types.isAnyArrayBuffer(value)) return { base64: Buffer.from(value).toString("base64") };
+const isBytes = (value) => ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value);
+
+function reject(name, problem) {
+  throw new TypeError(`pykbroker: "${name || "value"}" is ${problem}, which JSON cannot hold`);
+}
+
+/** Returns the value in a form of which JSON.stringify() loses nothing, or throws. Does not look at its members. */
+function toPlain(name, value) {
+  if (types.isBoxedPrimitive(value)) return toPlain(name, value.valueOf());
   if (typeof value === "bigint") return BIGINT + value;
-  if (types.isMap(value)) return Object.fromEntries(value);
-  if (types.isSet(value)) return [...value];
-  if (typeof value === "function" || types.isPromise(value) || types.isRegExp(value)) {
-    throw new TypeError(`pykbroker: "${name}" is a function, a promise or a RegExp, which JSON cannot hold`);
+  if (typeof value === "function" || typeof value === "symbol") reject(name, `a ${typeof value}`);
+  if (typeof value === "number" && !Number.isFinite(value)) reject(name, value);
+  if (typeof value !== "object" || value === null) return value;
+  if (isBytes(value)) {
+    const bytes = value.buffer ? Buffer.from(value.buffer, value.byteOffset, value.byteLength) : Buffer.from(value);
+    return { base64: bytes.toString("base64") };
   }
-  if (typeof value === "number" && !Number.isFinite(value)) {
-    throw new TypeError(`pykbroker: "${name}" is ${value}, which JSON cannot hold`);
+  if (types.isMap(value)) {
+    const object = Object.fromEntries(value);
+    const hasNames = [...value.keys()].every((key) => ["string", "number", "bigint"].includes(typeof key));
+    return hasNames && Object.keys(object).length === value.size ? object : reject(name, "a Map with such keys");
   }
-  return value;
+  if (types.isSet(value) || Array.isArray(value)) {
+    const list = Array.isArray(value) ? value : [...value];
+    return list.includes(undefined) ? reject(name, "a list that contains undefined") : list;
+  }
+  const kind = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  const hidesContent = kind !== "Object" && Object.keys(value).length === 0; // such as a RegExp, a Blob or an iterator
+  return hidesContent || types.isNativeError(value) || types.isPromise(value) ? reject(name, `of type ${kind}`) : value;
+}
+
+function replace(name, value) {
+  const original = this[name]; // `value` is the result of toJSON(): a list for a Buffer, and null for an invalid Date
+  if (types.isDate(original) && value === null) reject(name, "an invalid Date");
+  return toPlain(name, isBytes(original) ? original : value);
 }
 
 function stringify(value) {
@@ -41,9 +60,4 @@ function parse(text) {
   );
 }
 
-/** Converts a key, a value or a header's value from its form in the HTTP API. */
-function toBytes(field) {
-  return field === null || typeof field === "string" ? field : Buffer.from(field.base64, "base64");
-}
-
-module.exports = { parse, stringify, toBytes };
+module.exports = { isBytes, parse, stringify, toPlain };

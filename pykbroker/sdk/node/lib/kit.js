@@ -1,38 +1,36 @@
 "use strict";
 // A kit's methods, each of which is one call of the HTTP API.
 
-const path = require("node:path");
-const { toBytes } = require("./json.js");
-const { findRunner } = require("./runners/index.js");
+const { inspect } = require("node:util");
+const { toPlain } = require("./json.js");
+const { toProduced, toRecord } = require("./records.js");
 const { INSTALL, findServer, request } = require("./server.js");
+const { userFile } = require("./user-file.js");
 
-const camelCase = (name) => name.replace(/_([a-z])/g, (_, letter) => letter.toUpperCase());
 const snakeCase = (name) => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
-/** Converts options to the API's arguments. The broker rejects unknown names. */
-function toArguments(options = {}) {
-  if (typeof options !== "object" || options === null || Array.isArray(options)) {
-    throw new TypeError(`pykbroker: the options must be an object, not ${JSON.stringify(options)}`);
-  }
-  if ("timeout" in options) throw new TypeError("pykbroker: write timeoutMs, in milliseconds, instead of timeout");
-  const convert = ([name, value]) =>
-    name === "timeoutMs" ? ["timeout", value === undefined ? value : value / 1000] : [snakeCase(name), value];
-  return Object.fromEntries(Object.entries(options).map(convert));
+function toSeconds(timeoutMs) {
+  if (Number.isFinite(timeoutMs)) return timeoutMs / 1000;
+  throw new TypeError(`pykbroker: timeoutMs must be a finite number, not ${inspect(timeoutMs)}`);
 }
 
-function toRecord(fields) {
-  return {
-    ...Object.fromEntries(Object.entries(fields).map(([name, value]) => [camelCase(name), value])),
-    key: toBytes(fields.key),
-    value: toBytes(fields.value),
-    headers: fields.headers.map(([name, value]) => [name, toBytes(value)]),
-  };
+/** Converts options to the API's arguments, and adds them to `args`. The broker rejects unknown names. */
+function toArguments(args, options = {}) {
+  if (typeof options !== "object" || options === null || options[Symbol.iterator]) {
+    throw new TypeError(`pykbroker: the options must be an object, not ${inspect(options)}`);
+  }
+  if ("timeout" in options) throw new TypeError("pykbroker: write timeoutMs, in milliseconds, instead of timeout");
+  const given = Object.entries(toPlain("options", options)).filter(([, value]) => value !== undefined);
+  const [repeated] = given.find(([name]) => args[name] !== undefined) ?? [];
+  if (repeated) throw new TypeError(`pykbroker: "${repeated}" is not an option here`);
+  const convert = ([name, value]) => (name === "timeoutMs" ? ["timeout", toSeconds(value)] : [snakeCase(name), value]);
+  return { ...args, ...Object.fromEntries(given.map(convert)) };
 }
 
 /** Returns a kit's public properties and methods. Each use calls `current` for the result of createKit(). */
 function publicKit(current) {
   const call = async (operation, args) => current().call(operation, args);
-  const callWith = async (operation, args, options) => call(operation, { ...args, ...toArguments(options) });
+  const callWith = async (operation, args, options) => call(operation, toArguments(args, options));
   return {
     get bootstrapServers() {
       return current().bootstrapServers;
@@ -46,10 +44,8 @@ function publicKit(current) {
     call,
     createTopic: (name, options) => callWith("create_topic", { name }, options),
     topics: () => call("topics"),
-    async produce(topic, value, options) {
-      if (value === undefined) throw new TypeError("pykbroker: the value is undefined. For a tombstone, pass null");
-      return toRecord(await callWith("produce", { topic, value }, options));
-    },
+    produce: async (topic, value, options) =>
+      toRecord(await call("produce", toProduced(toArguments({ topic, value }, options)))),
     records: async (topic, options) => (await callWith("records", { topic }, options)).map(toRecord),
     waitForRecords: async (topic, count, options) =>
       (await callWith("wait_for_records", { topic, count }, options)).map(toRecord),
@@ -61,9 +57,8 @@ function publicKit(current) {
 
 /** Creates a kit, named after the running file and `names`, so that shaking recognizes it in each run. */
 async function createKit(options, names = []) {
-  const file = path.relative(process.cwd(), findRunner().file() ?? "node").replaceAll(path.sep, "/");
-  const test = [file, ...names].join(" > ").toWellFormed();
-  const args = { ...toArguments(options), test };
+  const test = [userFile(), ...names].join(" > ").toWellFormed();
+  const args = toArguments({ test }, options);
   const server = await findServer();
   const kit = await request(server, "POST", "/api/kits", args).catch((error) => {
     const isTooOld = error.status === 400 && error.message.includes("has no 'test'");

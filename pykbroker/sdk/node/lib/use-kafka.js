@@ -17,30 +17,24 @@ const NO_TEST =
 /** The kit of the running test. */
 class CurrentKit {
   hookTimeoutMs = HOOK_TIMEOUT_MS;
+  /** Returns whether the caller may be a concurrent test. Each runner sets it. */
+  isConcurrent = () => false;
   #options;
   #kit;
   #isTestRunning = false;
-  #isConcurrent = false;
 
   constructor(options) {
     this.#options = options;
   }
 
   get() {
-    if (this.#isConcurrent) throw new Error(CONCURRENT);
+    if (this.isConcurrent()) throw new Error(CONCURRENT);
     if (!this.#kit || !this.#isTestRunning) throw new Error(NO_TEST);
     return this.#kit;
   }
 
-  /** Throws, and makes each later use throw, because the kit could be that of another test. */
-  rejectConcurrency() {
-    this.#isConcurrent = true;
-    throw new Error(CONCURRENT);
-  }
-
   /** Starts the kit of a test. `names` are those of the test's suites and its own. */
   async start(names) {
-    if (this.#isConcurrent || this.#isTestRunning) this.rejectConcurrency();
     this.#isTestRunning = true;
     this.#kit = await createKit(this.#options, names);
   }

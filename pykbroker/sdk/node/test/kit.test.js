@@ -46,6 +46,30 @@ describe("a kit", () => {
     assert.deepEqual([record.decoded, record.decodedKey], [id, 7]);
   });
 
+  test("writes any other value as JSON", async () => {
+    for (const [value, text] of [
+      [{ base64: "aGk=" }, '{"base64":"aGk="}'],
+      [new Date(0), '"1970-01-01T00:00:00.000Z"'],
+      [new Map([[1, new Set([2n])]]), '{"1":[2]}'],
+      [{ absent: undefined, bytes: Buffer.from("hi") }, '{"bytes":{"base64":"aGk="}}'],
+      [false, "false"],
+    ]) {
+      const record = await kafka.produce("orders", value, { key: value, headers: { a: value } });
+      assert.deepEqual([record.value, record.key, record.headers], [text, text, [["a", text]]]);
+    }
+  });
+
+  test("takes headers and timestamps as KafkaJS has them", async () => {
+    const object = { a: ["x", Buffer.from("y")], absent: undefined, b: null };
+    for (const headers of [object, Object.entries(object), new Map(Object.entries(object))]) {
+      const record = await kafka.produce("orders", "tea", { headers });
+      assert.equal(JSON.stringify(record.headers), '[["a","x"],["a","y"],["b",null]]');
+    }
+    for (const timestamp of [1500, 1500n, "1500", new Date(1500)]) {
+      assert.equal((await kafka.produce("orders", "tea", { timestamp })).timestamp, 1500);
+    }
+  });
+
   test("takes timeouts in milliseconds, and rejects with the broker's message", async () => {
     await kafka.produce("orders", "tea");
     await assert.rejects(kafka.waitForRecords("orders", 2, { timeoutMs: 10 }), /0\.01 s/);
@@ -60,6 +84,19 @@ describe("a kit", () => {
     await assert.rejects(kafka.produce("orders"), /undefined/);
     await assert.rejects(kafka.produce("orders", { price: NaN }), /"price" is NaN/);
     await assert.rejects(kafka.produce("orders", "tea", { kye: "a" }), /kye/);
+    await assert.rejects(kafka.produce("orders", "tea", { value: "coffee" }), /"value" is not an option/);
+    await assert.rejects(kafka.waitForRecords("orders", 1, { timeoutMs: null }), /timeoutMs/);
+    const lossy = [new Date("oops"), [undefined], Symbol(), new Error("a"), new Map([[{}, 1]]), new Blob(["a"]), /a/];
+    for (const item of [...lossy, Promise.resolve(), [1].values(), Object(NaN)]) {
+      await assert.rejects(kafka.produce("orders", { item }), /"item" is .* JSON cannot hold/);
+    }
+    for (const timestamp of [new Date("oops"), NaN, 1.5, "", "2024-01-01"]) {
+      await assert.rejects(kafka.produce("orders", "tea", { timestamp }), /timestamp must be/);
+    }
+    for (const headers of [5, "ab", ["ab"], [{ a: "x" }], Promise.resolve({})]) {
+      await assert.rejects(kafka.produce("orders", "tea", { headers }), /headers/);
+    }
+    assert.deepEqual(await kafka.records("orders"), []);
   });
 });
 

@@ -21,6 +21,9 @@ function addHooks(current) {
   const { after, beforeEach } = require("node:test");
   const hookOptions = { timeout: current.hookTimeoutMs };
   let latest;
+  let concurrent = [];
+  // A test's signal fires after its last hook.
+  current.isConcurrent = () => (concurrent = concurrent.filter(({ signal }) => !signal.aborted)).length > 0;
 
   async function finish(test) {
     if (!test?.awaitsOutcome) return current.delete();
@@ -33,13 +36,15 @@ function addHooks(current) {
     const previous = latest;
     if (previous && !previous.hasEnded) {
       if (context.fullName.startsWith(`${previous.context.fullName} > `)) return; // a subtest shares its parent's kit
-      current.rejectConcurrency();
+      concurrent.push(previous.context, context);
+      return;
     }
+    if (current.isConcurrent()) return void concurrent.push(context);
     const test = (latest = { context, hasEnded: false, awaitsOutcome: false, isSkipped: false });
     watchForSkip(context, () => (test.isSkipped = true));
     context.after(async () => {
       test.hasEnded = true;
-      context.signal.addEventListener("abort", () => current.hide()); // the signal fires after the test's last hook
+      context.signal.addEventListener("abort", () => current.hide());
       if (context.passed || test.isSkipped) {
         await current.checkBrokers(); // a crash must fail this test, and not the next one
         test.awaitsOutcome = true;

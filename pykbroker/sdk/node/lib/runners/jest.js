@@ -1,6 +1,8 @@
 "use strict";
 // Jest passes no outcome to its hooks, so this file reads the state of jest-circus, which is Jest's default runner.
 
+const { AsyncLocalStorage } = require("node:async_hooks");
+
 function findState() {
   const symbol = Object.getOwnPropertySymbols(globalThis).find((key) => key.description === "JEST_STATE_SYMBOL");
   return symbol && globalThis[symbol];
@@ -12,7 +14,15 @@ const findJest = () => require("@jest/globals"); // Jest provides this name to e
 
 const file = () => findJest().expect.getState().testPath;
 
-const isConcurrent = (entry) => entry.mode !== "skip" && (entry.concurrent || entry.children?.some(isConcurrent));
+const concurrentTests = (entry) => entry.children?.flatMap(concurrentTests) ?? (entry.concurrent ? [entry] : []);
+
+/** Concurrent tests run no hooks, and Jest 29 runs them beside the others, so only the async context shows them. */
+function markConcurrentTests(root, current) {
+  const storage = new AsyncLocalStorage();
+  current.isConcurrent = () => storage.getStore() === true;
+  const apply = (...call) => storage.run(true, () => Reflect.apply(...call));
+  for (const test of concurrentTests(root)) test.fn = new Proxy(test.fn, { apply });
+}
 
 /** Returns the test's errors, including those of snapshots and assertion counts, which Jest adds after the hooks. */
 function errorsOf(test, expectState) {
@@ -38,7 +48,6 @@ function addHooks(current) {
 
   afterEach(async () => {
     const test = state.currentlyRunningTest;
-    if (!test) return; // a concurrent test of another block, which has no kit
     const errors = errorsOf(test, expect.getState());
     await current.finish(errors.length > 0 ? "failed" : "passed", errors, (message) => {
       test.errors.push(Object.assign(new Error(message), { stack: message }));
@@ -47,10 +56,11 @@ function addHooks(current) {
 
   // The user's afterEach hooks need the kit and can fail the test, so this one is moved to the end of the file's hooks.
   const finish = block.hooks.pop();
-  beforeAll(() => {
-    if (block.children.some(isConcurrent)) current.rejectConcurrency();
-    state.rootDescribeBlock.hooks.push(finish);
-  });
+  beforeAll(() => void state.rootDescribeBlock.hooks.push(finish));
+
+  // Jest 29 starts all concurrent tests right after the file's beforeAll hooks.
+  beforeAll(() => markConcurrentTests(state.rootDescribeBlock, current));
+  state.rootDescribeBlock.hooks.push(block.hooks.pop());
 }
 
 module.exports = { addHooks, file, isRunning };

@@ -13,10 +13,18 @@ function outcomeOf({ result, fails }) {
 }
 
 function addHooks(current) {
+  const running = new Set();
+  const concurrent = new Set();
+  current.isConcurrent = () => concurrent.size > 0;
+
   findVitest().beforeEach(async ({ task, onTestFinished }) => {
+    // The sequential tests of two concurrent suites overlap too.
+    const isConcurrent = task.concurrent || running.size > 0;
+    running.add(task);
+    onTestFinished(() => [running, concurrent].forEach((tasks) => tasks.delete(task)));
+    if (isConcurrent) return running.forEach((each) => concurrent.add(each));
     const names = [];
     for (let level = task; level && level !== task.file; level = level.suite) names.unshift(level.name);
-    if (task.concurrent) current.rejectConcurrency();
     const earlierErrors = task.result.errors?.length ?? 0; // of the attempts before a retry
     // These callbacks run after all afterEach hooks, and the first to be added runs last.
     onTestFinished(() => {

@@ -78,6 +78,9 @@ func encodable(name string, value any, entry converter) (result any, err error) 
 		if !strings.HasSuffix(name, "timestamp") {
 			return nil, errors.New("only a timestamp can be a time.Time")
 		}
+		if typed.IsZero() { // Clients take it for the current time.
+			return nil, errors.New("the time is not set")
+		}
 		return typed.UnixMilli(), nil
 	case *time.Time: // is a json.Marshaler, but is followed like other pointers
 	case json.Marshaler, json.Number:

@@ -140,6 +140,7 @@ func TestArgumentsThatWouldBeMisreadAreRejected(t *testing.T) {
 		"retention.bytes: the name has no unit": {"settings": args{"retention.bytes": time.Hour}},
 		"timestamp: the name has no unit":       {"timestamp": time.Hour},
 		"flush.ms: 1.5ms is not":                {"settings": args{"flush.ms": 1500 * time.Microsecond}},
+		"timestamp: the time is not set":        {"timestamp": time.Time{}},
 		"timeout: only a timestamp":             {"timeout": time.Now()},
 		"records: use pykbroker.Args":           {"records": []struct{ Value []byte }{{}}},
 		"value: json: unsupported type":         {"value": func() {}},

@@ -69,7 +69,7 @@ def summary(tallies: Mapping[str, Tally], *, is_verbose: bool) -> list[str]:
         for test, tally in tallies.items():
             for line in _omissions(tally):
                 tests_by_line.setdefault(line, []).append(test)
-        lines += [f"{_some(tests)}: {line}" for line, tests in tests_by_line.items()]
+        lines += [f"{some_tests(tests)}: {line}" for line, tests in tests_by_line.items()]
     if is_nothing_shaken(tallies):
         lines.append(NOTHING_SHAKEN)
     return [*lines, _summary_line(list(tallies.values()), is_verbose)]
@@ -131,7 +131,7 @@ def _omissions(tally: Tally) -> list[str]:
     return [*([f"not shaken: {tally.not_shaken}"] if tally.not_shaken else []), *tally.left_out]
 
 
-def _some(tests: list[str]) -> str:
+def some_tests(tests: list[str]) -> str:
     return ", ".join(tests) if len(tests) <= _MAX_NAMED_TESTS else f"{tests[0]} and {len(tests) - 1:,} other tests"
 
 

@@ -99,7 +99,9 @@ def test_the_others_are_shaken_if_a_test_fails_anyway_and_a_shared_kit_names_its
     code, errors = run(script, *ONE_MISHAP)
     assert code == 1
     assert "  It failed bad.\n" in errors
-    assert "Shared: left out hopeless, because it does not pass on a healthy Kafka" in errors
+    assert "____ bad (on the shared kit Shared) ____\n" in errors
+    assert "\nbad (on the shared kit Shared): broke under write-unconfirmed" in errors
+    assert "Shared): left out hopeless, because it does not pass on a healthy Kafka" in errors
     assert "off: not shaken: it was skipped\nred: not shaken: it does not pass on a healthy Kafka" in errors
     assert "3 tests, 7 runs, 1 broke" in errors
 
@@ -139,7 +141,8 @@ def test_a_name_with_a_random_part_is_shaken_and_replayed(run):
     assert "1 test, 5 runs, 1 broke" in run(script, *ONE_MISHAP)[1]
     assert "Failed under this mishap" in run(script, "--mishap", "write-unconfirmed test=Order@77777")[1]
     code, errors = run(script, "--mishap", "write-unconfirmed test=Older@1b6d3580")
-    assert (code, errors.endswith("no kit has this name. Did you mean 'Order@1b6d3580'?\n")) == (1, True)
+    assert (code, "no kit has this name. Did you mean 'Order@1b6d3580'?" in errors) == (1, True)
+    assert "The command created 'Order@1b6d3580'. A shared kit may be named after" in errors
 
 
 @pytest.mark.slow

@@ -7,11 +7,12 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
+from pykbroker.cli.run.matching import mask_of
 from pykbroker.cli.run.reported import Reported
 from pykbroker.cli.run.shaken_run import Run
 from pykbroker.shake import report
 from pykbroker.shake.target import with_test
-from pykbroker.shake.verdict import Verdict
+from pykbroker.shake.verdict import Finding, Verdict
 from pykbroker.system.terminal import enable_ansi_escapes
 from pykbroker.text.escaping import one_line
 from pykbroker.text.words import listed
@@ -23,7 +24,7 @@ def print_failures(program: str, verdict: Verdict[Any], test: str | None = None)
         run, lines, names = finding.run, list(finding.lines), verdict.names_to_accept(finding)
         is_explained = run.passed or (finding.same_as is not None and finding.same_as.test == (test or program))
         if test:
-            print_lines([f"____ {test} ____"])
+            print_lines([f"____ {title_of(test, [finding])} ____"])
             names = [_quoted(with_test(name, test)) for name in names]
         if not is_explained and isinstance(run, Run) and run.output.strip():
             print(f"The output under the mishap:\n{run.output.rstrip()}", file=sys.stderr)
@@ -32,6 +33,15 @@ def print_failures(program: str, verdict: Verdict[Any], test: str | None = None)
         if names:
             lines.append("To accept it:  " + " ".join(f"--shake-except {name}" for name in names))
         print_lines([*lines, *([] if is_explained else _evidence(program, run)), ""])
+
+
+def title_of(kit: str, failures: Iterable[Finding[Any]]) -> str:
+    """Leads with the failed tests, because a shared kit may be named after a correct one."""
+    runs = (finding.run for finding in failures if isinstance(finding.run, Reported))
+    failed = list(dict.fromkeys(test for run in runs for test in run.failures))
+    if not failed or kit in failed or list(map(mask_of, failed)) == [mask_of(kit)]:
+        return kit
+    return f"{report.some_tests(failed)} (on the shared kit {kit})"
 
 
 def _evidence(program: str, run: Run | Reported) -> list[str]:

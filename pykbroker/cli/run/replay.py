@@ -21,6 +21,8 @@ from pykbroker.text.escaping import one_line
 from pykbroker.text.near_names import most_similar
 from pykbroker.text.words import count
 
+_MAX_LISTED_KITS = 5
+
 
 def replay(command: Sequence[str], setup: Setup, text: str, choices: Choices) -> tuple[Outcome, int]:
     """Runs the command under one mishap. Returns the outcome, and the exit code to use if the command's own is 0."""
@@ -85,8 +87,7 @@ class _Replay:
             run = self._run(kits := RunKits(None, observer_for, rename))
         start = start_of(run, kits.named, lambda _: Expected([]))
         if (seen := start.tests.get(test)) is None:
-            similar = most_similar(test, kits.named)
-            self.hint = f" Did you mean {similar!r}?" if similar else ""
+            self.hint = _other_kits(test, list(kits.named))
             return run.outcome, Verdict(not_shaken="The mishap was not reached, because no kit has this name.")
         is_told = seen.status == "failed" or (seen.status == "passed" and start.has_failed_test)
         return run.outcome, self._verdict(seen.reported if is_told else seen.by_exit_code)
@@ -105,6 +106,18 @@ class _Replay:
             lines = wording.damaged(run.damage, run.state)
             verdict.findings.append(Finding("failure" if self._is_strict else "warning", self._text, lines, run))
         return verdict
+
+
+def _other_kits(test: str, names: list[str]) -> str:
+    if not names:
+        return " The command created no kit that is named after a test."
+    similar = most_similar(test, names)
+    more = f" and {len(names) - _MAX_LISTED_KITS:,} more" if len(names) > _MAX_LISTED_KITS else ""
+    return (
+        (f" Did you mean {similar!r}?" if similar else "")
+        + f" The command created {', '.join(map(repr, names[:_MAX_LISTED_KITS]))}{more}."
+        " A shared kit may be named after the first class that uses it, so run the same tests as when shaking."
+    )
 
 
 def _say(message: str) -> None:

@@ -129,7 +129,9 @@ class _Shaking:
         if self._rest:
             printing.print_failures(self._program, self._rest)
         tallies = self.tallies()
-        *lines, last = report.summary(tallies, is_verbose=True)
+        titles = {test: printing.title_of(test, verdict.failures) for test, verdict in self._tests.items()}
+        titled = {titles.get(test, test): tally for test, tally in tallies.items()}
+        *lines, last = report.summary(titled, is_verbose=True)
         unknown = sorted({test for _, test in self._exceptions if test} - self._tests.keys())
         lines += [f"pykbroker run: warning: --shake-except names {test}, but no kit has that name" for test in unknown]
         if self._has_lost_tests:

@@ -1,7 +1,7 @@
 """Shakes a command as one test: its own broker and the kits without a name, judged by the exit code."""
 
-import os
 from collections.abc import Callable, Sequence
+from pathlib import Path
 
 from pykbroker.cli.run import matching
 from pykbroker.cli.run.kits import CleanKit, ShakenKit, ShakenKits
@@ -18,6 +18,8 @@ MAX_SHAKEN_KITS = 8  # each mishap of each kit costs a run of the whole command
 _ATTEMPTS = 3  # for a mishap that has hit the kit of another test
 _DECOY = "write-unconfirmed topic=pykbroker.unused"
 _INVISIBLE = "a broker that a Python test starts itself is not visible here: shake it with `pytest --kafka-shake`"
+_NOT_PYTHON = {"mvn", "mvnw", "gradle", "gradlew", "java", "go", "node", "npm", "npx", "pnpm", "yarn"}
+_NO_TEST = "check that the tests ran, and that they use a kit or KAFKA_BOOTSTRAP_SERVERS"
 
 
 class WholeCommand:
@@ -38,7 +40,10 @@ class WholeCommand:
                 f"{_brokers(places)}: kits with the same topics and groups ran at the same time, so some may have "
                 "missed a mishap. Give each test names of its own, or run one test at a time"
             )
-        if verdict.not_shaken == NO_CLIENT or any(os.path.basename(word) == "pytest" for word in self._command):
+        programs = [Path(word).stem for word in self._command]
+        if verdict.not_shaken == NO_CLIENT and programs[0] in _NOT_PYTHON:
+            verdict.left_out.append(_NO_TEST)
+        elif verdict.not_shaken == NO_CLIENT or "pytest" in programs:
             verdict.left_out.append(_INVISIBLE)
         return verdict
 

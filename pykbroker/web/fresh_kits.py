@@ -17,9 +17,11 @@ from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options, as_texts, as_topics
 from pykbroker.admin.report import report
 from pykbroker.config.definitions import BROKER
+from pykbroker.node.shared_server import StartError
 from pykbroker.testing.registry_url import schema_registry_url
 from pykbroker.testing.remote.call import Call
 from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.text.near_names import most_similar
 from pykbroker.web.messages import HttpError
 
 MAX_KITS, MAX_BROKERS = 1000, 9  # an idle kit takes a thread and about 250 kB
@@ -137,7 +139,7 @@ class FreshKits:
         _check_room(len(self._kits) + self._starting)
         self._starting += 1
         try:
-            link = await trio.to_thread.run_sync(ThreadLink, chosen, limiter=self._threads)
+            link = await self._start(chosen)
             try:
                 for prepare in defaults.preparations:
                     await self._call(link, Call(prepare, {}))
@@ -183,6 +185,19 @@ class FreshKits:
     async def close(self) -> None:
         for name in list(self._kits):
             await self.end(name)
+
+    async def _start(self, options: Options) -> ThreadLink:
+        try:
+            return await trio.to_thread.run_sync(ThreadLink, options, limiter=self._threads)
+        except StartError as error:
+            cause = str(error).partition("; ")[0]  # the advice after it names options of the command line
+            if not options.port or " is in use by " not in cause:
+                raise
+            for kit in self.all():
+                for address in kit.bootstrap_servers.split(","):
+                    if 0 <= int(address.rpartition(":")[2]) - options.port < options.brokers:
+                        cause = f"{address} is in use by the kit {kit.test or kit.id}"
+            raise StartError(f"{cause}; end that one first, or choose another port") from error
 
     def _link(self, name: str) -> ThreadLink:
         if name not in self._kits:
@@ -260,7 +275,12 @@ def _check_setting(name: str, text: str) -> None:
             )
         return
     if name not in BROKER:
-        raise ValueError(f"{name} is not a broker setting that can be given over HTTP")
+        numbers = (known for known in BROKER if BROKER[known][0] in _NUMBERS_AND_SWITCHES)
+        similar = most_similar(name, {*numbers, *_HARMLESS_TEXTS, *_ADDRESSES}, cutoff=0.85)
+        hint = f"; did you mean {similar}?" if similar else ""
+        if name.startswith("zookeeper."):
+            hint = "; remove it, because a kit has no ZooKeeper"
+        raise ValueError(f"{name} is not a broker setting that can be given over HTTP{hint}")
     if BROKER[name][0] not in _NUMBERS_AND_SWITCHES:
         others = ", ".join(sorted({*_HARMLESS_TEXTS, *_ADDRESSES}))
         raise ValueError(f"{name} cannot be given over HTTP: only numbers, booleans and {others}")

@@ -49,6 +49,8 @@ def test_values_may_be_text_json_or_base64(api):
         ("kits", {"settings": {"listeners": "PLAINTEXT://0.0.0.0:0"}}, 400, "cannot be given"),
         ("kits", {"settings": {"listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:1"}}, 400, "cannot be given"),
         ("kits", {"settings": {"listener.name.ssl.ssl.keystore.location": "a"}}, 400, "can be given over HTTP"),
+        ("kits", {"settings": {"num.partitons": "3"}}, 400, "did you mean num.partitions?"),
+        ("kits", {"settings": {"zookeeper.session.timeout.ms": "1"}}, 400, "a kit has no ZooKeeper"),
         ("kits", {"topics": {"orders": 0}}, 400, "cannot have 0 partitions"),
         ("kits", {"topics": ["a b"]}, 400, "cannot create 'a b'"),
         ("kits", {"settings": {"num.partitions": "many"}}, 400, "num.partitions"),
@@ -100,7 +102,8 @@ def test_a_fresh_kit_listens_on_the_given_port(api):
     try:
         kit = api.call("kits", port=address.port)
         assert kit["bootstrap_servers"] == f"127.0.0.1:{address.port}"
-        assert api.ask("/api/kits", {"port": address.port})[0] == 409
+        status, error = api.ask("/api/kits", {"port": address.port})
+        assert (status, f"in use by the kit {kit['id']}; end that one" in error["message"]) == (409, True)
         assert api.ask(kit["path"], method="DELETE")[0] == 200
     finally:
         address.release()

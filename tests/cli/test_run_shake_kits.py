@@ -60,7 +60,7 @@ class Command:
 
 @pytest.fixture
 def run(monkeypatch, capsys):
-    def run(script, *options: str) -> tuple[int, str]:
+    def run(script, *options: str, program: str = "suite") -> tuple[int, str]:
         numbers = count()
 
         def start(_command, environ, _on_start, unattended) -> foreground.Exit:
@@ -70,7 +70,7 @@ def run(monkeypatch, capsys):
         monkeypatch.setattr(foreground, "run", start)
         monkeypatch.setattr(foreground, "find_program", str)
         monkeypatch.setattr("pykbroker.observability.log_setup.configure", lambda _: None)
-        return main(["run", *options, "--", "suite"]), capsys.readouterr().err
+        return main(["run", *options, "--", program]), capsys.readouterr().err
 
     return run
 
@@ -153,6 +153,11 @@ def test_the_exit_code_is_1_if_nothing_was_shaken(run, script, reason):
     code, errors = run(script, "--shake")
     assert code == 1
     assert reason in errors
+
+
+def test_a_java_command_without_tests_is_not_told_to_use_pytest(run):
+    code, errors = run(lambda _: None, "--shake", program="./mvnw")
+    assert (code, "check that the tests ran" in errors, "pytest" in errors) == (1, True, False)
 
 
 def test_only_kits_that_overlap_and_have_the_same_names_can_be_confused():

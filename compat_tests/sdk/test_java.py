@@ -186,7 +186,8 @@ def test_mistakes_are_named_and_a_failure_prints_the_diagnoses(project: Project,
     output = project.run(*junit, "MistakesTest", "OutcomesTest", expect=1)
     assert "SUCCESSFUL runs()" not in output
     for message in (
-        "num.partitons is not a broker setting",
+        "@Pykbroker(brokerProperties): num.partitons is not a broker setting",
+        "absent.properties is not on the class path",
         "they must be consecutive, but are [1, 3]",
         "brokers, count and value mean the same",
         "Write 0 instead of 2",

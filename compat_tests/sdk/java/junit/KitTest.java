@@ -10,7 +10,7 @@ import org.junit.jupiter.api.parallel.*;
 import pykbroker.junit.*;
 
 /** All these tests pass. */
-@Pykbroker(partitions = 2, topics = "orders")
+@Pykbroker(partitions = 2, topics = "orders", bootstrapServersProperty = "kit.servers")
 class KitTest {
     Kit before;
 
@@ -33,6 +33,7 @@ class KitTest {
     void eachTestHasANewKit(Kit kafka) {
         assertSame(before, kafka);
         assertEquals(2, partitions(kafka, "orders"));
+        assertEquals(kafka.bootstrapServers(), System.getProperty("kit.servers"));
         kafka.produce("orders", "tea");
         assertEquals(1, kafka.records("orders").size());
     }
@@ -112,7 +113,7 @@ class KitTest {
     }
 }
 
-@Pykbroker
+@Pykbroker(bootstrapServersProperty = "shop.servers")
 @Execution(ExecutionMode.CONCURRENT)
 class ParallelTest {
     static final CyclicBarrier BOTH = new CyclicBarrier(2);
@@ -122,16 +123,31 @@ class ParallelTest {
         kafka.produce("orders", "tea");
         BOTH.await(60, TimeUnit.SECONDS);
         assertEquals(1, kafka.records("orders").size());
+        assertTrue(System.getProperty("shop.servers").contains("several kits in parallel"));
+        BOTH.await(60, TimeUnit.SECONDS);
+    }
+
+    @BeforeAll
+    static void setProperty() {
+        System.setProperty("shop.servers", "earlier");
+    }
+
+    @AfterAll
+    static void restoresTheProperty() {
+        assertEquals("earlier", System.getProperty("shop.servers"));
     }
 }
 
-@Pykbroker
+@Pykbroker(bootstrapServersProperty = "class.servers", topics = "orders",
+    brokerPropertiesLocation = "classpath:plain.properties")
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class ConstructorTest {
     final Kit shared;
 
     ConstructorTest(Kit kafka) {
         shared = kafka;
+        assertEquals(kafka.bootstrapServers(), System.getProperty("class.servers"));
+        assertEquals(7, KitTest.partitions(kafka, "orders"));
     }
 
     @RepeatedTest(2)

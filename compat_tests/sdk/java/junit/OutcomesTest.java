@@ -125,6 +125,11 @@ class MistakesTest {
     }
 
     @Nested
+    @Pykbroker(brokerPropertiesLocation = "absent.properties")
+    class Location extends Base {
+    }
+
+    @Nested
     @Pykbroker(count = 2, ports = {1, 3})
     class Ports extends Base {
     }

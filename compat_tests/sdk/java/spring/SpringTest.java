@@ -155,9 +155,17 @@ class FailingTest {
 
 @Pykbroker(topics = "orders")
 class NoContextTest {
+    final EmbeddedKafkaBroker shared;
+
+    NoContextTest(EmbeddedKafkaBroker broker) {
+        shared = broker;
+    }
+
     @Test
     void getsAnEmbeddedBroker(EmbeddedKafkaBroker broker, Kit kafka) {
         assertEquals(kafka.bootstrapServers(), broker.getBrokersAsString());
+        assertSame(shared, broker);
+        assertEquals(kafka.bootstrapServers(), System.getProperty("spring.embedded.kafka.brokers"));
     }
 }
 

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 
 /** A temporary Kafka cluster with a schema registry. Its methods throw {@link PykbrokerException}. */
 public final class Kit implements AutoCloseable {
@@ -15,6 +16,7 @@ public final class Kit implements AutoCloseable {
     private final AtomicBoolean isClosed = new AtomicBoolean();
     /** Counts the owner and the running tests, because a test reports its result after Spring closes its context. */
     private final AtomicInteger users = new AtomicInteger(1);
+    private Object embeddedBroker;
 
     private Kit(Map<?, ?> created) {
         this.created = created;
@@ -113,6 +115,14 @@ public final class Kit implements AutoCloseable {
         if (!isClosed.getAndSet(true)) {
             release();
         }
+    }
+
+    /** Returns the same EmbeddedKafkaBroker each time, because it remembers the topics that were added. */
+    synchronized Object embeddedBroker(Supplier<Object> create) {
+        if (embeddedBroker == null) {
+            embeddedBroker = create.get();
+        }
+        return embeddedBroker;
     }
 
     void retain() {

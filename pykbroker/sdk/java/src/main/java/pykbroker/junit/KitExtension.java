@@ -45,9 +45,11 @@ final class KitExtension implements ParameterResolver, InvocationInterceptor, Be
     private final Map<String, RunningTest> running = new ConcurrentHashMap<>();
 
     /** The kit of a class. JUnit closes it through the first interface before 5.13, and then through the second. */
-    private record SharedKit(Kit kit) implements ExtensionContext.Store.CloseableResource, AutoCloseable {
+    private record SharedKit(Kit kit, String owner)
+            implements ExtensionContext.Store.CloseableResource, AutoCloseable {
         @Override
         public void close() {
+            SystemProperties.restore(owner);
             kit.close();
         }
     }
@@ -66,7 +68,7 @@ final class KitExtension implements ParameterResolver, InvocationInterceptor, Be
             return SpringKits.bean(context, type);
         }
         Kit kit = context.getTestMethod().isPresent() ? begin(context).kit : share(parameter, context);
-        return type == Kit.class ? kit : EmbeddedBroker.create(type, kit, options(context));
+        return type == Kit.class ? kit : kit.embeddedBroker(() -> EmbeddedBroker.create(type, kit, options(context)));
     }
 
     @Override
@@ -122,7 +124,7 @@ final class KitExtension implements ParameterResolver, InvocationInterceptor, Be
     @Override
     public void afterAll(ExtensionContext context) {
         if (usesSpring(context)) {
-            SpringKits.restoreSystemProperties();
+            SystemProperties.restore(SystemProperties.SPRING); // or a later context could join this kit's groups
         } else if (shared(context) != null) { // a failure of @BeforeAll or @AfterAll belongs to no test
             context.getExecutionException().ifPresent(error -> new RunningTest(context, shared(context)).finish(error));
         }
@@ -135,6 +137,9 @@ final class KitExtension implements ParameterResolver, InvocationInterceptor, Be
             Kit kit = shared == null ? options(context).start(RunningTest.name(context)) : shared;
             test = new RunningTest(context, kit);
             running.put(context.getUniqueId(), test);
+            if (!usesSpring(context)) {
+                SystemProperties.set(context.getUniqueId(), SystemProperties.of(annotation(context), kit));
+            }
             if (shared == null) {
                 kit.close(); // the test is now its only user
             }
@@ -143,15 +148,18 @@ final class KitExtension implements ParameterResolver, InvocationInterceptor, Be
     }
 
     private void finish(ExtensionContext context, Throwable error) {
+        SystemProperties.restore(context.getUniqueId());
         RunningTest test = running.remove(context.getUniqueId());
         if (test != null) {
             test.finish(error);
         }
     }
 
-    private static Kit share(ParameterContext parameter, ExtensionContext context) {
+    /** Is synchronized, because the constructors of parallel tests must get the same kit. */
+    private static synchronized Kit share(ParameterContext parameter, ExtensionContext context) {
         if (shared(context) == null) {
             boolean isPerTest = parameter.getDeclaringExecutable() instanceof Constructor
+                && parameter.getParameter().getType() == Kit.class // @EmbeddedKafka has one broker for the class
                 && context.getTestInstanceLifecycle().orElse(null) != TestInstance.Lifecycle.PER_CLASS;
             if (isPerTest || isAnnotated(parameter.getDeclaringExecutable(), AfterAll.class)) {
                 throw new ParameterResolutionException("Each test has its own kit, so there is none for "
@@ -159,7 +167,8 @@ final class KitExtension implements ParameterResolver, InvocationInterceptor, Be
                     + " kit by taking it in @BeforeAll.");
             }
             Kit kit = options(context).start(RunningTest.name(context));
-            context.getStore(SHARED).put(annotatedClass(context), new SharedKit(kit));
+            context.getStore(SHARED).put(annotatedClass(context), new SharedKit(kit, context.getUniqueId()));
+            SystemProperties.set(context.getUniqueId(), SystemProperties.of(annotation(context), kit));
         }
         return shared(context);
     }
@@ -171,7 +180,11 @@ final class KitExtension implements ParameterResolver, InvocationInterceptor, Be
     }
 
     private static KitOptions options(ExtensionContext context) {
-        return new KitOptions(findAnnotation(annotatedClass(context), Pykbroker.class).orElseThrow());
+        return new KitOptions(annotation(context), context.getRequiredTestClass().getClassLoader());
+    }
+
+    private static Pykbroker annotation(ExtensionContext context) {
+        return findAnnotation(annotatedClass(context), Pykbroker.class).orElseThrow();
     }
 
     private static Class<?> annotatedClass(ExtensionContext context) {

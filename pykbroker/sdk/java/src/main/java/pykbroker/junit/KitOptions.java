@@ -1,6 +1,8 @@
 package pykbroker.junit;
 
+import java.io.FileInputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.StringReader;
 import java.io.UncheckedIOException;
 import java.util.ArrayList;
@@ -27,14 +29,13 @@ final class KitOptions {
     final int partitions;
     final int adminTimeout;
     private final Map<String, String> settings = new TreeMap<>();
+    /** The attribute that has given each setting. */
+    private final Map<String, String> attributes = new HashMap<>();
     private int port;
 
     /** Reads the annotation of a test that has no Spring context. */
-    KitOptions(Pykbroker annotation) {
-        this(annotation, -1, UnaryOperator.identity(), new Properties());
-        if (!annotation.brokerPropertiesLocation().isBlank()) {
-            throw invalid("brokerPropertiesLocation needs a Spring test context. Use settings instead");
-        }
+    KitOptions(Pykbroker annotation, ClassLoader loader) {
+        this(annotation, -1, UnaryOperator.identity(), readFile(annotation.brokerPropertiesLocation(), loader));
     }
 
     /** Reads the annotation. {@code resolve} replaces placeholders, and {@code defaults} holds further settings. */
@@ -49,9 +50,9 @@ final class KitOptions {
         }
         brokers = counts.length == 0 ? 1 : counts[0];
 
-        defaults.forEach((name, value) -> settings.put((String) name, resolve.apply((String) value).strip()));
-        Stream.of(annotation.brokerProperties(), annotation.settings()).flatMap(Stream::of).map(resolve)
-            .forEach(this::readSetting);
+        defaults.forEach((name, value) -> put("brokerPropertiesLocation", name, resolve.apply((String) value)));
+        Stream.of(annotation.brokerProperties()).map(resolve).forEach(line -> readSetting("brokerProperties", line));
+        Stream.of(annotation.settings()).map(resolve).forEach(line -> readSetting("settings", line));
         settings.keySet().removeAll(List.of("log.dir", "log.dirs")); // a kit always has a new temporary directory
         if (brokers > 1) {
             settings.putIfAbsent("default.replication.factor", Integer.toString(brokers)); // as in @EmbeddedKafka
@@ -78,7 +79,22 @@ final class KitOptions {
         } else if (partitions != -1) {
             arguments.put("partitions", partitions);
         }
-        return Kit.start(test, arguments);
+        try {
+            return Kit.start(test, arguments);
+        } catch (PykbrokerException error) {
+            throw withAdvice(error);
+        }
+    }
+
+    private PykbrokerException withAdvice(PykbrokerException error) {
+        String message = error.getMessage();
+        if (error.status() == 409 && port != 0) {
+            return new PykbrokerException("@Pykbroker: " + message + ". Remove the fixed port " + port + ", or add"
+                + " @DirtiesContext to the Spring tests that use it, because a cached context keeps its kit", 409);
+        }
+        return Stream.of(message.split("[^\\w.-]+")).map(attributes::get)
+            .filter(attribute -> attribute != null && error.status() == 400).findFirst()
+            .map(attribute -> new PykbrokerException("@Pykbroker(" + attribute + "): " + message, 400)).orElse(error);
     }
 
     /** Returns the partitions that the listed topics have. */
@@ -86,14 +102,37 @@ final class KitOptions {
         return partitions == -1 ? Integer.parseInt(settings.getOrDefault("num.partitions", "1")) : partitions;
     }
 
-    private void readSetting(String line) {
+    /** Reads a location as Spring does, which may be absent: without a prefix, it is on the class path. */
+    private static Properties readFile(String location, ClassLoader loader) {
+        var file = new Properties();
+        if (location.isBlank()) {
+            return file;
+        }
+        try (InputStream stream = location.startsWith("file:") ? new FileInputStream(location.split(":", 2)[1])
+                : loader.getResourceAsStream(location.replaceFirst("^(classpath:)?/?", ""))) {
+            if (stream == null) {
+                throw invalid("brokerPropertiesLocation " + location + " is not on the class path");
+            }
+            file.load(stream);
+        } catch (IOException error) {
+            throw new UncheckedIOException("@Pykbroker: cannot read brokerPropertiesLocation " + location, error);
+        }
+        return file;
+    }
+
+    private void put(String attribute, Object name, String value) {
+        settings.put((String) name, value.strip());
+        attributes.put((String) name, attribute);
+    }
+
+    private void readSetting(String attribute, String line) {
         var parsed = new Properties();
         try {
             parsed.load(new StringReader(line));
         } catch (IOException error) {
             throw new UncheckedIOException(error);
         }
-        parsed.forEach((name, value) -> settings.put((String) name, ((String) value).strip()));
+        parsed.forEach((name, value) -> put(attribute, name, (String) value));
     }
 
     private void readPorts(int[] ports) {

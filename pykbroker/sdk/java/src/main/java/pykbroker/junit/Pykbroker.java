@@ -44,10 +44,10 @@ public @interface Pykbroker {
     /** Spring's name for {@link #settings}. */
     String[] brokerProperties() default {};
 
-    /** A Spring resource with further broker settings. Those in the annotation take precedence. */
+    /** A {@code classpath:} or {@code file:} resource with broker settings. The annotation's own take precedence. */
     String brokerPropertiesLocation() default "";
 
-    /** The Spring property that gets the kit's addresses, in addition to {@code spring.embedded.kafka.brokers}. */
+    /** The property that gets the kit's addresses, in addition to {@code spring.embedded.kafka.brokers}. */
     String bootstrapServersProperty() default "spring.kafka.bootstrap-servers";
 
     /** The seconds that {@code EmbeddedKafkaBroker.addTopics} waits. */

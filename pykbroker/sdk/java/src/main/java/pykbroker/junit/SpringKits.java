@@ -7,7 +7,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ParameterContext;
 import org.springframework.beans.factory.support.DefaultSingletonBeanRegistry;
@@ -31,8 +30,6 @@ import org.springframework.util.ClassUtils;
 final class SpringKits implements ContextCustomizerFactory {
     private static final String NAME = "pykbroker";
     private static final int DEFAULT_PARTITIONS = 2; // as in @EmbeddedKafka
-    /** The earlier values of the system properties that now name a kit. */
-    private static final Map<String, String> REPLACED = new HashMap<>();
 
     @Override
     public ContextCustomizer createContextCustomizer(Class<?> test, List<ContextConfigurationAttributes> attributes) {
@@ -58,24 +55,10 @@ final class SpringKits implements ContextCustomizerFactory {
         Kit kit = context.getBean(NAME, Kit.class);
         PropertySource<?> source =
             ((ConfigurableApplicationContext) context).getEnvironment().getPropertySources().get(NAME);
-        setSystemProperties(((MapPropertySource) source).getSource());
+        Map<String, Object> properties = ((MapPropertySource) source).getSource();
+        SystemProperties.set(SystemProperties.SPRING, properties);
+        SystemProperties.set(test.getUniqueId(), properties);
         return kit;
-    }
-
-    /** Serves code that reads system properties instead of the context's environment, as @EmbeddedKafka does. */
-    private static synchronized void setSystemProperties(Map<String, Object> properties) {
-        properties.forEach((name, value) -> {
-            String earlier = System.setProperty(name, (String) value);
-            if (!REPLACED.containsKey(name)) {
-                REPLACED.put(name, earlier);
-            }
-        });
-    }
-
-    /** Keeps the context of a later class without the annotation from joining this kit's consumer groups. */
-    static synchronized void restoreSystemProperties() {
-        REPLACED.forEach((name, earlier) -> System.getProperties().compute(name, (key, current) -> earlier));
-        REPLACED.clear();
     }
 
     /** Spring caches contexts by their customizers, so classes with equal annotations can share a context. */
@@ -87,12 +70,8 @@ final class SpringKits implements ContextCustomizerFactory {
                 ? config.getParentApplicationContext().getBean(NAME, Kit.class)
                 : start(context, config.getTestClass().getName());
 
-            Map<String, Object> properties = new HashMap<>();
-            Stream.of("spring.embedded.kafka.brokers", annotation.bootstrapServersProperty(),
-                    System.getProperty("spring.embedded.kafka.brokers.property", ""))
-                .filter(name -> !name.isBlank()).forEach(name -> properties.put(name, kit.bootstrapServers()));
-            properties.put("pykbroker.schema-registry-url", kit.schemaRegistryUrl());
-            setSystemProperties(properties);
+            Map<String, Object> properties = SystemProperties.of(annotation, kit);
+            SystemProperties.set(SystemProperties.SPRING, properties);
             // The precedence of system properties: below the test's own properties, above files and variables.
             MutablePropertySources sources = context.getEnvironment().getPropertySources();
             sources.addBefore(

@@ -1,4 +1,4 @@
-"""What the body of a test function changes about its verdict."""
+"""The body of a test function can change its verdict."""
 
 from types import ModuleType
 

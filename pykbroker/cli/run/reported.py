@@ -1,4 +1,4 @@
-"""What the tests of a suite have reported in one run, and which part of the command's output belongs to each."""
+"""Collects the results that the tests of a suite have reported in one run, and finds the output of each test."""
 
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Sequence

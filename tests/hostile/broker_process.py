@@ -58,6 +58,7 @@ class WatchedBroker:
     def log(self) -> list[str]:
         """Returns the lines since the last call, without late ones, such as those on an earlier test's connections."""
         text = self.process.errors.read_text()
+        text = text[: text.rfind("\n") + 1]  # the broker may be in the middle of a line
         lines, self._read = text[self._read :].splitlines(), len(text)
         return [line for line in lines if not self._is_late(line)]
 

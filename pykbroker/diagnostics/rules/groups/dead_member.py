@@ -31,6 +31,7 @@ class DeadMember(Rule):
         self._last_seen: Recent[tuple[str, str], tuple[tuple[str, int], float]] = Recent(_MAX_MEMBERS)
         self._connected: Recent[tuple[str, int], tuple[str, str]] = Recent(_MAX_MEMBERS)
         self._lost_at: Recent[tuple[str, str], float] = Recent(100)
+        self._found: dict[tuple[str, str], Finding] = {}  # by the latest sweep
 
     def on_request(self, sampled: SampledRequest, view: View) -> Findings:
         if (request := sampled.request) is not None:
@@ -52,18 +53,23 @@ class DeadMember(Rule):
 
     def sweep(self, view: View) -> Findings:
         is_in_use = {name: self._is_in_use(name, view) for name in {name for name, _ in self._lost_at}}
+        earlier, self._found = self._found, {}
         for key, lost_at in list(self._lost_at.items()):
             name, member_id = key
             group = view.groups.get(name)
             member = group.group.members.get(member_id) if group else None
             if group is None or member is None or view.incomplete_at >= lost_at:
                 del self._lost_at[key]
+                if member is None and key in earlier and key in self._last_seen:
+                    # The member was removed during this check, so its event is still queued and continues the episode.
+                    yield earlier[key]
             elif is_in_use[name] and (timeout := _timeout_of_absent(group, member_id)):
                 text = (
                     f"{words.client(member.client_id, member.client_host.lstrip('/'))} has probably ended without "
                     f"leaving group {words.name(name)}, so its partitions stay unread {timeout}. {_CLOSE}"
                 )
-                yield Finding(key, text, group=name, client=member.client_id or None, after=_RECONNECT)
+                self._found[key] = Finding(key, text, group=name, client=member.client_id or None, after=_RECONNECT)
+                yield self._found[key]
 
     def _note_seen(self, key: tuple[str, str], address: tuple[str, int], now: float) -> None:
         self._last_seen[key] = address, now

@@ -44,6 +44,7 @@ def test_the_page_is_smaller_than_200_kb():
 
 
 @pytest.mark.node
+@pytest.mark.timeout(300)  # the first test also waits for npm
 @pytest.mark.parametrize("view", VIEWS)
 def test_a_view_is_accessible_fits_a_phone_and_uses_the_documented_api(page, busy, check, view):
     query, text = VIEWS[view]
@@ -67,6 +68,7 @@ def test_a_view_is_accessible_fits_a_phone_and_uses_the_documented_api(page, bus
 
 
 @pytest.mark.node
+@pytest.mark.timeout(300)  # the first test also waits for npm
 def test_the_dialogs_that_write_records_are_accessible(page, busy, check):
     page.set_viewport_size({"width": 375, "height": 720})
     page.goto(f"{busy.url}/#topic?name=orders&at=start&where=id%3D1")

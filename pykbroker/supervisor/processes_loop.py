@@ -8,6 +8,7 @@ import sys
 from array import array
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 import trio
@@ -39,7 +40,8 @@ class Process:
     def send_signal(self, number: signal.Signals) -> None:
         """Sends the signal, unless the process has exited."""
         if not self.ended.done:
-            os.kill(self.pid, number)
+            with suppress(ProcessLookupError):  # the spawner's message about the exit is still on its way
+                os.kill(self.pid, number)
 
 
 class Processes:

@@ -95,6 +95,18 @@ def test_a_signal_ends_the_process() -> None:
     run(check)
 
 
+def test_a_signal_is_ignored_if_the_exit_is_not_reported_yet() -> None:
+    async def check(processes: Processes) -> None:
+        watched = Watched()
+        await watched.run(processes, "return", "0")
+        assert watched.process is not None
+        unreported = Process(watched.process.pid)
+        unreported.send_signal(signal.SIGCONT)  # harmless, if another process has got this pid
+        assert not unreported.ended.done
+
+    run(check)
+
+
 def test_cancellation_ends_the_process_by_closing_its_stdin() -> None:
     async def check(processes: Processes) -> None:
         watched = Watched()

@@ -371,7 +371,8 @@ async def test_authentication_failure_response_is_delayed(autojump_clock: trio.t
 async def test_rejected_client_that_does_not_read_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
     """The response to its earlier request is too large for the socket buffers."""
     # handles both requests in one turn, even on a busy machine
-    monkeypatch.setattr("pykbroker.network.connection.TURN", 60)
+    for module in ("connection", "turns"):
+        monkeypatch.setattr(f"pykbroker.network.{module}.TURN", 60)
 
     def narrow(client: socket.socket) -> PlainTransport:
         client.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)

@@ -33,8 +33,12 @@ with KafkaBroker(topics=["orders"]) as kafka:
     green.spawn(client, kafka)  # runs only if the wait lets other greenlets run
     print(kafka.wait_for_records("orders", timeout=60)[0].text)
     if hasattr(os, "fork"):
+        # The child waits for the parent, because gevent misses the exit of a child that it does not watch yet.
+        read_end, write_end = os.pipe()
         if not (child := os.fork()):
+            os.read(read_end, 1)
             os._exit(0)
+        os.write(write_end, b"!")
         os.waitpid(child, 0)
     kafka.stop()
     print(len(kafka.start().records("orders")))

@@ -273,13 +273,20 @@ class Writer(Transactional):
 
 
 class Subscribed:
-    """A group consumer, with its positions and the records of its last poll."""
+    """A group consumer, with its positions and the records of its last poll.
+
+    Before a rebalance callback, librdkafka 2.16 pauses the partitions and later resumes at the application's position.
+    A poll that is just returning a record has not updated that position yet, so the record arrives again, from any
+    broker. `may_repeat` has the last record before each callback, whose second delivery is ignored.
+    """
 
     def __init__(self, client: Client, topic: str, group: str, settings: Mapping[str, Any]) -> None:
         self.client = client
         self.group = group
         self.positions: dict[Partition, int | None] = {}
         self.batch: list[Record] = []
+        self.latest: Record | None = None
+        self.may_repeat: set[Record] = set()
         self.consumer = Consumer(
             {
                 **brokers_at(client.bootstrap),
@@ -305,6 +312,10 @@ class Subscribed:
         self._note()
 
     def _note(self) -> None:
+        if self.latest is not None:
+            self.may_repeat.add(self.latest)
+            self.latest = None
+        self.may_repeat = {record for record in self.may_repeat if record.partition in self.positions}
         history = self.client.history
         history.add(Positioned(self.client.process, history.now(), dict(self.positions)))
 
@@ -312,13 +323,20 @@ class Subscribed:
         """Polls up to `count` records. Omits those that were polled before a revocation."""
         self.batch.clear()
         for number in range(count):
-            record = poll_one(self.client, self.consumer, 0 if number else 0.2, True, self.group)
+            record = poll_one(self.client, self.consumer, 0 if number else 0.2, True, self.group, self._is_repeat)
             if record is None:
                 break
+            self.latest = record
             self.batch.append(record)
             assert record.offset is not None
             self.positions[record.partition] = record.offset + 1
         return list(self.batch)
+
+    def _is_repeat(self, record: Record) -> bool:
+        """Returns whether librdkafka repeats this record. Only the next record of its partition can be a repeat."""
+        is_repeat = record in self.may_repeat
+        self.may_repeat = {other for other in self.may_repeat if other.partition != record.partition}
+        return is_repeat
 
 
 class Member(Client):
@@ -436,7 +454,14 @@ def record_of(message: Message) -> Record:
     return Record((topic, partition), value.decode(), offset_of(message))
 
 
-def poll_one(client: Client, consumer: Consumer, seconds: float, read_committed: bool, group: str) -> Record | None:
+def poll_one(
+    client: Client,
+    consumer: Consumer,
+    seconds: float,
+    read_committed: bool,
+    group: str,
+    is_ignored: Callable[[Record], bool] = lambda _: False,
+) -> Record | None:
     """Polls once and records the result in the history. Returns the record, or None."""
     invoked = client.history.now()
     message = consumer.poll(seconds)
@@ -447,6 +472,8 @@ def poll_one(client: Client, consumer: Consumer, seconds: float, read_committed:
             client.history.add(Refused(client.process, str(error)))
         return None
     record = record_of(message)
+    if is_ignored(record):
+        return None
     client.history.add(Polled(client.process, invoked, client.history.now(), (record,), read_committed, group))
     return record
 

@@ -1,12 +1,13 @@
 """The history clients restart after Kafka errors, and report all other failures."""
 
 import threading
+from types import SimpleNamespace
 
 import pytest
-from confluent_kafka import KafkaError, KafkaException, Producer
+from confluent_kafka import KafkaError, KafkaException, Producer, TopicPartition
 
 from compat_tests.history import clients
-from compat_tests.history.clients import Client, Writer, bounded
+from compat_tests.history.clients import Client, PassiveClient, Subscribed, Writer, bounded
 from compat_tests.history.events import History
 
 
@@ -44,6 +45,41 @@ def test_failure_while_closing_is_reported() -> None:
     client.start()
     with pytest.raises(AssertionError, match="not all is acknowledged"):
         client.stop()
+
+
+class ScriptedConsumer:
+    """Returns a record of partition 0 for each offset in `steps`, and calls the callback for each name."""
+
+    def __init__(self, steps):
+        self.steps = iter(steps)
+
+    def subscribe(self, _topics, **callbacks):
+        self.callbacks = callbacks
+
+    def poll(self, _seconds):
+        step = next(self.steps)
+        if isinstance(step, str):
+            name, partition = step.split()
+            return self.callbacks[name](self, [TopicPartition("topic", int(partition))])
+        fields = {"error": None, "topic": "topic", "partition": 0, "offset": step, "value": b"%d" % step}
+        return SimpleNamespace(**{name: lambda value=value: value for name, value in fields.items()})
+
+
+@pytest.mark.parametrize(
+    ("steps", "offsets"),
+    [
+        pytest.param([0, 1, "on_assign 1", 1, 2], [0, 1, 2], id="the last record before a callback"),
+        pytest.param([0, 1, 1, 2], [0, 1, 1, 2], id="no callback"),
+        pytest.param([0, 1, "on_assign 1", 0, 1], [0, 1, 0, 1], id="a rewind"),
+        pytest.param([0, 1, "on_assign 1", 1, 1], [0, 1, 1], id="a third delivery"),
+        pytest.param([0, "on_revoke 0", "on_assign 0", 0], [0, 0], id="a new assignment"),
+    ],
+)
+def test_a_member_ignores_only_the_repeat_that_librdkafka_causes(monkeypatch, steps, offsets):
+    steps = ["on_assign 0", *steps]
+    monkeypatch.setattr(clients, "Consumer", lambda _settings: ScriptedConsumer(steps))
+    member = Subscribed(make(PassiveClient), "topic", "group", {})
+    assert [record.offset for _ in steps for record in member.poll(1)] == offsets
 
 
 def test_bounded_times_out_a_call_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,9 +7,12 @@ from confluent_kafka import KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from compat_tests.testing.test_mishaps import SECONDS, bill, fill, member, read, send, stored
-from pykbroker.shake.mishaps import transactional_input
+from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
+from pykbroker.shake.mishaps import arrival_order, transactional_input
 from pykbroker.shake.reported_errors import with_reported_error
 from pykbroker.testing import KafkaBroker
+from tests.support.raw_client import RawClient
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker
 
@@ -86,6 +89,24 @@ def test_the_records_of_the_kit_keep_their_order_across_leaders(kafka):
     with member(kafka) as consumer:
         assert read(consumer, 5) == "abcde"
     assert "may rely on the offsets" in kafka.mishap_state().excuse
+
+
+@pytest.mark.parametrize("kafka", [{"brokers": 3}], indirect=True)
+def test_a_leader_waits_until_the_consumer_has_received_the_earlier_record(kafka, monkeypatch):
+    def has_records(partition, offset):
+        topic = FetchTopic("orders", partitions=[FetchPartition(partition, fetch_offset=offset)])
+        with RawClient(kafka.bootstrap_servers.split(",")[kafka.leader("orders", partition) - 1]) as client:
+            [row] = client.ask(FetchRequest(topics=[topic]), 12).responses[0].partitions
+        assert not row.error_code
+        return bool(row.records)
+
+    monkeypatch.setattr(arrival_order, "_MAX_HOLD_SECONDS", inf)
+    kafka.inject_mishap("more-partitions topic=orders seconds=0.001")
+    first, second = (kafka.produce("orders", value).partition for value in "ab")
+    eventually(lambda: has_records(first, 0))
+    assert not has_records(second, 0)
+    assert not has_records(first, 1)
+    assert has_records(second, 0)
 
 
 @pytest.mark.parametrize(("text", "offsets", "end"), [("nth=2", [0, 1, 2], 4), ("", [0, 1, 3], 5)])

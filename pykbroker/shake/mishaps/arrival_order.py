@@ -36,8 +36,24 @@ class ArrivalOrder:
     def __init__(self, kit: LocalCluster, topic: str, seconds: float) -> None:
         self._kit, self._topic, self._seconds = kit, topic, seconds
         self._delivered: dict[int, int] = {}  # the end of what was delivered, by partition
+        self._fetch_offsets: dict[int, int] = {}  # the highest of each partition
         self._held_since = inf
         self._responses = 0
+
+    def on_fetch(self, exchange: LoggedExchange, request: Any) -> None:
+        """Records the fetch offsets, which show the batches that the consumer has received."""
+        for topic in request.topics:
+            for row in topic.partitions if topic_name(exchange, topic) == self._topic else ():
+                self._fetch_offsets[row.partition] = max(row.fetch_offset, self._fetch_offsets.get(row.partition, 0))
+
+    def _first_outstanding(self, exchange: LoggedExchange, number: int) -> int:
+        """Returns the first offset of a partition that this broker's response could overtake.
+
+        The response of another leader uses another connection, so it counts only once the consumer has received it.
+        """
+        delivered = self._delivered.get(number, 0)
+        replica = exchange.broker.replicas.find(self._topic, number)
+        return delivered if replica and replica.is_leader else min(delivered, self._fetch_offsets.get(number, 0))
 
     async def arrange(self, exchange: LoggedExchange, request: Any, response: Any) -> None:
         """Removes the batches whose turn has not come, and sorts the partitions of the response."""
@@ -54,7 +70,7 @@ class ArrivalOrder:
         elsewhere = [
             number_of(image.id, number, start)
             for number, end in log_ends(self._kit, self._topic).items()
-            if number not in rows and (start := self._delivered.get(number, 0)) < end
+            if number not in rows and (start := self._first_outstanding(exchange, number)) < end
         ]
         limit = -inf if elsewhere and not self._delivered and held < self._seconds else min(elsewhere, default=inf)
         batches = sorted(

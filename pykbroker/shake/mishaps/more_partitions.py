@@ -161,6 +161,8 @@ class MorePartitions(DeliveryMishap):
             return PARTITIONS
 
     async def _deliver(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        if self._order is not None:
+            self._order.on_fetch(exchange, request)
         response = await super().act(exchange, request, serve)
         topic = self.topic if self._keeps_order else self._of_test
         if topic is not None and (self._keeps_order or topic in self.history.written_by_test):

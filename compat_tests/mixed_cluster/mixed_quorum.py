@@ -34,6 +34,7 @@ HARMLESS = (
     "errors.NotControllerException",  # a request reached a controller that had resigned
     "controller event queue overloaded",  # a heartbeat timed out on a busy machine
     "errors.OutOfOrderSequenceException",  # the producer's previous batch arrived before the broker became leader
+    "RequestMetrics$ErrorMeter",  # Kafka responded during its shutdown, after it had removed its metrics
 )
 
 

@@ -50,6 +50,11 @@ class MishapState(NamedTuple):
     dismissal: str | None = None
     has_only_redelivered: bool = False
 
+    @property
+    def excuses_a_failure(self) -> bool:
+        """Whether a test that fails under this mishap gets at most a warning."""
+        return any((self.has_reacted_correctly, self.excuse, self.dismissal, self.is_only_late, self.is_batch_cut))
+
 
 class ShakenRun:
     def __init__(self, _: Cluster) -> None:

@@ -16,10 +16,14 @@ from pykbroker.shake.plan import MishapPlan
 from pykbroker.web.fresh_kits import KitTestResult
 
 MISHAPS = [f"mishap-{number}" for number in range(14)]
+STATUSES = {None: "passed", "later": "passed", "fail": "failed", "bail": "failed", "stop": "failed", "skip": "skipped"}
 
 
 class Suite:
-    """`bugs` says what a test does under a mishap: fail, bail, skip, crash, hang, exit, or fail the command later."""
+    """`bugs` says what a test does under a mishap: fail, bail, skip, crash, hang, exit, or fail the command later.
+
+    A test that "stops" fails after a correct reaction.
+    """
 
     def __init__(self, size, bugs=None, *, is_parallel=False, parents=None):
         self.tests, self.bugs, self.parents = [f"t{number}" for number in range(size)], bugs or {}, parents or {}
@@ -32,8 +36,7 @@ class Suite:
         statuses, is_over = {}, False
         for test, act in acts.items():
             if not is_over:
-                statuses[test] = {None: "passed", "later": "passed", "fail": "failed", "bail": "failed"}.get(act)
-                statuses[test] = statuses[test] or ("skipped" if act == "skip" else "unknown")
+                statuses[test] = STATUSES.get(act, "unknown")
                 is_over = act in ("bail", "crash", "hang", "exit")
             elif self.is_parallel:
                 statuses[test], acts[test] = "unknown", None
@@ -44,6 +47,8 @@ class Suite:
 
     def seen(self, test, status, mishap, has_failed):
         state = mishap and MishapState(mishap, True, 0, "What.", "Why.", "", [], False)
+        if self.bugs.get((test, mishap)) == "stop":
+            state = state._replace(has_reacted_correctly=True)
         if status == "passed":
             self.passed[test].add(mishap)
         failures = {test: "the same error"} if status == "failed" else {}
@@ -96,13 +101,26 @@ def test_only_the_test_that_ends_or_fails_the_command_is_blamed_and_the_others_g
     assert suite.starts <= (36 if act == "later" else 32)
 
 
+def test_an_excused_failure_does_not_hide_a_failure_of_the_command():
+    rounds = Suite(8, {("t0", "mishap-5"): "stop", ("t6", "mishap-5"): "later"}).shake()
+    assert blamed(rounds) == {("t6", "mishap-5")}
+    assert_all_judged(rounds)
+
+
+def test_the_excused_failures_of_a_round_cost_one_start():
+    suite = Suite(200, {(f"t{number}", "mishap-5"): "stop" for number in range(100)})
+    rounds = suite.shake()
+    assert (blamed(rounds), suite.starts) == (set(), 1 + 14 + 1)
+    assert_all_judged(rounds)
+
+
 @pytest.mark.parametrize("seed", range(40))
 def test_a_mix_of_bugs_never_blames_a_correct_test(seed):
     chance = random.Random(seed)
-    acts = ["fail", "bail", "crash", "hang"]
+    acts = ["fail", "bail", "crash", "hang", "stop"]
     bugs = {(f"t{chance.randrange(8)}", chance.choice(MISHAPS[:4])): chance.choice(acts) for _ in range(5)}
     rounds = Suite(8, bugs, is_parallel=bool(seed % 2)).shake()
-    assert blamed(rounds) == bugs.keys()
+    assert blamed(rounds) == {bug for bug, act in bugs.items() if act != "stop"}
     assert_all_judged(rounds)
 
 

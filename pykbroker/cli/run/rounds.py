@@ -1,7 +1,8 @@
 """Decides which tests of a suite get their next mishap at each start of the command. Does no I/O.
 
 A test that reports its result is judged by that report. A crash, a hang or an exit code belongs to no test, so it is
-blamed on a test only in a start in which no other test has reached a mishap.
+blamed on a test only in a start in which no other test has reached a mishap. A failed test hides such an exit code, so
+the others repeat their mishaps if its failure is excused.
 """
 
 from collections import Counter
@@ -46,6 +47,10 @@ class Start(NamedTuple):
     def has_reached(self, test: str) -> bool:
         state = self.tests[test].reported.state if test in self.tests else None
         return state is not None and state.reached
+
+    def is_excused(self, test: str) -> bool:
+        state = self.tests[test].reported.state
+        return state is not None and state.excuses_a_failure
 
     @property
     def has_failed_test(self) -> bool:
@@ -94,27 +99,34 @@ class Rounds:
         is_explained = bool(failed) and not start.has_timed_out
         silent = [] if is_explained else [test for test in reached if start.status_of(test) in ("unknown", "skipped")]
         held = [test for test in passed if start.has_reached(test)] if self._is_unexplained(start) else []
+        is_hiding = self._trusts_exit_code and failed and all(map(start.is_excused, failed))
+        hidden = [test for test in passed if start.has_reached(test)] if is_hiding else []
         if len(tests) == 1:
             return (yield from self._alone(tests[0], start))
         if not (failed or silent or held):
             for test in [test for test in tests if start.status_of(test) != "passed"]:
                 self._miss(test, start)
-        self._pass_on(_without([*failed, *passed], [*doubted, *held]), start)
+        self._pass_on(_without([*failed, *passed], [*doubted, *held, *hidden]), start)
         if len(reached) == 1 and (silent or held):
             return (yield from self._alone(reached[0], start))
         is_blamed = yield from self._search([*doubted, *silent])
+        is_blamed |= yield from self._repeat(hidden)
         if held and not is_blamed and (yield from self._passes_without_mishaps()):
             return (yield from self._search(held))
         self._pass_on(held, start)
         return is_blamed
 
     def _search(self, tests: Sequence[str]) -> Playing[bool]:
-        """Repeats the steps of each half of the tests, while no other test has a mishap."""
-        is_blamed = False
-        for half in filter(None, (tests[: len(tests) // 2], tests[len(tests) // 2 :])):
-            start = yield {test: self._steps[test] for test in half}
-            is_blamed |= yield from self._judge(half, start)
-        return is_blamed
+        """Repeats each half of the tests."""
+        is_blamed = yield from self._repeat(tests[: len(tests) // 2])
+        return (yield from self._repeat(tests[len(tests) // 2 :])) or is_blamed
+
+    def _repeat(self, tests: Sequence[str]) -> Playing[bool]:
+        """Repeats the steps of the tests, while no other test has a mishap."""
+        if not tests:
+            return False
+        start = yield {test: self._steps[test] for test in tests}
+        return (yield from self._judge(tests, start))
 
     def _alone(self, test: str, start: Start) -> Playing[bool]:
         """Judges a start in which only `test` had a mishap. Confirms a failure in further starts of this kind."""

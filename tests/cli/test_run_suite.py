@@ -103,6 +103,7 @@ def test_the_others_are_shaken_if_a_test_fails_anyway_and_a_shared_kit_names_its
     assert "\nbad (on the shared kit Shared): broke under write-unconfirmed" in errors
     assert "Shared): left out hopeless, because it does not pass on a healthy Kafka" in errors
     assert "off: not shaken: it was skipped\nred: not shaken: it does not pass on a healthy Kafka" in errors
+    assert "Shared): 2 tests share a kit, and each mishap strikes only one of them" in errors
     assert "3 tests, 7 runs, 1 broke" in errors
 
 

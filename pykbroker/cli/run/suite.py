@@ -14,6 +14,11 @@ from pykbroker.shake.judge import Judging, Step, judge
 from pykbroker.shake.verdict import Result, Verdict
 from pykbroker.text.words import count, listed
 
+_STRIKES_ONCE = (
+    "each mishap strikes only one of them, usually the first. To shake them all, give each test its own kit, or select "
+    "one test at a time"
+)
+
 
 class Suite:
     """`is_clean` is whether the command has succeeded in the clean run. The attributes are set by judge()."""
@@ -47,6 +52,9 @@ class Suite:
         for name, verdict in rounds.verdicts.items():
             if failing := self._expected[name].failing:
                 verdict.left_out.append(f"left out {listed(failing)}, because {wording.FAILS_ANYWAY}")
+            tests = len(self._expected[name].passes)
+            if verdict.reached and tests > len(self._kits[name]):
+                verdict.left_out.append(f"{tests:,} tests share a kit, and {_STRIKES_ONCE}")
         return {name: rounds.verdicts.get(name) or Verdict(not_shaken=reason) for name, reason in obstacles.items()}
 
     def _obstacle(self, name: str) -> str | None:

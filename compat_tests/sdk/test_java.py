@@ -151,7 +151,7 @@ def test_kits_work_without_spring_and_share_one_process(project: Project, junit:
 def test_each_outcome_is_reported_before_its_kit_is_deleted(
     project: Project, junit: tuple[str, ...], server: FakeServer
 ) -> None:
-    project.run(*junit, "OutcomesTest", "SharedTest", expect=1, cwd=None, **server.variables)
+    project.run(*junit, "OutcomesTest", "SharedTest", "SubclassTest", expect=1, cwd=None, **server.variables)
     own = {
         "failsInAWait": "failed",
         "failsInAfterEach": "failed",
@@ -162,16 +162,18 @@ def test_each_outcome_is_reported_before_its_kit_is_deleted(
         "hasParameters[2]": "failed",
         "isAFactory": "failed",
     }
+    inherited = ["SubclassTest$Inherited#overloaded()", "SubclassTest$Inherited#overloaded(Kit)"]
     assert sorted((result["kit"], result["test"], result["outcome"]) for result in server.results) == sorted(
         [
             *((f"OutcomesTest#{name}", f"OutcomesTest#{name}", outcome) for name, outcome in own.items()),
+            *((name, name, "passed") for name in inherited),
             ("SharedTest", "SharedTest#outer", "passed"),
             ("SharedTest", "SharedTest$Inner#inner", "passed"),
         ]
     )
     errors = {result["test"]: result["error"] for result in server.results}
     assert re.search(r"no records\n.*OutcomesTest.java:\d+", errors["OutcomesTest#failsInAWait"])
-    assert server.deleted == list(range(len(own) + 1))
+    assert server.deleted == list(range(len(own) + len(inherited) + 1))
     assert not any("partitions" in kit for kit in server.kits)
     assert project.started_pids() == []
 

@@ -96,6 +96,23 @@ class SharedTest {
 }
 
 @Pykbroker
+abstract class Contract {
+    @Nested
+    class Inherited {
+        @Test
+        void overloaded() {
+        }
+
+        @Test
+        void overloaded(Kit kafka) {
+        }
+    }
+}
+
+class SubclassTest extends Contract {
+}
+
+@Pykbroker
 class PassingTest {
     @Test
     void passes() {

@@ -1,5 +1,6 @@
 package pykbroker.junit;
 
+import java.lang.reflect.Method;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.regex.Pattern;
@@ -25,10 +26,26 @@ final class RunningTest {
 
     /** Returns a name such as {@code shop.OrdersTest#ships[2]}. A display name could differ between runs. */
     static String name(ExtensionContext context) {
-        return context.getRequiredTestClass().getName()
-            + context.getTestMethod().map(method -> "#" + method.getName()).orElse("")
+        return className(context)
+            + context.getTestMethod().map(method -> "#" + methodName(method)).orElse("")
             + INVOCATION.matcher(context.getUniqueId()).results().map(index -> "[" + index.group(1) + "]")
                 .collect(Collectors.joining());
+    }
+
+    /** Begins with the outermost class that runs, because several classes can inherit the same nested class. */
+    private static String className(ExtensionContext context) {
+        Class<?> type = context.getRequiredTestClass();
+        return context.getParent().filter(outer -> outer.getTestClass().isPresent())
+            .map(outer -> className(outer) + (outer.getRequiredTestClass() == type ? "" : "$" + type.getSimpleName()))
+            .orElse(type.getName());
+    }
+
+    /** Adds the parameter types if the method is overloaded. */
+    private static String methodName(Method method) {
+        boolean isOverloaded = Stream.of(method.getDeclaringClass().getDeclaredMethods())
+            .anyMatch(other -> other.getName().equals(method.getName()) && !other.equals(method));
+        return method.getName() + (!isOverloaded ? "" : Stream.of(method.getParameterTypes()).map(Class::getSimpleName)
+            .collect(Collectors.joining(",", "(", ")")));
     }
 
     /** Returns whether the exception comes from an assumption of JUnit 5 or JUnit 4. */

@@ -15,7 +15,10 @@ from pykbroker.state.lag import Position, partition_lag, positions
 
 @operation
 async def wait_until_consumed(cluster: Cluster, group: str, topic: str | None = None, timeout: float = 10.0) -> None:
-    """Waits until the group has committed all records that it can read, in `topic` or in all of its topics."""
+    """Waits until the group has committed all records that it can read, in `topic` or in all of its topics.
+
+    A group without members has only the topics with committed offsets, so name the topic if its consumers have closed.
+    """
 
     async def read_positions() -> list[Position]:
         if (described := await describe_group(cluster, group)) is None:

@@ -32,7 +32,8 @@ SLOW_CHECKS = {
     "generated code": ("-m", "tools.generate", "--check"),
 }
 WORKERS = {
-    "tests": ["-n", "auto", "--dist", "worksteal"],
+    # Otherwise a later test that runs pytest would delete these folders, which can take a minute of its timeout.
+    "tests": ["-n", "auto", "--dist", "worksteal", "-o", "tmp_path_retention_policy=failed"],
     # The tests of a file share brokers and JVMs, so they stay on one worker.
     "compat_tests": ["-n", "auto", "--dist", "loadfile", "--no-loadscope-reorder"],
 }

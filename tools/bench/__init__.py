@@ -1,6 +1,7 @@
 """Benchmarks that run the same load against pykbroker and Apache Kafka, alternating, and print the ratio.
 
 suites      the default suites and their targets; small, single, groups and neighbours hold some of them
+records     CPU time per small record, with headers and each codec; events generates the batches
 crowd       a parallel test suite on an overloaded machine
 large_fetches  the suite `fetches`: 1 MB fetches from a warm broker
 restarts    startup, recovery and memory with many partitions
@@ -22,5 +23,6 @@ members     lightweight group members
 wire        pre-encoded requests, and the few response fields that are checked
 floor       a minimal Python server, as a lower bound
 processes   starts and stops either broker and reads its CPU time and memory; clusters does so for three
+builds      installs the plain and the compiled builds for --builds
 report      the results table
 """

@@ -10,6 +10,7 @@ from itertools import count
 from pathlib import Path
 
 from tools.bench import (
+    builds,
     cluster,
     clusters,
     codecs,
@@ -20,6 +21,7 @@ from tools.bench import (
     kit,
     page,
     partitions,
+    records,
     registry,
     report,
     restarts,
@@ -27,7 +29,7 @@ from tools.bench import (
     shake,
     suites,
 )
-from tools.bench.processes import Broker, Kafka, Pykbroker, compile_pykbroker
+from tools.bench.processes import SETTINGS, Broker, Kafka, Pykbroker, compile_pykbroker
 
 Makers = dict[str, Callable[..., Broker]]  # each starts a new broker, optionally with `settings=`
 Starters = dict[str, Callable[[Path], Broker]]  # each starts a broker on a new or existing folder
@@ -43,6 +45,7 @@ ALL = (
     secured.NAME,
     *ALONE,
 )
+CHECKOUT_ONLY = (cluster.NAME, failover.NAME, secured.NAME, *ALONE)  # these start their own brokers
 CLUSTERS: dict[str, Callable[[Path], clusters.Brokers]] = {"pykbroker": clusters.Ours, "kafka": clusters.Real}
 
 
@@ -69,10 +72,13 @@ def alternate(makers: Makers, chosen: list[str], rounds: int) -> Rounds:
             for name, make in makers.items():
                 noted.note(name, number, suites.start(make))
     running: dict[str, Broker] = {}
+    settings = records.SETTINGS if records.NAME in chosen else SETTINGS
     try:
         for suite in [suite for suite in suites.LOADS if suite in chosen]:
             print(suite, flush=True)
-            running = running or {name: make() for name, make in makers.items()}
+            for name, make in makers.items():
+                if name not in running:
+                    running[name] = make(settings=settings)
             for number in range(rounds + 1):
                 for name, broker in running.items():
                     noted.note(name, number, suites.measure(suite, broker))
@@ -225,6 +231,21 @@ def flood_table(rounds: int, is_full: bool) -> str:
     return report.table(noted.results, dict.fromkeys(noted.results["pykbroker"], flood.TARGET))
 
 
+def build_names(text: str) -> list[str]:
+    names = [name.strip() for name in text.split(",")]
+    if not set(names) <= set(builds.NAMES):
+        raise argparse.ArgumentTypeError(f"expected some of {','.join(builds.NAMES)}, got {text!r}")
+    return names
+
+
+def choose_starters(only: str | None, chosen_builds: list[str] | None) -> Starters:
+    starters: Starters = {"pykbroker": Pykbroker}
+    if chosen_builds:
+        starters = {build: partial(builds.start, build, root) for build, root in builds.install(chosen_builds).items()}
+    starters["kafka"] = Kafka
+    return {only: starters[only]} if only else starters
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/dev.py bench", description=__doc__)
     parser.add_argument(
@@ -234,7 +255,13 @@ def main() -> int:
         help=f"run these suites: {', '.join(ALL)} (default: all up to {suites.NAMES[-1]})",
     )
     parser.add_argument("--rounds", type=int, default=3, help="measure ROUNDS rounds after one warm-up (default: 3)")
-    parser.add_argument("--only", choices=("pykbroker", "kafka"), help="measure only this broker")
+    brokers = parser.add_mutually_exclusive_group()
+    brokers.add_argument("--only", choices=("pykbroker", "kafka"), help="measure only this broker")
+    brokers.add_argument(
+        "--builds",
+        type=build_names,
+        help=f"install these builds and compare each with Kafka: {','.join(builds.NAMES)} (default: run the checkout)",
+    )
     parser.add_argument(
         "--realtime", action="store_true", help="run short loads with real-time priority (needs root on Linux)"
     )
@@ -254,6 +281,8 @@ def main() -> int:
     arguments = parser.parse_args()
     if unknown := set(arguments.suites) - set(ALL):
         parser.error(f"no suite {', '.join(sorted(unknown))}; there are {', '.join(ALL)}")
+    if arguments.builds and (unsupported := set(arguments.suites) & set(CHECKOUT_ONLY)):
+        parser.error(f"--builds does not work with {', '.join(sorted(unsupported))}")
     Broker.realtime = arguments.realtime
     compile_pykbroker()
     if kit.NAME in arguments.suites:
@@ -274,9 +303,7 @@ def main() -> int:
         return 0
     with tempfile.TemporaryDirectory(prefix="pykbroker-bench-", ignore_cleanup_errors=True) as folder:
         fresh = (Path(folder) / str(number) for number in count())
-        starters: Starters = {"pykbroker": Pykbroker, "kafka": Kafka}
-        if arguments.only:
-            starters = {arguments.only: starters[arguments.only]}
+        starters = choose_starters(arguments.only, arguments.builds)
         makers: Makers = {name: partial(on_fresh, start, fresh) for name, start in starters.items()}
         noted = alternate(makers, arguments.suites or list(suites.NAMES), arguments.rounds)
         if compaction.NAME in arguments.suites:

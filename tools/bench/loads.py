@@ -12,11 +12,15 @@ from tools.bench.wire import (
     RECORD_SIZE,
     Address,
     Wire,
+    alter_config_error,
+    alter_config_frame,
     batch_of,
     connect,
     create_topic_error,
     create_topic_frame,
     fetch_frame,
+    list_offsets_frame,
+    listed_offsets,
     metadata_frame,
     produce_error,
     produce_frame,
@@ -26,6 +30,8 @@ RECORDS_PER_BATCH = 1000  # 1 kB records; the most that max.message.bytes allows
 CONNECTIONS = 4  # connections of the raw producer and fetcher, one per partition
 WINDOW = 2  # requests in flight per connection
 LOAD_TIMEOUT = 60  # seconds
+_EARLIEST, _LATEST = -2, -1  # timestamps in ListOffsets
+_TOPIC_RESOURCE = 2
 
 
 def new_topic(address: Address, partitions: int) -> str:
@@ -48,6 +54,31 @@ def _until_accepted(wire: Wire, produce: bytes) -> None:
             raise RuntimeError(f"a record was rejected with error {error}")
 
 
+def stored_records(address: Address, topic: str) -> int:
+    """Returns the number of records in a topic with CONNECTIONS partitions."""
+    with Wire(address) as wire:
+        starts = listed_offsets(wire.ask(list_offsets_frame(topic, CONNECTIONS, _EARLIEST)))
+        return sum(listed_offsets(wire.ask(list_offsets_frame(topic, CONNECTIONS, _LATEST)))) - sum(starts)
+
+
+def empty_topic(address: Address, topic: str) -> None:
+    """Lets all records expire, and waits for the retention check. Unlike DeleteRecords, this frees active segments."""
+    _set_retention(address, topic, 1)
+    deadline = time.monotonic() + LOAD_TIMEOUT
+    while stored_records(address, topic):
+        if time.monotonic() > deadline:
+            raise RuntimeError("the broker did not delete the expired records")
+        time.sleep(0.05)
+    _set_retention(address, topic, -1)
+
+
+def _set_retention(address: Address, topic: str, milliseconds: int) -> None:
+    with Wire(address) as wire:
+        request = alter_config_frame(_TOPIC_RESOURCE, topic, "retention.ms", str(milliseconds))
+        if error := alter_config_error(wire.ask(request)):
+            raise RuntimeError(f"retention.ms was not changed: error {error}")
+
+
 def first_record(address: Address) -> None:
     """Auto-creates a topic and produces one record to it with acks=all."""
     with Wire(address) as wire:
@@ -61,15 +92,15 @@ def await_record(address: Address, topic: str, partition: int) -> None:
         _until_accepted(wire, produce_frame(topic, partition, batch_of(1, 10), acks=-1))
 
 
-def raw_produce(address: Address, topic: str, megabytes: int) -> float:
-    """Produces 1 kB records in 1 MB batches with acks=1, and returns the elapsed seconds."""
-    batch = batch_of(RECORDS_PER_BATCH)
+def raw_produce(address: Address, topic: str, batches: int, batch: bytes | None = None) -> float:
+    """Produces `batch` (default: 1 MB of 1 kB records) repeatedly with acks=1, and returns the elapsed seconds."""
+    batch = batch or batch_of(RECORDS_PER_BATCH)
     frames = [produce_frame(topic, partition, batch) for partition in range(CONNECTIONS)]
     answers = [bytes(16)] * CONNECTIONS
     with ExitStack() as stack:
         wires = [stack.enter_context(Wire(address)) for _ in range(CONNECTIONS)]
         started = time.monotonic()
-        for number in range(max(megabytes, WINDOW * CONNECTIONS)):
+        for number in range(max(batches, WINDOW * CONNECTIONS)):
             wire = wires[number % CONNECTIONS]
             if number >= WINDOW * CONNECTIONS:
                 answers[number % CONNECTIONS] = bytes(wire.receive())
@@ -135,15 +166,15 @@ def tiny_requests(address: Address, frames: Sequence[bytes], connections: int, s
     return answered, elapsed
 
 
-def confluent_produce(bootstrap: str, topic: str, megabytes: int) -> float:
-    """Produces 1 kB records in large batches with confluent-kafka, and returns the seconds until all are acked."""
+def confluent_produce(bootstrap: str, topic: str, megabytes: int, record_size: int = RECORD_SIZE) -> float:
+    """Produces records in large batches with confluent-kafka, and returns the seconds until all are acked."""
     from confluent_kafka import Producer
 
     settings = {"linger.ms": 20, "batch.size": 1_000_000, "queue.buffering.max.messages": 200_000}
     producer = Producer({"bootstrap.servers": bootstrap, **settings})
-    value = (bytes(range(256)) * 4)[:RECORD_SIZE]
+    value = (bytes(range(256)) * 4)[:record_size]
     started = time.monotonic()
-    for _ in range(megabytes * 1_000_000 // RECORD_SIZE):
+    for _ in range(megabytes * 1_000_000 // record_size):
         while True:
             try:
                 producer.produce(topic, value)

@@ -25,14 +25,14 @@ def compile_pykbroker() -> None:
         raise RuntimeError("pykbroker cannot be compiled")
 
 
-def launch(command: list[str]) -> subprocess.Popen[str]:
-    """Starts pykbroker in its own process session, like Kafka.
+def launch(command: list[str], root: Path = ROOT) -> subprocess.Popen[str]:
+    """Starts pykbroker in its own process session, like Kafka. Python imports the package from `root`.
 
     Linux divides CPU time between sessions. In the session of many clients, the broker's one thread would starve.
     """
     environment = {name: value for name, value in os.environ.items() if name != "PYKBROKER_VERIFY"}
     return subprocess.Popen(
-        command, cwd=ROOT, stdout=subprocess.PIPE, text=True, env=environment, start_new_session=True
+        command, cwd=root, stdout=subprocess.PIPE, text=True, env=environment, start_new_session=True
     )
 
 
@@ -44,6 +44,8 @@ class Broker:
     """
 
     realtime = False
+    has_jit = False
+    folder: Path | None = None  # contains the data directory
 
     def __init__(self, pid: int, bootstrap: str, ready_seconds: float) -> None:
         self.pid = pid
@@ -58,6 +60,17 @@ class Broker:
     def cpu_seconds(self) -> float:
         """Returns the user and system time of all the broker's threads (clock_getcpuclockid on Linux)."""
         return time.clock_gettime(~self.pid << 3 | 2)
+
+    def await_idle(self) -> None:
+        """Waits until the broker has removed its deleted segments, and uses less than a tenth of a core."""
+        deadline = time.monotonic() + PROCESS_TIMEOUT
+        while time.monotonic() < deadline:
+            cpu = self.cpu_seconds()
+            time.sleep(0.2)
+            is_deleting = self.folder is not None and any(self.folder.rglob("bench-*/*.deleted"))
+            if not is_deleting and self.cpu_seconds() - cpu < 0.02:
+                return
+        raise RuntimeError("the broker stays busy without a load")
 
     def memory_mb(self) -> float:
         """Returns the current resident memory."""
@@ -103,13 +116,14 @@ class Broker:
 
 
 class Pykbroker(Broker):
-    def __init__(self, folder: Path, *options: str, settings: Mapping[str, str] = SETTINGS) -> None:
+    def __init__(self, folder: Path, *options: str, settings: Mapping[str, str] = SETTINGS, root: Path = ROOT) -> None:
         command = [sys.executable, "-m", "pykbroker", "serve", "--host", "127.0.0.1", "--port", "0"]
         command += ["--data-dir", str(folder / "data"), "--log-level", "warning", *options]
         for name, value in settings.items():
             command += ["--set", f"{name}={value}"]
+        self.folder = folder
         started = time.monotonic()
-        self.process = launch(command)
+        self.process = launch(command, root)
         assert self.process.stdout is not None
         line = self.process.stdout.readline()
         if "ready: " not in line:
@@ -132,7 +146,10 @@ def end(process: subprocess.Popen[Any], number: signal.Signals = signal.SIGTERM)
 
 
 class Kafka(Broker):
+    has_jit = True
+
     def __init__(self, folder: Path, settings: Mapping[str, str] = SETTINGS) -> None:
+        self.folder = folder
         self.cluster = cluster.up(folder, settings=settings, patience=PROCESS_TIMEOUT)
         super().__init__(self.cluster.nodes[0].pid, self.cluster.bootstrap, self.cluster.ready_seconds)
 

@@ -7,21 +7,23 @@ Results = Mapping[str, Mapping[str, Sequence[float]]]  # broker → figure → a
 
 
 def table(results: Results, targets: Mapping[str, str]) -> str:
-    """Returns the results as a table. The ratio is the first broker's median divided by the second's."""
+    """Returns the results as a table. Each broker except the last has a verdict, and a ratio to the last."""
     names = list(results)
-    lines = [
-        f"{'median of the counted rounds':46}" + "".join(f"{name:>13}" for name in names) + f"{'ratio':>8}  target"
-    ]
+    judged = names[:-1] or names
+    titles = ["ratio"] if len(judged) == 1 else [f"{name}/{names[-1]}" for name in judged]
+    width = max(8, *(len(title) + 2 for title in titles))
+    head = "".join(f"{name:>13}" for name in names) + "".join(f"{title:>{width}}" for title in titles)
+    lines = [f"{'median of the counted rounds':46}{head}  target"]
     for figure in results[names[0]]:
-        medians = [statistics.median(results[name][figure]) for name in names if figure in results[name]]
-        ratio = medians[0] / medians[1] if len(medians) > 1 and medians[1] else None
-        target = targets.get(figure, "")
-        lines.append(
-            f"{figure:46}"
-            + "".join(f"{value:13.3g}" if value < 1000 else f"{value:13,.0f}" for value in medians)
-            + (f"{ratio:8.2f}" if ratio is not None else " " * 8)
-            + (f"  {target:9} {verdict(target, medians[0], ratio)}" if target else "")
-        )
+        medians = {name: statistics.median(results[name][figure]) for name in names if figure in results[name]}
+        base = medians.get(names[-1]) if len(names) > 1 else None
+        ratios = {name: medians[name] / base if base else None for name in judged}
+        line = f"{figure:46}"
+        line += "".join(f"{value:13.3g}" if value < 999.5 else f"{value:13,.0f}" for value in medians.values())
+        line += "".join(" " * width if ratio is None else f"{ratio:{width}.2f}" for ratio in ratios.values())
+        if target := targets.get(figure):
+            line += f"  {target:9} " + " ".join(f"{verdict(target, medians[name], ratios[name]):7}" for name in judged)
+        lines.append(line.rstrip())
     return "\n".join(lines)
 
 

@@ -3,7 +3,8 @@
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
@@ -23,13 +24,13 @@ WARM_UP_STEP_SECONDS = 5.0
 STEADY = 0.97
 # Each warm broker keeps its topic, because a new one takes code paths that make the JVM discard compiled code.
 _WARM_TOPICS: WeakKeyDictionary[Broker, str] = WeakKeyDictionary()
-LEAD_IN_SECONDS = 2.0  # precedes each measurement, because the broker was idle during the other broker's round
+LEAD_IN_SECONDS = 2.0  # precedes each measurement, because the JVM was idle during the other broker's round
 
 
 class Run(NamedTuple):
     """The result of one run of the client. All times are in seconds."""
 
-    responses: int
+    responses: int  # acknowledged records
     elapsed: float
     client_cpu: float
     broker_cpu: float
@@ -39,7 +40,7 @@ class Run(NamedTuple):
         return self.broker_cpu / self.responses * 1e6
 
 
-def single(broker: Broker, seconds: float = 5) -> dict[str, float]:
+def single(broker: Broker, seconds: float = 3) -> dict[str, float]:
     """Measures the rate and the broker's CPU time per request. The first call for a broker warms it up."""
     compiler = shutil.which("cc")
     if compiler is None:
@@ -47,11 +48,15 @@ def single(broker: Broker, seconds: float = 5) -> dict[str, float]:
         return {}
     with tempfile.TemporaryDirectory(prefix="pykbroker-bench-") as folder:
         client = build_client(compiler, Path(folder))
-        if broker not in _WARM_TOPICS:
-            _WARM_TOPICS[broker] = _warm_up(client, broker)
-        topic = _WARM_TOPICS[broker]
-        produce(client, broker, topic, range(PARTITIONS), LEAD_IN_SECONDS)
-        run = produce(client, broker, topic, range(PARTITIONS), seconds)
+        is_cold = broker not in _WARM_TOPICS
+        if is_cold:
+            _WARM_TOPICS[broker] = loads.new_topic(broker.address, PARTITIONS)
+        load = partial(produce, client, broker, _WARM_TOPICS[broker], range(PARTITIONS))
+        if is_cold:
+            warm_up(broker, "single", partial(load, WARM_UP_STEP_SECONDS))
+        if broker.has_jit:
+            load(LEAD_IN_SECONDS)
+        run = load(seconds)
     return {
         RATE: run.responses / run.elapsed,
         CPU: run.cpu_us,
@@ -80,14 +85,14 @@ def produce(client: Path, broker: Broker, topic: str, partitions: Sequence[int],
     return Run(int(responses), float(elapsed), float(client_cpu), broker.cpu_seconds() - cpu)
 
 
-def _warm_up(client: Path, broker: Broker) -> str:
-    """Loads a new topic until the broker is warm, and returns the topic's name."""
-    topic = loads.new_topic(broker.address, PARTITIONS)
+def warm_up(broker: Broker, load: str, step: Callable[[], Run]) -> None:
+    """Repeats `step` until the broker is warm. For a broker without a JIT compiler, the uncounted round is enough."""
+    if not broker.has_jit:
+        return
     runs: list[Run] = []
     while not is_warm(runs):
-        runs.append(produce(client, broker, topic, range(PARTITIONS), WARM_UP_STEP_SECONDS))
-    print("  CPU us in each step of warming up:", *(f"{run.cpu_us:.0f}" for run in runs), flush=True)
-    return topic
+        runs.append(step())
+    print(f"  {load}: CPU us in each step of warming up:", *(f"{run.cpu_us:.3g}" for run in runs), flush=True)
 
 
 def is_warm(runs: Sequence[Run]) -> bool:

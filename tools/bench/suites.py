@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable
 
-from tools.bench import consumers, crowd, groups, large_fetches, loads, neighbours, single, small
+from tools.bench import consumers, crowd, groups, large_fetches, loads, neighbours, records, single, small
 from tools.bench.processes import Broker
 from tools.bench.wire import batch_of, produce_frame
 
@@ -23,6 +23,7 @@ TARGETS = {
     **consumers.TARGETS,
     **large_fetches.TARGETS,
     **single.TARGETS,
+    **records.TARGETS,
     **small.TARGETS,
     **neighbours.TARGETS,
     **crowd.TARGETS,
@@ -103,6 +104,7 @@ LOADS: dict[str, Callable[[Broker], Figures]] = {
     "clients": clients,
     "tiny": tiny,
     "single": single.single,
+    records.NAME: records.records,
     "small": small.small,
     "latency": small.latency,
     "neighbours": neighbours.neighbours,

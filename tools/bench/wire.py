@@ -21,12 +21,18 @@ from pykbroker.protocol.messages.describe_configs import (
     DescribeConfigsResource,
     DescribeConfigsResponse,
 )
-from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
+from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchResponse, FetchTopic
 from pykbroker.protocol.messages.incremental_alter_configs import (
     AlterableConfig,
     AlterConfigsResource,
     IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResponse,
+)
+from pykbroker.protocol.messages.list_offsets import (
+    ListOffsetsPartition,
+    ListOffsetsRequest,
+    ListOffsetsResponse,
+    ListOffsetsTopic,
 )
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData
@@ -34,6 +40,7 @@ from pykbroker.record.builder import build_batch
 
 PRODUCE_VERSION = 9
 FETCH_VERSION = 12
+LIST_OFFSETS_VERSION = 7
 METADATA_VERSION = 12
 CREATE_TOPICS_VERSION = 7
 ALTER_CONFIGS_VERSION = 1
@@ -70,6 +77,12 @@ def fetch_frame(topic: str, partition: int, offset: int, max_bytes: int) -> byte
     return frame(ApiKey.FETCH, FETCH_VERSION, request)
 
 
+def list_offsets_frame(topic: str, partitions: int, timestamp: int) -> bytes:
+    entries = [ListOffsetsPartition(partition_index=index, timestamp=timestamp) for index in range(partitions)]
+    request = ListOffsetsRequest(replica_id=-1, topics=[ListOffsetsTopic(name=topic, partitions=entries)])
+    return frame(ApiKey.LIST_OFFSETS, LIST_OFFSETS_VERSION, request)
+
+
 def metadata_frame(topic: str) -> bytes:
     """Returns a Metadata request for one topic, which auto-creates the topic."""
     return frame(ApiKey.METADATA, METADATA_VERSION, MetadataRequest(topics=[MetadataRequestTopic(name=topic)]))
@@ -104,6 +117,23 @@ def produce_error(answer: bytes | memoryview) -> int:
     """Returns the error code of the only partition in a Produce response."""
     response, _ = ProduceResponse.decode(answer, PRODUCE_VERSION, FLEXIBLE_BODY)
     return response.responses[0].partition_responses[0].error_code
+
+
+def first_batch(answer: bytes | memoryview) -> bytes:
+    """Returns the first batch of a Fetch response with base offset 0, as a producer sends it."""
+    response, _ = FetchResponse.decode(answer, FETCH_VERSION, FLEXIBLE_BODY)
+    data = response.responses[0].partitions[0].records
+    if not isinstance(data, bytes | memoryview) or not data:
+        raise RuntimeError("the Fetch response has no records")
+    return bytes(8) + data[8 : 12 + int.from_bytes(data[8:12], "big")]
+
+
+def listed_offsets(answer: bytes | memoryview) -> list[int]:
+    response, _ = ListOffsetsResponse.decode(answer, LIST_OFFSETS_VERSION, FLEXIBLE_BODY)
+    partitions = response.topics[0].partitions
+    if errors := [partition.error_code for partition in partitions if partition.error_code]:
+        raise RuntimeError(f"ListOffsets errors: {errors}")
+    return [partition.offset for partition in partitions]
 
 
 def create_topic_error(answer: bytes | memoryview) -> int:

@@ -15,6 +15,13 @@ def test_the_table_shows_medians_and_the_ratio_of_pykbroker_to_kafka() -> None:
     assert speed.split() == ["speed", "20,000", "40,000", "0.50", "≥", "0.7", "missed"]
 
 
+def test_each_build_has_a_ratio_and_a_verdict() -> None:
+    results = {"plain": {"CPU": [8.0]}, "all": {"CPU": [2.0]}, "kafka": {"CPU": [4.0]}}
+    head, cpu = table(results, TARGETS).splitlines()
+    assert head.split()[-3:] == ["plain/kafka", "all/kafka", "target"]
+    assert cpu.split() == ["CPU", "8", "2", "4", "2.00", "0.50", "≤", "1.0", "missed", "reached"]
+
+
 def test_one_broker_has_no_ratio() -> None:
     _, cpu, start = table({"ours": {"CPU": [1.0], "start: s": [0.3]}}, TARGETS).splitlines()
     assert cpu.split() == ["CPU", "1", "≤", "1.0"]

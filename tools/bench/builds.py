@@ -1,0 +1,60 @@
+"""Installs the checkout as one of its builds, and starts brokers from that installation."""
+
+import hashlib
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Mapping
+from pathlib import Path
+
+from pykbroker.system.build import DESCRIPTIONS
+from tools.bench.processes import ROOT, SETTINGS, Pykbroker
+
+NAMES = tuple(DESCRIPTIONS)
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "pykbroker-bench"
+
+
+def source_digest(root: Path) -> str:
+    digest = hashlib.sha256(sys.version.encode())
+    for file in (root / "pyproject.toml", root / "tools/build_hook.py", *sorted(root.glob("pykbroker/**/*.py"))):
+        digest.update(bytes(file.relative_to(root)) + b"\0" + file.read_bytes() + b"\0")
+    return digest.hexdigest()[:16]
+
+
+def install(builds: list[str]) -> dict[str, Path]:
+    """Returns a folder with the package for each build. All come from one copy, because the checkout may change."""
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=CACHE) as scratch:
+        source = Path(scratch, "source")
+        shutil.copytree(ROOT / "pykbroker", source / "pykbroker", ignore=shutil.ignore_patterns("__pycache__", "sdk"))
+        (source / "tools").mkdir()
+        for name in ("pyproject.toml", "README.md", "LICENSE", "tools/build_hook.py"):
+            shutil.copy(ROOT / name, source / name)
+        digest = source_digest(source)
+        folders = {build: CACHE / f"{digest}-{build}" for build in builds}
+        for build, folder in folders.items():
+            if not folder.exists():
+                print(f"Installing the build {build} into {folder}", flush=True)
+                _pip_install(source, build, Path(scratch, build))
+                Path(scratch, build).rename(folder)
+    return folders
+
+
+def _pip_install(source: Path, build: str, target: Path) -> None:
+    options = ("--quiet", "--no-deps", "--no-index", "--no-build-isolation", "--no-cache-dir", "--target", str(target))
+    variables = {"PYKBROKER_COMPILE": "none" if build == "plain" else build, "PIP_ROOT_USER_ACTION": "ignore"}
+    subprocess.run([sys.executable, "-m", "pip", "install", *options, source], env=os.environ | variables, check=True)
+
+
+def start(build: str, root: Path, folder: Path, settings: Mapping[str, str] = SETTINGS) -> Pykbroker:
+    """Starts the package in `root`. Raises RuntimeError if the process has loaded another build than `build`."""
+    broker = Pykbroker(folder, settings=settings, root=root)
+    library = re.search(r"/pykbroker/_(\w+)__mypyc\.", Path(f"/proc/{broker.pid}/maps").read_text())
+    loaded = library[1] if library else "plain"
+    if loaded != build:
+        broker.stop()
+        raise RuntimeError(f"the broker from {root} runs the build {loaded}, not {build}")
+    return broker

@@ -127,10 +127,19 @@ class Workspace:
         if uv := os.environ.get("UV"):  # uv sets this for its child processes
             command = [uv, "pip", "install", "--python", sys.executable]
         else:
-            # -E undoes pip's build isolation, which hides pip itself.
-            command = [sys.executable, "-E", "-m", "pip", "install", "--disable-pip-version-check", "--no-input"]
+            command = [*self._pip(), "install", "--disable-pip-version-check", "--no-input"]
             command += ["--no-user", "--no-compile", "--retries=0", "--timeout=10"]
         self.run("installing mypyc", *command, "--quiet", "--only-binary=:all:", "--target=packages", *requirements)
+
+    def _pip(self) -> list[str]:
+        """Returns a command that runs pip. -E undoes pip's build isolation, which hides pip itself."""
+        python = sys.executable
+        try:
+            self.run("finding pip", python, "-E", "-c", "import pip")
+        except CompileError:
+            self.run("installing pip", python, "-E", "-m", "venv", "venv")
+            python = str(self._folder / "venv" / ("Scripts" if os.name == "nt" else "bin") / "python")
+        return [python, "-E", "-m", "pip"]
 
     def compile(self, root: Path, build: str) -> dict[str, str]:
         """Compiles and tests a copy of the package. Returns the path in the wheel for each new file."""

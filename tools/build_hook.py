@@ -210,6 +210,7 @@ class CompileHook(BuildHookInterface[Any]):
         try:
             files = self._compile(requested)
         except (CompileError, OSError, ValueError) as error:
+            self._remove_scratch()
             if requested:
                 sys.exit(f"Cannot make the build {requested!r}: {error}\nSet {VARIABLE}=none to install plain Python.")
             self.app.display_warning(f"Building pykbroker as plain Python: {error}")
@@ -227,5 +228,8 @@ class CompileHook(BuildHookInterface[Any]):
         return workspace.compile(Path(self.root), requested or "records")
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
+        self._remove_scratch()
+
+    def _remove_scratch(self) -> None:
         if self._scratch:
             self._scratch.cleanup()

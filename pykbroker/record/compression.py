@@ -8,9 +8,11 @@ imported on first use, because many brokers never need them.
 import zlib
 from collections.abc import Callable
 from enum import IntEnum
+from functools import lru_cache
 from struct import Struct
 
 from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
+from pykbroker.record.output_buffer import OutputBuffer
 
 Buffer = bytes | bytearray | memoryview
 
@@ -167,11 +169,10 @@ def _unsnappy(data: Buffer, limit: int) -> bytes:
     Kafka accepts both forms too.
     """
     view = memoryview(data)
-    if view[:8] != _XERIAL_MAGIC:
-        return _snappy_block(view, limit)
-    if len(view) < 16:
-        return _snappy_block(view, limit)
-    out = bytearray()
+    out = OutputBuffer(limit)
+    if view[:8] != _XERIAL_MAGIC or len(view) < 16:
+        _snappy_block(view, out)
+        return out.finish()
     pos = 16
     try:
         while pos + 4 <= len(view):  # like snappy-java, ignore a trailing partial length
@@ -186,15 +187,16 @@ def _unsnappy(data: Buffer, limit: int) -> bytes:
             pos += 4
             if not 0 <= length <= len(view) - pos:
                 raise Undecompressable("snappy: a block is longer than the data")
-            out += _snappy_block(view[pos : pos + length], limit - len(out))
+            _snappy_block(view[pos : pos + length], out)
             pos += length
     except Undecompressable as error:
-        error.partial = bytes(memoryview(out)[: len(out) // _SNAPPY_CHUNK * _SNAPPY_CHUNK])
+        partial = out.finish()
+        error.partial = partial[: len(partial) // _SNAPPY_CHUNK * _SNAPPY_CHUNK]
         raise
-    return bytes(out)
+    return out.finish()
 
 
-def _snappy_block(block: memoryview, limit: int) -> bytes:
+def _snappy_block(block: memoryview, out: OutputBuffer) -> None:
     from cramjam import DecompressionError, snappy
 
     try:
@@ -203,9 +205,9 @@ def _snappy_block(block: memoryview, limit: int) -> bytes:
         # for it.
         if announced > 32 * len(block) + 64:
             raise Undecompressable("snappy: the declared size is too large for the compressed block")
-        if announced > limit:
-            raise TooLargeDecompressed(limit)
-        return bytes(snappy.decompress_raw(block))
+        if announced > out.room:
+            raise TooLargeDecompressed(out.room)
+        out.advance(snappy.decompress_raw_into(block, out.reserve(announced)))
     except DecompressionError as error:
         raise Undecompressable(f"snappy: {error}") from None
 
@@ -240,21 +242,21 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
     view = memoryview(data)
     pos, flags, block_limit = _lz4_header(view)
     checksum_size = 4 if flags & _LZ4_BLOCK_CHECKSUM else 0
-    out = bytearray()
+    out = OutputBuffer(limit)
     while True:
         word = int.from_bytes(view[pos : pos + 4], "little")
         size = word & ~_LZ4_STORED
         if len(view) < pos + 4 or size > min(block_limit, len(view) - pos - 4):
-            raise Undecompressable("lz4: a block is longer than the data or the maximum block size", bytes(out))
+            raise Undecompressable("lz4: a block is longer than the data or the maximum block size", out.finish())
         if size == 0:
             # The content checksum must be present but, as in Kafka, is not verified.
             if flags & _LZ4_CONTENT_CHECKSUM and len(view) < pos + 8:
-                raise Undecompressable("lz4: the data ends too early", bytes(out))
-            return bytes(out)
-        piece = block = view[pos + 4 : pos + 4 + size]
+                raise Undecompressable("lz4: the data ends too early", out.finish())
+            return out.finish()
+        block = view[pos + 4 : pos + 4 + size]
         pos += 4 + size + checksum_size
         if checksum_size and not _has_lz4_checksum(block, view[pos - 4 : pos]):
-            raise Undecompressable("lz4: a block's checksum is wrong or missing", bytes(out))
+            raise Undecompressable("lz4: a block's checksum is wrong or missing", out.finish())
         if word == size:
             # cramjam reads its output limit from a size prefix, so `bound` is put before the block. A small block gets
             # a small limit, because one byte expands to at most 255 bytes. If decompression fails, cramjam retries and
@@ -262,14 +264,15 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
             # invalid as the start of a block.
             bound = min(block_limit, 256 * size)
             try:
-                piece = memoryview(lz4.decompress_block(bound.to_bytes(4, "little") + block))
+                size = lz4.decompress_block_into(bound.to_bytes(4, "little") + block, out.reserve(bound))
             except DecompressionError as error:
-                raise Undecompressable(f"lz4: {error}", bytes(out)) from None
-        if len(out) + len(piece) > limit:
-            raise TooLargeDecompressed(limit)
-        out += piece
+                raise Undecompressable(f"lz4: {error}", out.finish()) from None
+        else:
+            out.reserve(size)[:] = block
+        out.advance(size)
 
 
+@lru_cache(maxsize=16)
 def lz4_header_checksum(descriptor: bytes) -> int:
     """Returns the checksum byte that ends an LZ4 frame header."""
     from xxhash import xxh32_intdigest
@@ -324,23 +327,21 @@ def _unzstd(data: Buffer, limit: int) -> bytes:
     from zstandard import ZstdDecompressor, ZstdError
 
     view = memoryview(data)
-    out = bytearray()
+    out = OutputBuffer(limit)
     decompressor = ZstdDecompressor(max_window_size=_ZSTD_MAX_WINDOW)
     pos = 0
     while pos < len(view):
         end = _zstd_frame_end(view, pos)
         reader = decompressor.stream_reader(view[pos:end])
         try:
-            while piece := reader.read(min(_ZSTD_CHUNK, limit - len(out) + 1)):
-                out += piece
-                if len(out) > limit:
-                    raise TooLargeDecompressed(limit)
+            while size := reader.readinto(out.reserve(min(_ZSTD_CHUNK, out.room + 1))):
+                out.advance(size)
         except (ZstdError, MemoryError) as error:
-            raise Undecompressable(f"zstd: {error}", bytes(out)) from None
+            raise Undecompressable(f"zstd: {error}", out.finish()) from None
         if end is None:
-            raise Undecompressable("zstd: the data ends too early", bytes(out))
+            raise Undecompressable("zstd: the data ends too early", out.finish())
         pos = end
-    return bytes(out)
+    return out.finish()
 
 
 def _zstd_frame_end(view: memoryview, pos: int) -> int | None:

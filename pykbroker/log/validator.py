@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import TopicPartition
 from pykbroker.log.log_config import LogConfig
-from pykbroker.log.records.walk import Walked, walk_in_steps
+from pykbroker.log.records.walk import AT_ONCE_HEADERS, IS_COMPILED, STEP_HEADERS, STEP_RECORDS, Walked, walk_in_steps
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.batch import (
     HEADER_SIZE,
@@ -36,13 +36,16 @@ if TYPE_CHECKING:
 NO_TIMESTAMP = -1
 INT64_MAX = 0x7FFFFFFFFFFFFFFF
 # A batch with more records than this is validated in steps, between which the event loop serves other clients.
-AT_ONCE_RECORDS = 1000
-# A batch is validated on the event loop only within the next three limits, so that it takes at most about 10 ms. They
-# limit the ordinary records, the records that are unusual or need recompression, and the decompressed bytes. Larger
-# batches are validated in a thread.
-QUICK_RECORDS = 10_000
+AT_ONCE_RECORDS = 4 * STEP_RECORDS
+# A batch with fewer records needs more steps than this only if it has very many headers. It then moves to a thread.
+AT_ONCE_STEPS = AT_ONCE_RECORDS // STEP_RECORDS + AT_ONCE_HEADERS // STEP_HEADERS
+# A batch is validated on the event loop only within the next four limits, so that it takes at most about 10 ms. They
+# limit the ordinary records, the records that are unusual or need recompression, the decompressed bytes, and the bytes
+# of unusual records, which may all be headers. Larger batches are validated in a thread.
+QUICK_RECORDS = 30_000 if IS_COMPILED else 10_000
 QUICK_REBUILT = 1000
 QUICK_BYTES = 8 << 20
+QUICK_UNUSUAL_BYTES = 64 << 10
 LOG_APPEND_TIME = "LogAppendTime"
 RecordErrors = list[tuple[int, str | None]]
 
@@ -136,12 +139,17 @@ def check(
     count = unpack_header(records).record_count if len(records) >= HEADER_SIZE else 0
     if must_not_block and AT_ONCE_RECORDS < count <= QUICK_RECORDS:
         raise NeedsThread(steps=steps)
-    while True:
+    # Do not compile this loop: the interpreter releases the GIL between the steps, and compiled code does not.
+    taken = 0
+    while taken < AT_ONCE_STEPS or not must_not_block:
+        taken += 1
         try:
             next(steps)
         except StopIteration as stop:
             checked: Checked = stop.value
             return checked
+    steps.close()  # frees the decompressed records
+    raise NeedsThread
 
 
 def _check_in_steps(
@@ -223,7 +231,7 @@ def validate_records(
     walked = None if failure else (yield from walk_in_steps(data, count))
     if walked and is_plain(header, walked, config, now_ms):
         return RecordSummary(header.base_timestamp + walked[0], is_consecutive=True)
-    if must_not_block and count > QUICK_REBUILT:
+    if must_not_block and (count > QUICK_REBUILT or (walked is None and len(data) > QUICK_UNUSUAL_BYTES)):
         raise NeedsThread
     # Imported lazily for faster startup: few producers need the slow parser.
     from pykbroker.log.records.scan import scan_buffer, scan_skipping, scan_stream

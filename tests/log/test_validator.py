@@ -10,7 +10,9 @@ import gzip
 import json
 import tracemalloc
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
+from types import FunctionType
 from typing import Any
 
 import pytest
@@ -19,9 +21,14 @@ from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.topic_config import TopicConfig
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
+from pykbroker.log.records.scan import scan_buffer
+from pykbroker.log.records.walk import STEP_HEADERS
 from pykbroker.log.validator import (
+    AT_ONCE_STEPS,
+    NeedsThread,
     RecordValidationError,
     ValidationResult,
+    check,
     validate_and_stamp,
 )
 from pykbroker.protocol.error_codes import ErrorCode
@@ -202,3 +209,19 @@ def test_many_tiny_records_do_not_become_objects(policy: str) -> None:
     _, peak = tracemalloc.get_traced_memory()
     tracemalloc.stop()
     assert peak < count * 60
+
+
+@pytest.mark.parametrize(("count", "headers"), [(1, 40_000), (AT_ONCE_STEPS + 1, STEP_HEADERS)])
+def test_a_small_batch_with_very_many_headers_is_accepted_in_a_thread(count: int, headers: int) -> None:
+    batch = build_batch([(b"k", b"v", [("", None)] * headers, NOW)] * count, codec=4)
+    run = partial(check, batch, topic_partition=TOPIC, config=config(), now_ms=NOW)
+    with pytest.raises(NeedsThread) as raised:
+        run(must_not_block=True)
+    assert raised.value.steps is None
+    assert run().max_timestamp == NOW
+
+
+def test_the_loops_that_run_in_a_thread_are_not_compiled() -> None:
+    """A compiled loop would hold the GIL for the whole batch."""
+    assert isinstance(check, FunctionType)
+    assert isinstance(scan_buffer, FunctionType)

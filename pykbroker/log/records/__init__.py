@@ -1,6 +1,6 @@
 """Parsers for the decompressed records of a v2 batch, each optimized for one use.
 
-walk         the fast parser for validation, at a quarter of scan's cost
+walk         the fast parser for validation, which an install compiles if it can
 scan         the fallback for walk, which reproduces Kafka's errors exactly
 keys         extracts only the keys, for the cleaner's offset map
 spans        finds each record's byte range for copying; also the fallback for keys

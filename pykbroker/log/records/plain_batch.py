@@ -47,7 +47,7 @@ def stamp_plain(
         or config.compression_type not in KEEPING_CODECS
     ):
         return None
-    walked = walk_records(bytes(records[HEADER_SIZE:]), count)
+    walked = walk_records(records[HEADER_SIZE:], count)
     if walked is None:
         return None
     max_delta, min_delta, is_keyless = walked

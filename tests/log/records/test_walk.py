@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from pykbroker.errors import KafkaError
 from pykbroker.log.records.scan import scan_buffer, scan_skipping, scan_stream
-from pykbroker.log.records.walk import STEP_RECORDS, Walked, walk_in_steps, walk_records
+from pykbroker.log.records.walk import AT_ONCE_HEADERS, STEP_HEADERS, STEP_RECORDS, Walked, walk_in_steps, walk_records
 from pykbroker.protocol.primitives import write_varint, write_varlong
 from pykbroker.record.builder import build_batch
 
@@ -146,3 +146,67 @@ def test_walk_in_steps_matches_a_single_walk(special: int) -> None:
     assert walk_all_steps(data, count) == (walk_records(data, count), 2)
     for damaged in (data[:-1], data + b"\0", b"\2" + data[1:], data[:-1] + b"\1"):
         assert walk_all_steps(damaged, count)[0] is None
+
+
+def varint(number: int) -> bytes:
+    out = bytearray()
+    write_varint(out, number)
+    return bytes(out)
+
+
+def with_length(body: bytes) -> bytes:
+    return varint(len(body)) + body
+
+
+def with_headers(count: int, headers: int) -> bytes:
+    """Returns `count` records that have `headers` empty headers each."""
+    tail = b"\0\0" + varint(headers) + bytes(2 * headers)
+    return b"".join(with_length(b"\0\0" + varint(offset) + tail) for offset in range(count))
+
+
+def test_one_call_parses_a_limited_number_of_headers() -> None:
+    count = AT_ONCE_HEADERS // STEP_HEADERS + 1
+    data = with_headers(count, STEP_HEADERS)
+    assert walk_records(data, count) is None
+    assert walk_all_steps(data, count) == ((0, 0, False), count - 1)
+    assert walk_all_steps(data, count + 1)[0] is None
+    assert walk_records(with_headers(count - 1, STEP_HEADERS), count) is None
+
+
+@pytest.mark.parametrize("headers", [STEP_HEADERS + 1, 2_000_000])
+def test_a_record_with_too_many_headers_for_a_step_is_left_to_the_scan(headers: int) -> None:
+    data = with_headers(1, headers)
+    assert walk_records(data, 1) is None
+    assert walk_all_steps(data, 1) == (None, 0)
+
+
+@pytest.mark.parametrize("size", [0, 63, 64, 8191, 8192])
+def test_headers_of_all_lengths(size: int) -> None:
+    assert assert_agrees(payload([(b"k", b"v", [("k" * size, None), ("k", b"v" * size)], TIMESTAMP)] * 2), 2)
+
+
+def test_a_header_key_must_not_be_null() -> None:
+    assert assert_agrees(with_length(bytes(5) + b"\2\0\1"), 1)
+    assert walk_records(with_length(bytes(5) + b"\2\1\1"), 1) is None
+
+
+@pytest.mark.parametrize("field", range(2, 8), ids=["offset", "key", "value", "count", "header key", "header value"])
+def test_walk_gives_up_on_negative_and_overflowing_varints(field: int) -> None:
+    body = bytes(5) + b"\2\0\0"
+    assert assert_agrees(with_length(body), 1)
+    too_long = [b"\x80" * 4 + b"\x10", b"\x80" * 5 + b"\0", b"\x80" * 9 + b"\2", b"\xff" * 11]
+    for odd in (*map(varint, (-2, -65, -113, -(1 << 31), (1 << 31) - 1)), *too_long):
+        assert walk_records(with_length(body[:field] + odd + body[field + 1 :]), 1) is None
+        assert walk_records(odd + body, 1) is None
+
+
+def test_timestamp_deltas_have_64_bits() -> None:
+    for delta in (-(1 << 63), -113, 1 << 62, (1 << 63) - 1):
+        assert walk_records(record(delta=delta), 1) == (delta, delta, False)
+    for odd in (b"\x80" * 9 + b"\2", b"\x80" * 10 + b"\0"):
+        assert walk_records(with_length(b"\0" + odd + bytes(4)), 1) is None
+
+
+@pytest.mark.parametrize("kind", [bytes, bytearray, memoryview])
+def test_walk_accepts_every_kind_of_buffer(kind: type) -> None:
+    assert walk_records(kind(record()), 1) == walk_all_steps(kind(record()), 1)[0] == (0, 0, False)

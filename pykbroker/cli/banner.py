@@ -10,6 +10,7 @@ from pykbroker import __version__
 from pykbroker.cli.directories import shown, wipe_command
 from pykbroker.config.sources.environment import SETTINGS_REPORTED_VARIABLE
 from pykbroker.observability.line_writer import say
+from pykbroker.system.build import DESCRIPTIONS, current_build
 from pykbroker.web.port import Page
 
 if TYPE_CHECKING:
@@ -25,6 +26,17 @@ def log_release(release: "Release") -> None:
     if SETTINGS_REPORTED_VARIABLE not in os.environ:
         also = f", and also as Kafka {release.also} for older clients and settings" if release.also else ""
         logging.getLogger("pykbroker.config").info("Serving as %s%s", kafka_name(release), also)
+
+
+def log_build() -> None:
+    """Logs which build runs, unless the supervisor does so. On a terminal, the banner has this line instead."""
+    if SETTINGS_REPORTED_VARIABLE not in os.environ:
+        logging.getLogger("pykbroker.broker").info("pykbroker %s, %s", __version__, _build())
+
+
+def _build() -> str:
+    build = current_build()
+    return f'build "{build}": {DESCRIPTIONS[build]}'
 
 
 def greet(
@@ -47,7 +59,7 @@ def greet(
         where.append(f"the page: {page.url}{', with the token that `pykbroker open` prints' if page.token else ''}")
     if registry_url is not None:
         where.append(f"schema.registry.url={registry_url}")
-    for line in (f"{title}, pykbroker {__version__}", *where, data, stop, *for_clients):
+    for line in (f"{title}, pykbroker {__version__}", *where, data, _build(), stop, *for_clients):
         say(f"  {line}", sys.stderr)
 
 

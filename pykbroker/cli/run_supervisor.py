@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from pykbroker.cli.banner import greet, kafka_name, log_release
+from pykbroker.cli.banner import greet, kafka_name, log_build, log_release
 from pykbroker.cli.cluster import default_cluster_directory
 from pykbroker.cli.directories import expand_home, need_home, remove_client_files, shown, temporary_directory
 from pykbroker.cli.http_port import open_port
@@ -226,3 +226,5 @@ def _announce(
     if sys.stderr.isatty():
         title = f"{plan.brokers} {kafka_name(release)} compatible brokers"
         greet(title, joined, None if is_ephemeral else [plan.directory], for_clients, page, registry_url)
+    else:
+        log_build()

@@ -381,12 +381,14 @@ def _announce(
     if secured is None and not is_ephemeral:
         remove_client_files(log_directories(config)[0])
     say(f"pykbroker ready: {address}", sys.stdout)
-    if sys.stderr.isatty():
-        from pykbroker.cli.banner import greet, kafka_name
+    from pykbroker.cli.banner import greet, kafka_name, log_build
 
+    if sys.stderr.isatty():
         directories = None if is_ephemeral else all_directories(config)
         title = f"{kafka_name(config.release)} compatible broker"
         greet(title, address, directories, for_clients, page, registry_url)
+    else:
+        log_build()
 
 
 def _host(text: str, prefix: str = "--") -> str:

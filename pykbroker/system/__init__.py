@@ -6,6 +6,7 @@ windows_files   renaming open files, and sparse files, on Windows
 alarm           interrupts the main thread after a time limit
 batch_files     the command line of a .cmd or .bat file
 browser         opens a web page
+build           which modules were compiled during the install
 drive_cache     syncs files, and lets many syncs share one flush of the drive's cache on macOS
 epoll           the type of Linux's epoll object
 foreground      runs a user's command with this process's terminal and signals

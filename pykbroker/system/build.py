@@ -1,4 +1,4 @@
-"""Finds out which modules were compiled when pykbroker was installed."""
+"""Finds out which modules were compiled when pykbroker was installed, which PYKBROKER_COMPILE controls."""
 
 from importlib.machinery import PathFinder
 

@@ -165,8 +165,7 @@ def test_no_heavy_module_is_loaded(loaded: set[str]) -> None:
 
 def test_codecs_are_loaded_when_a_batch_needs_them(loaded: set[str]) -> None:
     tops = {name.split(".")[0] for name in loaded} - set(sys.stdlib_module_names) - {"pykbroker", "__mp_main__"}
-    compiled = {name for name in tops if name.endswith("__mypyc")}  # Present if pykbroker was compiled with mypyc.
-    assert {name for name in tops if not name.startswith("_")} - compiled <= THIRD_PARTY
+    assert {name for name in tops if not name.startswith("_")} <= THIRD_PARTY
 
 
 def test_messages_are_loaded_with_their_first_request(ours: set[str]) -> None:

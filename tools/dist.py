@@ -11,12 +11,10 @@ import tempfile
 import venv
 from pathlib import Path
 
-from tools import environment
+from tools import build_hook, environment
 from tools.environment import PROGRAMS, PYTHON, RELEASE_PINS, ROOT
 from tools.testrun import programs
 
-# If this variable is 1, the build compiles the modules that pyproject.toml lists for mypyc.
-COMPILE = "HATCH_BUILD_HOOK_ENABLE_MYPYC"
 RELEASE_VENV = environment.VENV / "release"
 SDK = ROOT / "pykbroker" / "sdk"
 
@@ -68,9 +66,9 @@ def build_compiled_wheel(sdist: Path, out: Path, release_python: Path) -> Path:
 
 
 def _build_wheel(sdist: Path, out: Path, *, is_compiled: bool) -> None:
-    """Builds from the sdist, which shows that the sdist is complete and keeps machine code out of the checkout."""
+    """Builds from the sdist, which shows that the sdist is complete."""
     options = ("--quiet", "--no-deps", "--no-index", "--no-build-isolation", "--no-cache-dir", "--wheel-dir", out)
-    variables = {COMPILE: str(int(is_compiled))}
+    variables = {build_hook.VARIABLE: "all" if is_compiled else "none"}
     _run("building a wheel", PYTHON, "-m", "pip", "wheel", *options, sdist, variables=variables)
 
 

@@ -26,7 +26,7 @@ RELEASE_PINS = ROOT / "tools" / "requirements-release.txt"
 OLDEST_PYTHON = "3.11"
 # Tools that build pykbroker and the clients' source packages. Pinned, so that pip does not fetch the latest for each
 # build.
-BUILD_TOOLS = ("pip", "hatchling", "hatch-fancy-pypi-readme", "hatch-mypyc", "editables", "setuptools")
+BUILD_TOOLS = ("pip", "hatchling", "hatch-fancy-pypi-readme", "mypy", "editables", "setuptools")
 # Only tools/dist.py installs these.
 RELEASE_TOOLS = ("twine", "auditwheel; sys_platform == 'linux'", "patchelf; sys_platform == 'linux'")
 PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check")
@@ -48,6 +48,7 @@ def child_variables(packages: Path | None = None, root: Path = ROOT) -> dict[str
     # The user's KAFKA_* variables would configure the brokers that the tests start, and PYTHONDONTWRITEBYTECODE would
     # double their startup time.
     environment = {name: value for name, value in os.environ.items() if not is_unwanted(name)}
+    environment.setdefault("PYKBROKER_COMPILE", "none")  # only the tests of the build wait for a compiler
     return environment | {"PYTHONPATH": os.pathsep.join(str(path) for path in (root, packages) if path)}
 
 

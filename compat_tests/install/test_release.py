@@ -9,7 +9,6 @@ import shutil
 import subprocess
 import sys
 import tarfile
-import tomllib
 import venv
 import zipfile
 from email import message_from_bytes
@@ -20,23 +19,25 @@ from packaging.utils import parse_wheel_filename
 
 from compat_tests.install.unit_tests import run_pytest
 from pykbroker import __version__
-from tools import dist, environment
+from tools import build_hook, dist, environment
 from tools.environment import PROGRAMS, ROOT
 
 pytestmark = [pytest.mark.slow, pytest.mark.own_broker, pytest.mark.timeout(900)]
 
-BUILD = tomllib.loads(environment.SETTINGS.read_text(encoding="utf-8"))["tool"]["hatch"]["build"]
-COMPILED_FILES = BUILD["targets"]["wheel"]["hooks"]["mypyc"]["include"]
-COMPILED_MODULES = [file.removesuffix(".py").replace("/", ".") for file in COMPILED_FILES]
 # mypyc enforces declared types at run time, so the tests of these modules can fail only when they are compiled.
-TESTS_OF_COMPILED_MODULES = (
+TESTS_OF_RECORD_MODULES = (
+    "tests/handlers/broker/test_produce_in_turns.py",
+    "tests/log/records",
+    "tests/log/test_validator.py",
+    "tests/record/test_damage.py",
+    "tests/record/test_golden_batches.py",
+    "tests/replica/test_golden_produce.py",
+)
+TESTS_OF_REQUEST_MODULES = (
     "tests/handlers/broker/test_fetch.py",
     "tests/handlers/broker/test_produce.py",
-    "tests/handlers/broker/test_produce_in_turns.py",
     "tests/handlers/broker/test_produce_transactions.py",
     "tests/handlers/broker/test_produce_waiting.py",
-    "tests/log/records/test_plain_batch.py",
-    "tests/log/records/test_walk.py",
     "tests/log/test_follower_append.py",
     "tests/log/test_recovery.py",
     "tests/log/test_retention.py",
@@ -52,7 +53,6 @@ TESTS_OF_COMPILED_MODULES = (
     "tests/protocol/test_fast_produce.py",
     "tests/protocol/test_primitives.py",
     "tests/record/test_batch.py",
-    "tests/replica/test_golden_produce.py",
     "tests/replica/test_isr.py",
     "tests/replica/test_partition.py",
     "tests/replica/test_produce_checks.py",
@@ -87,7 +87,7 @@ def install(source: str | Path, folder: Path) -> Path:
     return folder / PROGRAMS / "pykbroker"
 
 
-def assert_serves_a_record(source: str | Path, folder: Path) -> None:
+def assert_serves_a_record(source: str | Path, folder: Path, build: str) -> None:
     """Installs `source`, then writes and reads a record. Uses LZ4, because only this environment lacks lz4."""
     command = install(source, folder / "venv")
     variables = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
@@ -101,7 +101,10 @@ def assert_serves_a_record(source: str | Path, folder: Path) -> None:
     assert Path(output(command.with_name("python"), "-c", program).strip()).is_relative_to(folder)
     ports = ("--port", "0", "--http-port", "off")
     serve = (command, "serve", "--host", "127.0.0.1", *ports, "--data-dir", folder / "data")
-    with subprocess.Popen(serve, cwd=folder, env=variables, stdout=subprocess.PIPE, text=True) as broker:
+    with (
+        (folder / "log").open("wb") as log,
+        subprocess.Popen(serve, cwd=folder, env=variables, stdout=subprocess.PIPE, stderr=log, text=True) as broker,
+    ):
         try:
             assert broker.stdout is not None
             ready, _, address = broker.stdout.readline().strip().partition(": ")
@@ -111,34 +114,55 @@ def assert_serves_a_record(source: str | Path, folder: Path) -> None:
             assert output(command, "consume", "greetings", "-e", "-b", address) == record
         finally:
             broker.terminate()
+    assert f'build "{build}"' in (folder / "log").read_text(encoding="utf-8")
     (segment,) = (folder / "data" / "greetings-0").glob("*.log")
     assert b"\x04\x22\x4d\x18" in segment.read_bytes()  # the start of an LZ4 frame
+
+
+def assert_passes_compiled(tests: tuple[str, ...], root: Path, build: str) -> None:
+    """Runs unit tests against the package in `root`, and checks that they used the compiled modules of `build`."""
+    for name in ("tests", "tools", "protocol_specs"):
+        shutil.copytree(ROOT / name, root / name, ignore=shutil.ignore_patterns("__pycache__"))
+    shutil.copy(environment.SETTINGS, root)
+    files = run_pytest(tests, root=root, modules=build_hook.modules(build))
+    assert [file for file in files if not (file.suffix in (".so", ".pyd") and file.is_relative_to(root))] == []
 
 
 @pytest.mark.parametrize(
     "name", ["sdist", "pure_wheel", pytest.param("compiled_wheel", marks=pytest.mark.program("cc"))]
 )
 def test_a_file_passes_twine_check_and_serves_a_record(
-    name: str, release_python: Path, request: pytest.FixtureRequest, tmp_path: Path
+    name: str, release_python: Path, request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setenv(build_hook.VARIABLE, "none")
     file = request.getfixturevalue(name)
     dist.check(release_python, file)
-    assert_serves_a_record(file, tmp_path)
+    assert_serves_a_record(file, tmp_path, "all" if name == "compiled_wheel" else "plain")
 
 
-@pytest.mark.program("git")
-def test_an_install_from_a_git_url_serves_a_record(tmp_path: Path) -> None:
+@pytest.mark.program("git", "cc")
+def test_a_default_install_from_a_git_url_compiles_the_record_modules(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Commits a copy of the working tree, so that uncommitted changes are tested and .gitignore applies."""
     repository = tmp_path / "repository"
     shutil.copytree(ROOT / "pykbroker", repository / "pykbroker", ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md", "LICENSE", ".gitignore"):
         shutil.copy(ROOT / name, repository)
+    # A busy machine must not cause the fallback to plain Python.
+    hook = Path(build_hook.__file__).read_text(encoding="utf-8") + "DEFAULT_TIMEOUT_SECONDS = 800\n"
+    (repository / "tools").mkdir()
+    (repository / "tools" / "build_hook.py").write_text(hook, encoding="utf-8")
+    monkeypatch.delenv(build_hook.VARIABLE, raising=False)
     variables = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
     variables["GIT_CONFIG_GLOBAL"] = os.devnull
     git = ("git", "-c", "user.name=Test", "-c", "user.email=test@example.com")
     for arguments in (("init", "-q"), ("add", "."), ("commit", "-q", "-m", "Test")):
         subprocess.run([*git, *arguments], cwd=repository, env=variables, check=True)
-    assert_serves_a_record(f"git+{repository.as_uri()}", tmp_path / "outside")
+    assert_serves_a_record(f"git+{repository.as_uri()}", tmp_path / "with space", "records")
+    (package,) = (tmp_path / "with space").glob("venv/[Ll]ib/**/site-packages/pykbroker")
+    shutil.copytree(package, tmp_path / "tree" / "pykbroker")
+    assert_passes_compiled(TESTS_OF_RECORD_MODULES, tmp_path / "tree", "records")
 
 
 @pytest.mark.java
@@ -201,8 +225,4 @@ def test_the_compiled_wheel_has_tags_that_pypi_accepts(compiled_wheel: Path) -> 
 def test_the_compiled_modules_pass_their_unit_tests(compiled_wheel: Path, tmp_path: Path) -> None:
     with zipfile.ZipFile(compiled_wheel) as archive:
         archive.extractall(tmp_path)
-    for name in ("tests", "tools", "protocol_specs"):
-        shutil.copytree(ROOT / name, tmp_path / name, ignore=shutil.ignore_patterns("__pycache__"))
-    shutil.copy(environment.SETTINGS, tmp_path)
-    files = run_pytest(TESTS_OF_COMPILED_MODULES, root=tmp_path, modules=COMPILED_MODULES)
-    assert [file for file in files if not (file.suffix in (".so", ".pyd") and file.is_relative_to(tmp_path))] == []
+    assert_passes_compiled(TESTS_OF_RECORD_MODULES + TESTS_OF_REQUEST_MODULES, tmp_path, "all")

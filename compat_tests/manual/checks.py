@@ -19,6 +19,7 @@ from pykbroker.config.types import INERT
 from pykbroker.image.schema_registry.variables import PREFIX, read_settings
 from pykbroker.testing import KafkaBroker
 from tests.support.brokers import READY, ROOT
+from tools import build_hook
 from tools.bench.__main__ import ALL as BENCHMARKS
 
 
@@ -131,9 +132,8 @@ def speed(text: str, person: Person) -> None:
     named = " ".join(re.findall(r"tools/dev\.py bench ([a-z ]+) --rounds", text)).split()
     assert named
     assert [name for name in named if name not in BENCHMARKS] == []
-    hook = _find(r"HATCH_BUILD_HOOK_ENABLE_(\w+)=1 ", text).lower()
-    wheel = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["hatch"]["build"]["targets"]["wheel"]
-    assert wheel["hooks"][hook]["enable-by-default"] is False
+    value = _find(rf"(?m)^{build_hook.VARIABLE}=(\w+) ", text)
+    assert build_hook.requested_build({build_hook.VARIABLE: value}) == "all"
 
 
 def windows(text: str, person: Person) -> None:

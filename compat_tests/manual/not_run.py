@@ -68,7 +68,7 @@ NOT_RUN = (
     ),
     NotRun(
         "speed",
-        "HATCH_BUILD_HOOK_ENABLE_MYPYC=1",
+        "PYKBROKER_COMPILE=all",
         "needs a C compiler and takes minutes; `tools/dev.py dist` builds with the same switch",
         "tools/dist.py::build_compiled_wheel",
     ),

@@ -81,6 +81,7 @@ class Person:
             "TERM": "dumb",
             "PATH": f"{home / 'bin'}:{os.environ['PATH']}",
             "PYTHONPATH": str(ROOT),
+            "PYKBROKER_COMPILE": "none",  # compat_tests/install tests the compiled builds
             "PYTHONWARNINGS": "ignore",  # hides the clients' own deprecation warnings
             **{name: value for name, value in os.environ.items() if name.startswith(INHERITED)},
         }

@@ -170,7 +170,8 @@ def test_a_pipe_gets_plain_text() -> None:
 def wheel(tmp_path_factory: pytest.TempPathFactory) -> zipfile.ZipFile:
     folder = tmp_path_factory.mktemp("wheel")
     command = [sys.executable, "-m", "hatchling", "build", "--target", "wheel", "--directory", str(folder)]
-    subprocess.run(command, cwd=ROOT, capture_output=True, timeout=120, check=True)
+    plain = os.environ | {"PYKBROKER_COMPILE": "none"}
+    subprocess.run(command, cwd=ROOT, env=plain, capture_output=True, timeout=120, check=True)
     (path,) = folder.glob("*.whl")
     return zipfile.ZipFile(io.BytesIO(path.read_bytes()))
 

@@ -1,5 +1,6 @@
 """Builds a release's tree from git history, with a copy of today's package in place of its own."""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -13,6 +14,8 @@ from tools.released import plugin
 
 PLUGIN = "released_plugin"
 PYTEST_SETTINGS = "released.toml"
+# The release's tools/ lacks today's build hook, so its tests install plain Python.
+BUILD_HOOK = re.compile(r"^\[tool\.hatch\.build\.targets\.wheel\.hooks\.custom\]\n(.+\n)*", re.MULTILINE)
 # These folders of the package stay the release's, because they hold programs that were written for it.
 RELEASED_FOLDERS = ("manual", "sdk")
 # This imports nothing until a test uses one of the names.
@@ -50,7 +53,8 @@ def build(repository: Path, commit: str, tree: Path) -> None:
     shutil.rmtree(released)
     # The README's example installs the files that git lists, and today's package needs today's dependencies.
     (tree / "pyproject.toml").rename(tree / PYTEST_SETTINGS)
-    shutil.copy(repository / "pyproject.toml", tree)
+    settings = (repository / "pyproject.toml").read_text(encoding="utf-8")
+    (tree / "pyproject.toml").write_text(BUILD_HOOK.sub("", settings), encoding="utf-8")
     _git(tree, "init", "--quiet")
     shutil.copy(plugin.__file__, tree / f"{PLUGIN}.py")
 

@@ -1,0 +1,116 @@
+"""The build hook's choices and failures, on a tiny package. compat_tests/install tests real compilations."""
+
+import shutil
+import sys
+import sysconfig
+from pathlib import Path
+
+import pytest
+from hatchling.builders.wheel import WheelBuilder
+
+from tools import build_hook, environment
+from tools.build_hook import OLD_VARIABLE, VARIABLE, CompileError, Workspace, requested_build
+
+SETTINGS = """
+project = { name = "pykbroker", version = "1", requires-python = ">=3.11" }
+tool.hatch.build.targets.wheel.hooks.custom.path = "build_hook.py"
+"""
+PLAIN = "pykbroker-1-py3-none-any.whl"
+
+
+@pytest.fixture
+def clone(tmp_path, monkeypatch):
+    root = tmp_path / "a clone"
+    for name in ("pykbroker/__init__.py", *build_hook.FILES["all"]):
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).touch()
+    (root / "pyproject.toml").write_text(SETTINGS)
+    shutil.copy(build_hook.__file__, root)
+    for name in (VARIABLE, OLD_VARIABLE, "UV"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("PIP_NO_INDEX", "1")
+    return root
+
+
+def change_hook(clone, line):
+    with (clone / "build_hook.py").open("a") as hook:
+        hook.write(f"Workspace.check_compiler = lambda _: None\n{line}\n")
+
+
+def build(clone, version="standard"):
+    (wheel,) = WheelBuilder(str(clone)).build(directory=str(clone.parent), versions=[version])
+    return Path(wheel).name
+
+
+@pytest.mark.parametrize(
+    ("variables", "expected"),
+    [
+        ({}, None),
+        ({VARIABLE: ""}, None),
+        ({VARIABLE: "Off "}, "plain"),
+        ({VARIABLE: "records"}, "records"),
+        ({OLD_VARIABLE: "1"}, "all"),
+        ({OLD_VARIABLE: "0"}, "plain"),
+        ({VARIABLE: "none", OLD_VARIABLE: "1"}, "plain"),
+    ],
+)
+def test_the_variables_choose_the_build(variables, expected):
+    assert requested_build(variables) == expected
+
+
+def test_a_mistyped_value_is_rejected():
+    with pytest.raises(SystemExit, match="'al' for PYKBROKER_COMPILE: expected none, records or all"):
+        requested_build({VARIABLE: "al"})
+
+
+def test_installs_use_the_tested_mypy():
+    assert build_hook.COMPILE_TOOLS[0] in environment.PINS.read_text().split()
+
+
+@pytest.mark.parametrize(("value", "expected"), [("", ()), ("none", ()), ("all", build_hook.COMPILE_TOOLS)])
+def test_only_a_requested_build_declares_requirements(clone, monkeypatch, value, expected):
+    monkeypatch.setenv(VARIABLE, value)
+    assert WheelBuilder(str(clone)).config.dependencies == list(expected)
+
+
+def test_an_editable_install_stays_plain(clone, monkeypatch):
+    monkeypatch.setenv(VARIABLE, "all")
+    assert build(clone, "editable") == PLAIN
+
+
+@pytest.mark.linux
+@pytest.mark.parametrize("compiler", ["no-such-compiler", sys.executable], ids=["missing", "broken"])
+def test_without_a_working_compiler_the_wheel_is_plain(clone, monkeypatch, capsys, compiler):
+    monkeypatch.setenv("CC", compiler)
+    assert build(clone) == PLAIN
+    assert "trying the C compiler" in capsys.readouterr().err
+
+
+def test_free_threaded_python_is_not_compiled_for(tmp_path, monkeypatch):
+    monkeypatch.setattr(sysconfig, "get_config_var", {"Py_GIL_DISABLED": 1}.get)
+    with pytest.raises(CompileError, match="with the GIL"):
+        Workspace(tmp_path, 60).check_compiler()
+
+
+@pytest.mark.slow
+def test_without_a_wheel_of_mypy_the_wheel_is_plain(clone, capsys):
+    change_hook(clone, "COMPILE_TOOLS = ('mypy==0',)")
+    assert build(clone) == PLAIN
+    assert "installing mypyc failed" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        ("_COMPILE = 'raise SystemExit(3)'", "compiling with mypyc failed with exit code 3"),
+        ("_COMPILE = ''", "was loaded from its source"),
+        ("DEFAULT_TIMEOUT_SECONDS = REQUESTED_TIMEOUT_SECONDS = 0; _COMPILE = 'while True: pass'", "timed out"),
+    ],
+)
+def test_a_failure_stops_only_a_requested_build(clone, monkeypatch, capsys, change, message):
+    change_hook(clone, change)
+    assert build(clone) == PLAIN
+    assert message in capsys.readouterr().err
+    monkeypatch.setenv(VARIABLE, "all")
+    with pytest.raises(SystemExit, match=message):
+        build(clone)

@@ -6,13 +6,13 @@ imported on first use, because many brokers never need them.
 """
 
 import zlib
+from collections import deque
 from collections.abc import Callable
 from enum import IntEnum
 from functools import lru_cache
 from struct import Struct
 
 from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
-from pykbroker.record.output_buffer import OutputBuffer
 
 Buffer = bytes | bytearray | memoryview
 
@@ -55,6 +55,49 @@ _GZIP_TRAILER = Struct("<II")
 _GZIP_MIN_MEMBER_BYTES = 18
 _SNAPPY_CHUNK = 2048
 _ZSTD_MAX_WINDOW = 1 << 27  # 128 MiB, what zstd-jni accepts by default
+MAX_SPARE_BYTES = 4 << 20
+# The memory of the last finished buffer. A deque's pop() and append() are thread-safe.
+_spare: deque[bytearray] = deque(maxlen=1)
+
+
+class OutputBuffer:
+    """The output of one decompression. `room` is the number of bytes that its limit still allows.
+
+    The memory is reused, because the C allocator returns large freed blocks to the system. The page faults of a new
+    buffer take longer than LZ4 takes to fill it.
+    """
+
+    __slots__ = ("_memory", "_size", "room")
+
+    def __init__(self, limit: int) -> None:
+        try:
+            self._memory = _spare.pop()
+        except IndexError:
+            self._memory = bytearray()
+        self._size = 0
+        self.room = limit
+
+    def reserve(self, size: int) -> memoryview:
+        """Returns `size` writable bytes after the output. The caller must not keep the view."""
+        end = self._size + size
+        if end > len(self._memory):
+            self._memory += bytes(end - len(self._memory))
+        return memoryview(self._memory)[self._size : end]
+
+    def advance(self, size: int) -> None:
+        """Adds the first `size` reserved bytes to the output. Raises TooLargeDecompressed."""
+        if size > self.room:
+            raise TooLargeDecompressed(self._size + self.room)
+        self._size += size
+        self.room -= size
+
+    def finish(self) -> bytes:
+        """Returns the output and releases the memory for reuse. This must be the last call."""
+        output = bytes(memoryview(self._memory)[: self._size])
+        if len(self._memory) <= MAX_SPARE_BYTES:
+            _spare.append(self._memory)
+        del self._memory
+        return output
 
 
 def compress(codec: int, data: Buffer, level: int | None = None) -> bytes:

@@ -1,8 +1,7 @@
 """The codecs reuse memory, but the output of one batch never appears in another."""
 
-from pykbroker.record.compression import Codec, compress, decompress
+from pykbroker.record.compression import MAX_SPARE_BYTES, Codec, OutputBuffer, compress, decompress
 from pykbroker.record.damage import Undecompressable
-from pykbroker.record.output_buffer import MAX_SPARE_BYTES, OutputBuffer
 
 
 def filled(content: bytes) -> OutputBuffer:

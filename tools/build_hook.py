@@ -22,7 +22,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 from packaging.requirements import Requirement
 
 # A compiled module must define no exception class, because the garbage collector would crash. Its functions cannot be
-# patched. Every install waits for RECORD_MODULES to compile, and for mypy to read all that they import.
+# patched. RECORD_MODULES are built without pykbroker's dependencies, so they must not import them.
 RECORD_MODULES: tuple[str, ...] = ("pykbroker/log/records/walk.py",)
 REQUEST_MODULES: tuple[str, ...] = (
     "pykbroker/log/records/plain_batch.py",
@@ -185,8 +185,6 @@ def _kill_with_children(child: subprocess.Popen[Any]) -> None:
 
 def _is_installed(text: str) -> bool:
     requirement = Requirement(text)
-    if requirement.marker and not requirement.marker.evaluate():
-        return True
     try:
         return metadata.version(requirement.name) in requirement.specifier
     except metadata.PackageNotFoundError:
@@ -198,10 +196,10 @@ class CompileHook(BuildHookInterface[Any]):
 
     def dependencies(self) -> list[str]:
         """Declares requirements only for a requested build, because the install fails if one is unavailable."""
-        return self._requirements() if requested_build(os.environ) in FILES else []
-
-    def _requirements(self) -> list[str]:
-        return [*COMPILE_TOOLS, *self.metadata.core.dependencies]
+        requested = requested_build(os.environ)
+        if requested == "all":
+            return [*COMPILE_TOOLS, *self.metadata.core.dependencies]
+        return [*COMPILE_TOOLS] if requested == "records" else []
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         requested = requested_build(os.environ)
@@ -224,7 +222,7 @@ class CompileHook(BuildHookInterface[Any]):
         workspace = Workspace(Path(self._scratch.name), seconds)
         if not requested:
             workspace.check_compiler()
-            workspace.install(self._requirements())
+            workspace.install(COMPILE_TOOLS)
         return workspace.compile(Path(self.root), requested or "records")
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:

@@ -67,7 +67,7 @@ def test_installs_use_the_tested_mypy():
     assert build_hook.COMPILE_TOOLS[0] in environment.PINS.read_text().split()
 
 
-@pytest.mark.parametrize(("value", "expected"), [("", ()), ("none", ()), ("all", build_hook.COMPILE_TOOLS)])
+@pytest.mark.parametrize(("value", "expected"), [("", ()), ("none", ()), ("records", build_hook.COMPILE_TOOLS)])
 def test_only_a_requested_build_declares_requirements(clone, monkeypatch, value, expected):
     monkeypatch.setenv(VARIABLE, value)
     assert WheelBuilder(str(clone)).config.dependencies == list(expected)

@@ -16,7 +16,7 @@ PINNED_RELEASE = "3.13.16"
 def version() -> str:
     """Returns the version in the Dockerfile, such as `3.13`."""
     dockerfile = (ROOT / "tools" / "image" / "Dockerfile").read_text(encoding="utf-8")
-    (found,) = re.findall(r"^FROM python:(\d+\.\d+)", dockerfile, re.MULTILINE)
+    (found,) = set(re.findall(r"^FROM python:(\d+\.\d+)", dockerfile, re.MULTILINE))
     return str(found)
 
 

@@ -1,5 +1,27 @@
 # A stand-in for the Kafka images of Apache, Confluent, Bitnami and wurstmeister. From the repository's root:
 #   docker build -t pykbroker -f tools/image/Dockerfile .
+FROM python:3.13-slim AS build
+
+# A base image with Debian's own Python lacks Python's headers.
+RUN headers=$(python3 -c "import sysconfig; print(sysconfig.get_path('include'))") \
+ && apt-get update \
+ && apt-get install -y --no-install-recommends gcc libc6-dev $(test -f "$headers/Python.h" || echo libpython3-dev)
+
+# requirements.txt pins the dependencies and the build tools. No later step of this stage downloads anything.
+COPY pyproject.toml tools/requirements.txt /src/
+RUN cd /src \
+ && list() { python3 -c "import tomllib; print(*tomllib.load(open('pyproject.toml', 'rb'))['$1']['$2'], sep='\n')"; } \
+ && list project dependencies > dependencies.txt \
+ && list build-system requires > backend.txt \
+ && python3 -m venv /opt/pykbroker \
+ && /opt/pykbroker/bin/pip download --no-cache-dir --constraint requirements.txt --dest wheels \
+    --requirement dependencies.txt --requirement backend.txt mypy setuptools
+
+COPY README.md LICENSE /src/
+COPY tools/build_hook.py /src/tools/
+COPY pykbroker /src/pykbroker
+RUN PYKBROKER_COMPILE=all /opt/pykbroker/bin/pip install --no-cache-dir --no-index --find-links /src/wheels /src
+
 FROM python:3.13-slim
 
 # Health checks that were written for those images call these programs.
@@ -9,23 +31,10 @@ RUN apt-get update \
 
 RUN useradd --uid 1000 --user-group --create-home --shell /bin/bash appuser
 
-# requirements.txt pins the dependencies and the build backend. No later step downloads anything.
-COPY pyproject.toml tools/requirements.txt /src/
-RUN cd /src \
- && list() { python3 -c "import tomllib; print(*tomllib.load(open('pyproject.toml', 'rb'))['$1']['$2'], sep='\n')"; } \
- && list project dependencies > dependencies.txt \
- && list build-system requires > backend.txt \
- && python3 -m venv /opt/pykbroker \
- && /opt/pykbroker/bin/pip install --no-cache-dir --constraint requirements.txt --requirement dependencies.txt \
- && /opt/pykbroker/bin/pip download --no-cache-dir --constraint requirements.txt --requirement backend.txt --dest backend
-
-COPY README.md LICENSE /src/
-COPY pykbroker /src/pykbroker
+COPY --from=build /opt/pykbroker /opt/pykbroker
 COPY tools/image/confluent-run tools/image/entrypoint tools/image/every-shell tools/image/first-shell \
      tools/image/run tools/image/sh tools/image/step tools/image/tool /opt/kafka/libs/
-RUN /opt/pykbroker/bin/pip install --no-cache-dir --no-index --find-links /src/backend /src \
- && rm -rf /src \
- && chmod -R a+rX /opt/kafka/libs \
+RUN chmod -R a+rX /opt/kafka/libs \
  && /opt/pykbroker/bin/python -P -m pykbroker.image.layout
 
 ENV PATH=/opt/pykbroker/bin:/opt/kafka/bin:$PATH BASH_ENV=/opt/kafka/libs/first-shell

@@ -31,7 +31,7 @@ _BUILDAH = ("buildah", f"--root={CACHE}/storage", f"--runroot={CACHE}/run", "--s
 def context() -> Iterator[tuple[Path, str]]:
     """Copies the files that the Dockerfile needs. Yields their folder, and an image name that has their digest."""
     text = DOCKERFILE.read_text()
-    lines = re.findall(r"^COPY (.+) \S+$", text.replace("\\\n", ""), re.MULTILINE)
+    lines = re.findall(r"^COPY (?!--from)(.+) \S+$", text.replace("\\\n", ""), re.MULTILINE)
     digest = hashlib.sha256(text.encode())
     with tempfile.TemporaryDirectory() as folder:
         for source in " ".join(lines).split():
@@ -62,13 +62,15 @@ def archive() -> Iterator[tuple[str, BinaryIO]]:
 
 
 def _build(source: Path) -> None:
-    (base,) = re.findall(r"^FROM (\S+)", DOCKERFILE.read_text(), re.MULTILINE)
+    (base,) = set(re.findall(r"^FROM (\S+)", DOCKERFILE.read_text(), re.MULTILINE))
     if not _exists(base):
         _make_base(base)
     with tempfile.TemporaryDirectory() as folder:
         options = ["--pull-never", "--isolation=chroot", "--layers"]
         options += [f"--volume={file}:{target}:ro" for target, file in _download_settings(Path(folder)).items()]
-        subprocess.run([*_BUILDAH, "build", *options, f"--tag={_NAME}", f"--file={DOCKERFILE}", source], check=True)
+        # Without a tag, the layers of the build stage would be pruned, and downloaded again next time.
+        for stage in (["--target=build", f"--tag={_NAME}-build"], [f"--tag={_NAME}"]):
+            subprocess.run([*_BUILDAH, "build", *options, *stage, f"--file={DOCKERFILE}", source], check=True)
     _output(*_BUILDAH, "rmi", "--prune")
 
 

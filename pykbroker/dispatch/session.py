@@ -10,7 +10,7 @@ import struct
 from collections.abc import Callable
 from functools import partial
 from types import CoroutineType
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Final, Protocol
 
 from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH, Caller, SentRemovedVersion
 from pykbroker.diagnostics.events.journal import note
@@ -39,14 +39,14 @@ from pykbroker.services import Services
 if TYPE_CHECKING:
     from pykbroker.quota.quota_managers import QuotaManagers, Usage
 
-MAX_CONTROL_REQUEST_BYTES = 8 * 1024 * 1024  # bytes; the limit for every request except Produce
-_CARRIES_RECORDS = frozenset((ApiKey.PRODUCE,))
+MAX_CONTROL_REQUEST_BYTES: Final = 8 * 1024 * 1024  # bytes; the limit for every request except Produce
+_CARRIES_RECORDS: Final = frozenset((ApiKey.PRODUCE,))
 
-_API_VERSIONS = int(ApiKey.API_VERSIONS)
-HEADER = struct.Struct(">hhih")  # API key, version, correlation id, length of the client id
-_INT16 = struct.Struct(">h")
-# The types that a handler's `handle_frame` may return, besides None and coroutines.
-_RESPONSE_TYPES = (bytearray, RawResponse, Message)
+_API_VERSIONS: Final = int(ApiKey.API_VERSIONS)
+HEADER: Final = struct.Struct(">hhih")  # API key, version, correlation id, length of the client id
+_INT16: Final = struct.Struct(">h")
+# The types that a handler's `handle_frame` may return, besides bytearray, None and coroutines.
+_RESPONSE_TYPES: Final = (RawResponse, Message)
 
 Serve = Callable[[], Answer | Later]
 # A function that the dispatcher calls instead of Session.begin.
@@ -176,9 +176,10 @@ class Session:
 
                 return begin_metered(Session.begin, self, quotas, frame, received_at)
         try:
-            key, version, correlation_id, client_id_length = HEADER.unpack_from(frame)
+            header: tuple[int, int, int, int] = HEADER.unpack_from(frame)
         except struct.error:
             raise MalformedFrame(f"frame of {len(frame)} bytes is too short for a request header") from None
+        key, version, correlation_id, client_id_length = header
         api = self.apis.get(key)
         if api is None:
             raise MalformedFrame(f"request for API key {key} version {version}, which is not served")
@@ -201,8 +202,7 @@ class Session:
             wanted = question, api.variant(self._broker, None)
             prepared = api.prepared.find(api.basis(self._broker), wanted, received_at)
             if prepared is not None:
-                PREFIX.pack_into(prepared, 0, len(prepared) - 4, correlation_id)
-                return prepared
+                return _with_prefix(prepared, correlation_id)
         ctx = RequestContext(
             key,
             version,
@@ -223,6 +223,8 @@ class Session:
         try:
             if api.handle_frame is not None and (api.handle_large is None or len(frame) <= LARGE_REQUEST):
                 result = api.handle_frame(self._broker, ctx, frame, position)
+                if isinstance(result, bytearray):
+                    return _with_prefix(result, correlation_id)
                 if result is None or isinstance(result, _RESPONSE_TYPES):
                     return encode_response_frame(api, ctx, result)
                 coroutine = result
@@ -300,8 +302,13 @@ class Session:
         out += _UNSUPPORTED_API_VERSIONS.pack(
             ErrorCode.UNSUPPORTED_VERSION, 1, ApiKey.API_VERSIONS, api.min_version, api.max_version
         )
-        PREFIX.pack_into(out, 0, len(out) - 4, correlation_id)
-        return out
+        return _with_prefix(out, correlation_id)
+
+
+def _with_prefix(response: bytearray, correlation_id: int) -> bytearray:
+    """Fills in the first 8 bytes of a response frame, and returns the frame."""
+    PREFIX.pack_into(response, 0, len(response) - 4, correlation_id)
+    return response
 
 
 def _client_id(raw: memoryview) -> str:
@@ -311,4 +318,4 @@ def _client_id(raw: memoryview) -> str:
         return str(raw, "utf-8", "replace")  # Replace invalid bytes, as Java's decoder does.
 
 
-_UNSUPPORTED_API_VERSIONS = struct.Struct(">hihhh")  # error code, entry count (1), API key, min and max version
+_UNSUPPORTED_API_VERSIONS: Final = struct.Struct(">hihhh")  # error code, entry count (1), API key, min and max version

@@ -6,7 +6,7 @@ from itertools import chain
 from logging import getLogger
 from random import Random
 from struct import Struct
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from pykbroker.errors import KafkaError
 from pykbroker.log.files import Files, LogFile, sync_path, write_all
@@ -35,17 +35,17 @@ from pykbroker.system.paths import native
 logger = getLogger(__name__)
 # Segments use their own random generator, because a test that embeds the broker may have seeded the global one.
 _RANDOM = Random()
-INT32_MAX = 0x7FFFFFFF
-_SUFFIXES = (".log", ".index", ".timeindex", ".txnindex")
-DELETED_SUFFIX = ".deleted"
+INT32_MAX: Final = 0x7FFFFFFF
+_SUFFIXES: Final = (".log", ".index", ".timeindex", ".txnindex")
+DELETED_SUFFIX: Final = ".deleted"
 # Bytes read at a time when scanning a segment's batches.
-SCAN_CHUNK = 1 << 20
+SCAN_CHUNK: Final = 1 << 20
 # This many bytes are read at a time when looking up one batch. Few are needed, because the search starts at an index
 # entry, and entries are only index.interval.bytes apart.
-FIND_CHUNK = 8192
+FIND_CHUNK: Final = 8192
 
-LEGACY_TIMESTAMP_OFFSET = 18
-_LEGACY_TIMESTAMP = Struct(">q")
+LEGACY_TIMESTAMP_OFFSET: Final = 18
+_LEGACY_TIMESTAMP: Final = Struct(">q")
 
 
 class Region(NamedTuple):

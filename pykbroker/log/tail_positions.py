@@ -2,8 +2,9 @@
 
 from array import array
 from bisect import bisect_left
+from typing import Final
 
-CAPACITY = 512
+CAPACITY: Final = 512
 
 
 class TailPositions:

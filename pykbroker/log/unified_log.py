@@ -7,6 +7,7 @@ writes through the page cache. Slow work (fsync, unlink) is returned as jobs to 
 import os
 from collections.abc import Sequence
 from itertools import takewhile
+from typing import Final
 
 from pykbroker.clock import Clock, clients_wall_ms
 from pykbroker.errors import KafkaError
@@ -42,9 +43,9 @@ from pykbroker.record.batch import (
 from pykbroker.record.control import end_transaction_coordinator_epoch
 from pykbroker.record.reader import iterate_records
 
-CLIENT = "client"
-COORDINATOR = "coordinator"
-NO_TIMESTAMP = -1
+CLIENT: Final = "client"
+COORDINATOR: Final = "coordinator"
+NO_TIMESTAMP: Final = -1
 
 
 class LogAppendInfo:

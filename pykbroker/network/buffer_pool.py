@@ -1,10 +1,12 @@
 """A pool of receive buffers. Reuse avoids the page faults of new memory (about 0.1 CPU-seconds per GB)."""
 
+from typing import Final
+
 from pykbroker.system import fresh_memory
 
-SMALL = 64 * 1024  # initial buffer size of a read; idle connections hold no buffer
-MAX_POOLED_BYTES = 4 * 1024 * 1024
-_KEEP_BYTES = 8 * 1024 * 1024  # free bytes kept per size class
+SMALL: Final = 64 * 1024  # initial buffer size of a read; idle connections hold no buffer
+MAX_POOLED_BYTES: Final = 4 * 1024 * 1024
+_KEEP_BYTES: Final = 8 * 1024 * 1024  # free bytes kept per size class
 
 
 class BufferPool:

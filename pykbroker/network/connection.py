@@ -9,7 +9,7 @@ import logging
 import types
 from collections.abc import Callable, Coroutine, Generator, Sequence
 from functools import partial
-from typing import Any, Protocol, TypeVar
+from typing import Any, Final, Protocol, TypeVar
 
 import trio
 
@@ -37,11 +37,16 @@ from pykbroker.observability.metrics import NetworkMetrics
 from pykbroker.observability.repeats import once
 
 LOG = logging.getLogger("pykbroker.network")
-FLUSH_AT = 256 * 1024  # a connection's turn ends once this many response bytes are buffered, excluding files
-MAX_REASON_LENGTH = 500  # the logged reason for closing a connection is cut to this many characters
-SLOW = 0.05  # seconds; requests that block the event loop for longer are reported
+FLUSH_AT: Final = 256 * 1024  # a connection's turn ends once this many response bytes are buffered, excluding files
+MAX_REASON_LENGTH: Final = 500  # the logged reason for closing a connection is cut to this many characters
+SLOW: Final = 0.05  # seconds; requests that block the event loop for longer are reported
 
-READING, HANDLING, WAITING, WRITING, MUTED = range(5)
+# The states of a connection.
+READING: Final = 0
+HANDLING: Final = 1
+WAITING: Final = 2
+WRITING: Final = 3
+MUTED: Final = 4
 T = TypeVar("T")
 
 
@@ -300,12 +305,12 @@ class Connection:
         """
         self.last_active = now
         self.state = HANDLING
-        buffer, writer, begin, monotonic = self._buffer, self._writer, self._session.begin, self._shared.clock.monotonic
+        buffer, writer, clock = self._buffer, self._writer, self._shared.clock
         is_drained = False
         # Hot path: the conditions below avoid buffer method calls that a small request does not need.
         while True:
             while buffer.end > buffer.start and (frame := buffer.next_frame()) is not None:
-                response = begin(frame, now)
+                response = self._session.begin(frame, now)
                 if isinstance(response, bytearray):
                     writer.add(response)
                 elif isinstance(response, tuple):
@@ -315,7 +320,7 @@ class Connection:
                 self._has_more = not is_drained or buffer.end > buffer.start
                 if self._begun is not None:
                     return WAITS
-                if self._has_more and (monotonic() > ends or writer.size >= FLUSH_AT <= writer.held):
+                if self._has_more and (clock.monotonic() > ends or writer.size >= FLUSH_AT <= writer.held):
                     return MORE
             self._has_more = False
             if buffer.end or is_drained:

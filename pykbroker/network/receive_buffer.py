@@ -6,16 +6,17 @@ connection starts with a large buffer. Kafka: NetworkReceive (which allocates th
 """
 
 from struct import Struct
+from typing import Final
 
 from pykbroker.errors import FrameTooLarge
 from pykbroker.network.buffer_pool import SMALL, BufferPool, capacity_for
 from pykbroker.network.memory_budget import Claim, MemoryBudget
 from pykbroker.verify import ENABLED as VERIFY
 
-_INT32 = Struct(">i")
-_MAX_COPIED_BYTES = 16 * 1024  # an idle connection copies a partial frame this small out of its pooled buffer
-_GROWTH = 4
-LEARNED_LIMIT = 2 * 1024 * 1024  # the largest buffer allocated in advance, based on the previous frame
+_UNPACK_SIZE: Final = Struct(">i").unpack_from
+_MAX_COPIED_BYTES: Final = 16 * 1024  # an idle connection copies a partial frame this small out of its pooled buffer
+_GROWTH: Final = 4
+LEARNED_LIMIT: Final = 2 * 1024 * 1024  # the largest buffer allocated in advance, based on the previous frame
 
 
 class ReceiveBuffer:
@@ -83,7 +84,7 @@ class ReceiveBuffer:
         if available < 4:
             self.needed = 0
             return None
-        size = _INT32.unpack_from(view, start)[0]
+        size: int = _UNPACK_SIZE(view, start)[0]
         if size < 0 or size > self._max_frame:
             raise FrameTooLarge(size, self._max_frame)
         stop = start + 4 + size

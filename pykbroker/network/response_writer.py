@@ -2,13 +2,14 @@
 
 import socket
 from collections.abc import Sequence
+from typing import Final
 
 from pykbroker.network.file_region import SENDFILE_FROM, read_region
 from pykbroker.network.transport import Bytes, Part, Transport
 
-CHUNK = 128 * 1024  # small parts are joined and sent once they reach this many bytes
-BYTES = (bytes, bytearray, memoryview)
-_MSG_MORE = getattr(socket, "MSG_MORE", 0)
+CHUNK: Final = 128 * 1024  # small parts are joined and sent once they reach this many bytes
+BYTES: Final = (bytearray, bytes, memoryview)  # isinstance() is fastest if the usual type comes first
+_MSG_MORE: Final = getattr(socket, "MSG_MORE", 0)
 
 
 class ResponseWriter:

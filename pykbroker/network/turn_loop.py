@@ -7,7 +7,7 @@ epoll (outside Linux), each connection is served by its own task.
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Final, Protocol
 
 import outcome
 import trio
@@ -19,7 +19,7 @@ from pykbroker.system import ARRIVALS, ENDS, open_epoll
 if TYPE_CHECKING:
     from pykbroker.system.epoll import Epoll
 
-_MAX_EVENTS = 1024  # maximum epoll events per pass
+_MAX_EVENTS: Final = 1024  # maximum epoll events per pass
 # Seconds to keep polling for requests before yielding to Trio. Yielding costs as much as one or two requests.
 _POLL_AGAIN_SECONDS: Final = 0.0003
 
@@ -62,6 +62,11 @@ class ConnectionSlot(Account):
         task, self.task = self.task, None
         if task is not None:  # The task is None if the connection was closed while the loop served another connection.
             trio.lowlevel.reschedule(task, result)
+
+    def abort(self, _: object) -> trio.lowlevel.Abort:
+        """Lets Trio cancel the sleeping task."""
+        self.task = None
+        return trio.lowlevel.Abort.SUCCEEDED
 
 
 def make_turn_loop(clock: Clock) -> "TurnLoop | None":
@@ -108,12 +113,7 @@ class TurnLoop:
         slot.task = trio.lowlevel.current_task()
         if has_more or slot.was_called:
             self._queue(slot, has_more)
-
-        def abort(_: Any) -> trio.lowlevel.Abort:
-            slot.task = None
-            return trio.lowlevel.Abort.SUCCEEDED
-
-        await trio.lowlevel.wait_task_rescheduled(abort)
+        await trio.lowlevel.wait_task_rescheduled(slot.abort)
 
     def offer(self, work: Callable[[], None]) -> None:
         """Calls `work` at the end of the current pass, if there is one and time remains. `work` must not raise.
@@ -155,7 +155,7 @@ class TurnLoop:
 
     def _poll_connections(self) -> None:
         """Polls for input and EOF, and queues those connections for a turn."""
-        slots, ask = self._slots, self._turns.ask
+        slots, turns = self._slots, self._turns
         for fd, events in self._epoll.poll(0, _MAX_EVENTS):
             slot = slots[fd]
             if events & ENDS:
@@ -164,7 +164,7 @@ class TurnLoop:
                 slot.was_called = True
             elif not slot.is_queued:
                 slot.is_queued = True
-                ask(slot)
+                turns.ask(slot)
 
     def _give_turns(self) -> int:
         """Runs one pass. Returns the number of connections served, or 0 if a connection's task was woken."""

@@ -7,6 +7,7 @@ the two on golden vectors and random messages.
 from collections.abc import Sequence
 from functools import lru_cache
 from struct import Struct, error
+from typing import Final
 
 from pykbroker.errors import MalformedFrame
 from pykbroker.ids import Uuid
@@ -23,13 +24,13 @@ from pykbroker.protocol.primitives import (
     write_uvarint,
 )
 
-FLEXIBLE_FROM = 9
-TOPIC_IDS_FROM = 13
-ERRORS_FROM = 8
-LOG_START_FROM = 5
-BATCHES_FROM = 3  # Earlier versions have old message sets, and no transactional id.
-APPEND_TIME_FROM = 2
-THROTTLE_TIME_FROM = 1
+FLEXIBLE_FROM: Final = 9
+TOPIC_IDS_FROM: Final = 13
+ERRORS_FROM: Final = 8
+LOG_START_FROM: Final = 5
+BATCHES_FROM: Final = 3  # Earlier versions have old message sets, and no transactional id.
+APPEND_TIME_FROM: Final = 2
+THROTTLE_TIME_FROM: Final = 1
 
 TopicKey = str | Uuid
 Records = memoryview | None
@@ -37,21 +38,21 @@ Topics = list[tuple[TopicKey, list[tuple[int, Records]]]]
 # index, error code, base offset, log append time (ms), log start offset
 ResponseEntry = tuple[int, int, int, int, int]
 
-_INT32 = Struct(">i")
-_ACKS = Struct(">hi")  # acks, timeout
-_PARTITION = Struct(">ii")  # index, length of the records
-_ACKS_AND_COUNT = Struct(">hiB").unpack_from
-_INDEX_AND_LENGTH = Struct(">iB").unpack_from
-_PARTITION_V0 = Struct(">ihq")
-_PARTITION_V2 = Struct(">ihqq")
-_PARTITION_V5 = Struct(">ihqqq")
-_PARTITION_V8 = Struct(">ihqqqih")  # no record errors, no message
-_PACK_PARTITION_V9 = Struct(">ihqqqBBB").pack  # no record errors, no message, no tags
+_INT32: Final = Struct(">i")
+_ACKS: Final = Struct(">hi")  # acks, timeout
+_PARTITION: Final = Struct(">ii")  # index, length of the records
+_ACKS_AND_COUNT: Final = Struct(">hiB").unpack_from
+_INDEX_AND_LENGTH: Final = Struct(">iB").unpack_from
+_PARTITION_V0: Final = Struct(">ihq")
+_PARTITION_V2: Final = Struct(">ihqq")
+_PARTITION_V5: Final = Struct(">ihqqq")
+_PARTITION_V8: Final = Struct(">ihqqqih")  # no record errors, no message
+_PACK_PARTITION_V9: Final = Struct(">ihqqqBBB").pack  # no record errors, no message, no tags
 # The end of a successful response for one partition, from the base offset on. It has no tags or throttle time.
-_PACK_SINGLE_END = Struct(">qqqB8x").pack
-_ONE_ENTRY = 2  # the encoded count of an array with one entry
-_NO_TAGS = memoryview(bytes(3))  # the end of a request: no tags for the partition, the topic and the request
-_NO_RECORDS = b"\0" + _NO_TAGS
+_PACK_SINGLE_END: Final = Struct(">qqqB8x").pack
+_ONE_ENTRY: Final = 2  # the encoded count of an array with one entry
+_NO_TAGS: Final = memoryview(bytes(3))  # the end of a request: no tags for the partition, the topic and the request
+_NO_RECORDS: Final = b"\0" + _NO_TAGS
 
 
 class ProduceQuery:

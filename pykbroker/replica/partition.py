@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from logging import INFO, WARNING, getLogger
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Final, Protocol
 
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition, Uuid
@@ -20,13 +20,13 @@ if TYPE_CHECKING:
 
 logger = getLogger(__name__)
 HighWatermarkListener = Callable[[int], None]
-NO_EPOCH = -1
-ACKS_ALL = -1
-TO_HIGH_WATERMARK = -1
+NO_EPOCH: Final = -1
+ACKS_ALL: Final = -1
+TO_HIGH_WATERMARK: Final = -1
 # AlterPartition errors after which the change is known not to have been applied.
-NOT_APPLIED = frozenset((ErrorCode.OPERATION_NOT_ATTEMPTED, ErrorCode.INELIGIBLE_REPLICA))
+NOT_APPLIED: Final = frozenset((ErrorCode.OPERATION_NOT_ATTEMPTED, ErrorCode.INELIGIBLE_REPLICA))
 # AlterPartition errors after which the leader waits for newer metadata instead of retrying.
-AWAIT_METADATA = frozenset(
+AWAIT_METADATA: Final = frozenset(
     (
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
         ErrorCode.UNKNOWN_TOPIC_ID,
@@ -297,8 +297,9 @@ class Partition:
             if end <= log.high_watermark:
                 return False
         log.update_high_watermark(end)
-        for listener in tuple(self.listeners):
-            listener(log.high_watermark)
+        if self.listeners:
+            for listener in tuple(self.listeners):
+                listener(log.high_watermark)
         return True
 
     def _notify_high_watermark(self) -> None:

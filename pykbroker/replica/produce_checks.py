@@ -1,6 +1,7 @@
 """Validates a Produce request before it is appended. (ProduceRequest.validateRecords, RequestUtils)"""
 
 from struct import Struct
+from typing import Final
 
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
@@ -23,11 +24,11 @@ from pykbroker.record.damage import InvalidRecord
 from pykbroker.record.legacy import is_message_set
 
 # The first version of Produce that may carry zstd (KIP-110).
-ZSTD_FROM_VERSION = 7
-_BATCH_LENGTH = Struct(">i")
-_BATCH_LENGTH_OFFSET = 8
-_UNPACK_START = Struct(">8xi4xb4xh").unpack_from  # length, magic, attributes
-_LAST_ATTRIBUTES_BYTE = ATTRIBUTES_OFFSET + 1
+ZSTD_FROM_VERSION: Final = 7
+_BATCH_LENGTH: Final = Struct(">i")
+_BATCH_LENGTH_OFFSET: Final = 8
+_UNPACK_START: Final = Struct(">8xi4xb4xh").unpack_from  # length, magic, attributes
+_LAST_ATTRIBUTES_BYTE: Final = ATTRIBUTES_OFFSET + 1
 
 
 def check_first_batches(request: ProduceQuery, version: int) -> bool:
@@ -53,8 +54,9 @@ def is_plain_batch(records: memoryview) -> bool:
     size = len(records)
     if size < HEADER_SIZE:
         return False
-    length, magic, attributes = _UNPACK_START(records)
-    return bool(length == size - LOG_OVERHEAD and magic == CURRENT_MAGIC and not attributes & TRANSACTIONAL_BIT)
+    start: tuple[int, int, int] = _UNPACK_START(records)
+    length, magic, attributes = start
+    return length == size - LOG_OVERHEAD and magic == CURRENT_MAGIC and not attributes & TRANSACTIONAL_BIT
 
 
 def is_transactional(records: memoryview) -> bool:

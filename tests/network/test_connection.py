@@ -15,7 +15,7 @@ from pykbroker.network.connection import MUTED, READING, WAITING
 from pykbroker.network.sweep import Sweep
 from pykbroker.network.transport import PlainTransport
 from pykbroker.network.turns import SLICE
-from tests.network.conftest import Server, framed, serving
+from tests.network.conftest import LoopClock, Server, framed, serving
 
 needs_epoll = pytest.mark.skipif(not hasattr(select, "epoll"), reason="there is no epoll")
 
@@ -370,9 +370,9 @@ async def test_authentication_failure_response_is_delayed(autojump_clock: trio.t
 
 async def test_rejected_client_that_does_not_read_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
     """The response to its earlier request is too large for the socket buffers."""
-    # handles both requests in one turn, even on a busy machine
-    for module in ("connection", "turns"):
-        monkeypatch.setattr(f"pykbroker.network.{module}.TURN", 60)
+    # With a stopped clock, one turn handles both requests, even on a busy machine.
+    now = trio.current_time()
+    monkeypatch.setattr(LoopClock, "monotonic", lambda _: now)
 
     def narrow(client: socket.socket) -> PlainTransport:
         client.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)

@@ -4,7 +4,7 @@ With one replica, every acks level is satisfied once the batch is appended, or f
 """
 
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from pykbroker.diagnostics.events.produced import BatchRejected, note_rejection
 from pykbroker.errors import KafkaError, MalformedFrame, drop_traceback
@@ -57,14 +57,14 @@ from pykbroker.replica.transaction.produce import NotAdmitted, TransactionalProd
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-FAST = True
-LEADERS_FROM = 10
-VALID_ACKS = (ACKS_ALL, 0, 1)
-INTERNAL_TOPICS = frozenset(("__consumer_offsets", "__transaction_state", "__share_group_state"))
+FAST: Final = True
+LEADERS_FROM: Final = 10
+VALID_ACKS: Final = (ACKS_ALL, 0, 1)
+INTERNAL_TOPICS: Final = frozenset(("__consumer_offsets", "__transaction_state", "__share_group_state"))
 # The one client that may write internal topics (AdminUtils.ADMIN_CLIENT_ID).
-ADMIN_CLIENT_ID = "__admin_client"
+ADMIN_CLIENT_ID: Final = "__admin_client"
 # Append errors whose response entry omits the log start offset (ReplicaManager.appendToLocalLog).
-WITHOUT_LOG_START = frozenset(
+WITHOUT_LOG_START: Final = frozenset(
     (
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
         ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -74,9 +74,9 @@ WITHOUT_LOG_START = frozenset(
         ErrorCode.KAFKA_STORAGE_ERROR,
     )
 )
-LARGE = 128 * 1024  # bytes; smaller requests are handled without yielding to other tasks
+LARGE: Final = 128 * 1024  # bytes; smaller requests are handled without yielding to other tasks
 # Large requests yield this often. It is short because a producer at full speed sends one such request after another.
-TURN_SECONDS = 0.0004
+TURN_SECONDS: Final = 0.0004
 # These enum members are cached, because looking them up is slow.
 _WRITE, _TOPIC = AclOperation.WRITE, ResourceType.TOPIC
 Where = tuple[int, int]  # position in the response: (topic entry, partition entry)
@@ -288,14 +288,16 @@ class Produce:
 
     async def admissible(self, topics: Topics) -> Topics:
         """Returns the topics that the client may write to. Raises KafkaError if the transactional id is denied."""
-        batches = (records for _, entries in self.request.topics for _, records in entries if records)
         transaction = self.request.transactional_id or ""
-        if any(map(is_transactional, batches)) and not may(
-            self.broker, self.ctx, _WRITE, ResourceType.TRANSACTIONAL_ID, transaction
-        ):
+        has_transactional = any(
+            records and is_transactional(records) for _, entries in self.request.topics for _, records in entries
+        )
+        if has_transactional and not may(self.broker, self.ctx, _WRITE, ResourceType.TRANSACTIONAL_ID, transaction):
             raise KafkaError(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
         # Denials are not logged here, because begin_topic() logs them later.
-        verdicts = await in_turns(self._may_write(topic, is_requested=False) for topic, _ in topics)
+        may_write = partial(self._may_write, is_requested=False)
+        # map() stays lazy when it is compiled, whereas mypyc turns a generator expression into a list.
+        verdicts = await in_turns(map(may_write, [topic for topic, _ in topics]))
         return [entry for entry, is_allowed in zip(topics, verdicts, strict=True) if is_allowed]
 
     def append(

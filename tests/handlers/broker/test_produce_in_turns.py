@@ -82,16 +82,15 @@ def test_a_request_too_large_to_decode_in_one_step_is_handled(asker: Asker) -> N
 
 async def test_others_append_while_a_batch_is_checked(stand: MemoryBroker, monkeypatch: pytest.MonkeyPatch) -> None:
     topic = Topic("t", stand.create("t", 2))
-    partition = stand.partition("t")
-    check, small, slow = partition.log.check, Answer(), Answer()
+    small, slow = Answer(), Answer()
 
-    def check_slowly(*args: object, must_not_block: bool = False) -> object:
+    def check_slowly(*args: object, must_not_block: bool, **options: object) -> object:
         if must_not_block:
             raise validator.NeedsThread
         trio.from_thread.run(send, stand, topic, small)
-        return check(*args)
+        return validator.check(*args, **options)
 
-    monkeypatch.setattr(partition.log, "check", check_slowly)
+    monkeypatch.setattr("pykbroker.log.unified_log.check", check_slowly)
     await send(stand, topic, slow, records=large())
     assert [answer.rows[0].base_offset for answer in (small, slow)] == [0, 1]
 

@@ -24,21 +24,26 @@ from packaging.requirements import Requirement
 # A compiled module must define no exception class, because the garbage collector would crash. Its functions cannot be
 # patched. RECORD_MODULES are built without pykbroker's dependencies, so they must not import them.
 RECORD_MODULES: tuple[str, ...] = ("pykbroker/log/records/walk.py",)
+# All subclasses of a compiled class must be compiled too. Constants are fast only if they are declared Final.
 REQUEST_MODULES: tuple[str, ...] = (
+    "pykbroker/dispatch/sasl_session.py",
+    "pykbroker/dispatch/session.py",
+    "pykbroker/handlers/broker/produce.py",
+    "pykbroker/log/local_log.py",
     "pykbroker/log/records/plain_batch.py",
-    "pykbroker/protocol/fast_produce.py",
-    "pykbroker/protocol/primitives.py",
-    "pykbroker/protocol/arrays.py",
-    "pykbroker/log/unified_log.py",
     "pykbroker/log/segment.py",
     "pykbroker/log/tail_positions.py",
-    "pykbroker/replica/partition.py",
-    "pykbroker/handlers/broker/produce.py",
+    "pykbroker/log/unified_log.py",
+    "pykbroker/network/buffer_pool.py",
+    "pykbroker/network/connection.py",
     "pykbroker/network/receive_buffer.py",
     "pykbroker/network/response_writer.py",
-    "pykbroker/network/buffer_pool.py",
-    "pykbroker/replica/produce_checks.py",
+    "pykbroker/network/turn_loop.py",
+    "pykbroker/network/turns.py",
+    "pykbroker/protocol/fast_produce.py",
     "pykbroker/record/batch.py",
+    "pykbroker/replica/partition.py",
+    "pykbroker/replica/produce_checks.py",
     "pykbroker/request.py",
 )
 FILES = {"records": RECORD_MODULES, "all": RECORD_MODULES + REQUEST_MODULES}

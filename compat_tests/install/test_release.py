@@ -34,6 +34,8 @@ TESTS_OF_RECORD_MODULES = (
     "tests/replica/test_golden_produce.py",
 )
 TESTS_OF_REQUEST_MODULES = (
+    "tests/dispatch/test_dispatcher.py",
+    "tests/dispatch/test_sasl_session.py",
     "tests/handlers/broker/test_fetch.py",
     "tests/handlers/broker/test_produce.py",
     "tests/handlers/broker/test_produce_transactions.py",
@@ -49,9 +51,8 @@ TESTS_OF_REQUEST_MODULES = (
     "tests/network/test_connection.py",
     "tests/network/test_receive_buffer.py",
     "tests/network/test_response_writer.py",
-    "tests/protocol/test_arrays.py",
+    "tests/network/test_turn_loop.py",
     "tests/protocol/test_fast_produce.py",
-    "tests/protocol/test_primitives.py",
     "tests/record/test_batch.py",
     "tests/replica/test_isr.py",
     "tests/replica/test_partition.py",

@@ -132,7 +132,7 @@ def speed(text: str, person: Person) -> None:
     named = " ".join(re.findall(r"tools/dev\.py bench ([a-z ]+) --rounds", text)).split()
     assert named
     assert [name for name in named if name not in BENCHMARKS] == []
-    value = _find(rf"(?m)^{build_hook.VARIABLE}=(\w+) ", text)
+    value = _find(rf"{build_hook.VARIABLE}=(\w+) \S*pip ", text)
     assert build_hook.requested_build({build_hook.VARIABLE: value}) == "all"
 
 

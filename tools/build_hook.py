@@ -60,7 +60,8 @@ import sys
 from setuptools import setup
 from mypyc.build import mypycify
 options = ["--config-file=", "--ignore-missing-imports", "--follow-imports=silent"]
-extensions = mypycify(options + sys.argv[2:], debug_level="0", group_name=f"pykbroker._{sys.argv[1]}")
+level = "1" if sys.argv[1] == "all" else "3"  # a low level shortens the long build
+extensions = mypycify(options + sys.argv[2:], opt_level=level, debug_level="0", group_name=f"pykbroker._{sys.argv[1]}")
 setup(name="pykbroker", packages=[], ext_modules=extensions, script_args=["--quiet", "build_ext", "--inplace"])
 """
 # Arguments: the modules. mypy's own libraries are hidden, because they are not installed with pykbroker.

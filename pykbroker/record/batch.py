@@ -12,7 +12,7 @@ offset size field                    offset size field
 
 from collections.abc import Iterator
 from struct import Struct
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
@@ -22,31 +22,31 @@ from pykbroker.record.damage import CorruptBatch
 Buffer = bytes | bytearray | memoryview
 WritableBuffer = bytearray | memoryview
 
-LOG_OVERHEAD = 12
-HEADER_SIZE = 61
-MAGIC_OFFSET = 16
-CRC_OFFSET = 17
-ATTRIBUTES_OFFSET = 21
-MAX_TIMESTAMP_OFFSET = 35
+LOG_OVERHEAD: Final = 12
+HEADER_SIZE: Final = 61
+MAGIC_OFFSET: Final = 16
+CRC_OFFSET: Final = 17
+ATTRIBUTES_OFFSET: Final = 21
+MAX_TIMESTAMP_OFFSET: Final = 35
 # The smallest v0 message body: crc, magic, attributes, null key, null value (LegacyRecord.RECORD_OVERHEAD_V0).
-MIN_LEGACY_LENGTH = 14
-CURRENT_MAGIC = 2
+MIN_LEGACY_LENGTH: Final = 14
+CURRENT_MAGIC: Final = 2
 
-CODEC_MASK = 0x07
-LOG_APPEND_TIME_BIT = 0x08
-TRANSACTIONAL_BIT = 0x10
-CONTROL_BIT = 0x20
-DELETE_HORIZON_BIT = 0x40
-DEFINED_ATTRIBUTE_BITS = 0x7F
+CODEC_MASK: Final = 0x07
+LOG_APPEND_TIME_BIT: Final = 0x08
+TRANSACTIONAL_BIT: Final = 0x10
+CONTROL_BIT: Final = 0x20
+DELETE_HORIZON_BIT: Final = 0x40
+DEFINED_ATTRIBUTE_BITS: Final = 0x7F
 
-_HEADER = Struct(">qiibIhiqqqhii")
-_OVERHEAD = Struct(">qi")
-_STAMP = Struct(">qii")
-_BASE_OFFSET = Struct(">q")
-_LEADER_EPOCH = Struct(">i")
-_CRC = Struct(">I")
-_ATTRIBUTES = Struct(">h")
-_TIMESTAMP = Struct(">q")
+_HEADER: Final = Struct(">qiibIhiqqqhii")
+_OVERHEAD: Final = Struct(">qi")
+_STAMP: Final = Struct(">qii")
+_BASE_OFFSET: Final = Struct(">q")
+_LEADER_EPOCH: Final = Struct(">i")
+_CRC: Final = Struct(">I")
+_ATTRIBUTES: Final = Struct(">h")
+_TIMESTAMP: Final = Struct(">q")
 _INT32_MAX = 0x7FFFFFFF
 
 

@@ -5,6 +5,7 @@ the full validator rejects or rewrites batches. tests/log/records/test_plain_bat
 """
 
 from struct import Struct
+from typing import Final
 
 from pykbroker.log.log_config import LogConfig
 from pykbroker.log.records.walk import walk_records
@@ -12,13 +13,13 @@ from pykbroker.log.validator import AT_ONCE_RECORDS
 from pykbroker.record.batch import ATTRIBUTES_OFFSET, CURRENT_MAGIC, HEADER_SIZE, LOG_OVERHEAD, WritableBuffer
 from pykbroker.record.crc32c import crc32c
 
-CREATE_TIME = "CreateTime"
-KEEPING_CODECS = ("producer", "uncompressed")
+CREATE_TIME: Final = "CreateTime"
+KEEPING_CODECS: Final = ("producer", "uncompressed")
 # All fields of the header from the base offset to the record count.
-_UNPACK = Struct(">qiibIhiqqqhii").unpack_from
-_STAMP = Struct(">qii").pack_into
+_UNPACK: Final = Struct(">qiibIhiqqqhii").unpack_from
+_STAMP: Final = Struct(">qii").pack_into
 # Length, last offset delta, largest timestamp, producer id.
-_UNPACK_OWN = Struct(">8xi11xi8xqq").unpack_from
+_UNPACK_OWN: Final = Struct(">8xi11xi8xqq").unpack_from
 
 
 def stamp_plain(

@@ -44,7 +44,7 @@ def json_value(line: str, number: int) -> Any:
     try:
         return _DECODER.decode(line)
     except (json.JSONDecodeError, RecursionError) as error:
-        raise _invalid(error, number) from None
+        raise invalid_json(error, number) from None
 
 
 def json_rows(lines: Iterator[str]) -> Iterator[Row]:
@@ -61,7 +61,7 @@ def json_rows(lines: Iterator[str]) -> Iterator[Row]:
     try:
         return iter(list(_items(text.getvalue())))
     except (json.JSONDecodeError, RecursionError) as error:
-        raise _invalid(error, 1) from None
+        raise invalid_json(error, 1) from None
 
 
 def up_to_text(lines: Iterator[str]) -> list[str]:
@@ -113,7 +113,7 @@ def _after_space(text: str, start: int) -> int:
     return token.start() if token else len(text)
 
 
-def _invalid(error: json.JSONDecodeError | RecursionError, first_line: int) -> ValueError:
+def invalid_json(error: json.JSONDecodeError | RecursionError, first_line: int) -> ValueError:
     if isinstance(error, RecursionError):
         return ValueError(f"the JSON in line {first_line} is nested too deeply")
     return ValueError(f"line {first_line + error.lineno - 1} is not valid JSON: {error.msg} at column {error.colno}")

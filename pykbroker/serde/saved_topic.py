@@ -4,14 +4,18 @@ import errno
 import json
 import os
 import shutil
+import warnings
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from itertools import chain, tee
 from pathlib import Path
 from typing import Any, NamedTuple, TextIO
 
 from pykbroker.serde.json_bytes import bytes_from_json, bytes_to_json
+from pykbroker.serde.json_file import up_to_text
+from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
-from pykbroker.serde.text import in_memory, text_lines
+from pykbroker.serde.text import File, decoded_lines, in_memory, raw_text
 
 FORMAT = "pykbroker topic 1"
 _END = {"end": True}
@@ -26,6 +30,11 @@ class SavedTopic(NamedTuple):
     partitions: int
     settings: dict[str, str]
     records: list[NewRecord]
+    is_dump: bool = False  # if so, `partitions` is only a minimum
+
+    def fits(self, partitions: int) -> bool:
+        """Returns whether the records can keep their partitions in a topic with that many."""
+        return partitions >= self.partitions if self.is_dump else partitions == self.partitions
 
 
 class NotSavedTopic(ValueError):
@@ -88,15 +97,34 @@ _decode = json.JSONDecoder().decode
 # Reading
 
 
-def read(path: Path) -> SavedTopic:
-    """Reads a saved topic with all its records. Raises OSError, ValueError."""
+def read(path: Path, target: str | None = None, warn: Callable[[str], object] = warnings.warn) -> SavedTopic:
+    """Works like stream_file(), but returns the topic with all its records. Raises OSError, ValueError."""
     try:
-        topic, records = stream(text_lines(in_memory(path.read_bytes())))
+        topic, records = stream_file(in_memory(path.read_bytes()), target, lambda text: warn(f"{path}: {text}"))
         return topic._replace(records=list(records))
     except NotSavedTopic as error:
         raise ValueError(f"{path} is not a valid file from save(): {error}. fill() reads JSON lines and CSV") from None
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None
+
+
+def stream_file(
+    file: File, target: str | None, warn: Callable[[str], object], options: ReadOptions | None = None
+) -> tuple[SavedTopic, Iterator[NewRecord]]:
+    """Works like stream(), but also reads a dump, which it holds in memory. `target` is the topic to load into."""
+    lines, encoding, has_mark = raw_text(file, options)
+    first = up_to_text(lines)
+    lines = chain(first, lines)
+    if FORMAT not in "".join(first)[: len(_START)]:
+        from pykbroker.serde.dumps import reader
+
+        lines, probe = tee(lines)
+        tool = reader.tool_in(probe)
+        del probe  # otherwise tee() would keep all lines
+        if tool:
+            dump = reader.read(lines, target, warn, is_converted=has_mark or encoding != "utf-8")
+            return SavedTopic(dump.topic, dump.partitions, {}, [], is_dump=True), iter(dump.records)
+    return stream(decoded_lines(lines, encoding, options))
 
 
 def stream(lines: Iterable[str]) -> tuple[SavedTopic, Iterator[NewRecord]]:
@@ -114,7 +142,10 @@ def stream(lines: Iterable[str]) -> tuple[SavedTopic, Iterator[NewRecord]]:
             return SavedTopic(name, count, settings, []), _records(numbered, count, has_end="has_end" in head)
         case None if not line.endswith("\n") and _START.startswith(line[: len(_START)]):
             raise _incomplete(f"the file is truncated in line {number}")
-    raise NotSavedTopic(f"its first line does not name the format {FORMAT!r}")
+    raise NotSavedTopic(
+        f"its first line does not name the format {FORMAT!r}, "
+        "and it does not start with a whole JSON record of kcat -J, kafka-ui or consume --json"
+    )
 
 
 def _records(lines: Iterator[tuple[int, str]], partitions: int, *, has_end: bool) -> Iterator[NewRecord]:

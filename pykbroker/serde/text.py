@@ -4,7 +4,7 @@ import codecs
 import io
 import re
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from pykbroker.serde.options import ReadOptions
 
@@ -54,14 +54,33 @@ def in_memory(data: bytes) -> File:
     return io.BufferedReader(io.BytesIO(data))
 
 
+class RawText(NamedTuple):
+    """Lines in which each byte that is not valid in the encoding is a surrogate, as with surrogateescape."""
+
+    lines: Iterator[str]
+    encoding: str
+    has_byte_order_mark: bool
+
+
+def raw_text(file: File, options: ReadOptions | None = None) -> RawText:
+    """Finds the encoding. The lines have their ends, and close the file. Raises OSError, ValueError."""
+    head = file.peek(_HEAD_BYTES)[:_HEAD_BYTES]
+    encoding = _encoding(head, options)
+    _reject_binary(head, encoding)
+    return RawText(_lines(file, encoding), encoding, head.startswith(tuple(_BYTE_ORDER_MARKS)))
+
+
 def text_lines(file: File, options: ReadOptions | None = None) -> Iterator[str]:
     """Yields the lines with their ends, and closes the file. Raises OSError, ValueError.
 
     Without `options` a guess cannot be reported, so text that is not Unicode is rejected."""
-    head = file.peek(_HEAD_BYTES)[:_HEAD_BYTES]
-    encoding = _encoding(head, options)
-    _reject_binary(head, encoding)
-    for number, line in enumerate(_lines(file, encoding), 1):
+    lines, encoding, _ = raw_text(file, options)
+    yield from decoded_lines(lines, encoding, options)
+
+
+def decoded_lines(lines: Iterable[str], encoding: str, options: ReadOptions | None) -> Iterator[str]:
+    """Works like text_lines(), for the lines of raw_text()."""
+    for number, line in enumerate(lines, 1):
         if _is_decoded(line):
             yield line
         # The file ends inside a character. The caller reports that the file is truncated.

@@ -1,0 +1,6 @@
+"""Dumps: the JSON in which kcat, kafka-ui and `consume --json` print records. saved_topic.py loads them.
+
+objects    splits the text into JSON objects, however they are laid out
+envelopes  recognizes the object that each tool prints for a record, and unpacks it
+reader     recognizes a dump, chooses its topic, orders its records, and reports what may be lost
+"""

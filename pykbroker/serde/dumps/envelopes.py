@@ -1,0 +1,233 @@
+"""The JSON objects that tools print for a record."""
+
+from base64 import b64decode
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+from typing import Any, NamedTuple, TypeAlias
+
+from pykbroker.serde.json_bytes import bytes_from_json, bytes_to_json
+from pykbroker.serde.record import NewRecord, name_bytes
+from pykbroker.text.json_text import pairs_of
+
+Fields: TypeAlias = dict[str, Any]
+_Headers: TypeAlias = list[tuple[str | bytes, bytes | None]]
+
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_KCAT = {"topic", "partition", "offset", "key", "payload"}
+_KCAT_DECODING = {"key": ("key_schema_id", "key_error"), "payload": ("value_schema_id", "payload_error")}
+_KCAT_ALL = _KCAT.union({"tstype", "ts", "broker", "headers"}, *_KCAT_DECODING.values())
+_CONSUME = {"topic", "partition", "offset", "timestamp", "key", "value", "headers"}
+_CONSUME_ALL = _CONSUME | {"key_schema", "value_schema"}
+_EXPORT = {"Partition", "Offset", "Timestamp"}
+_EXPORT_ALL = _EXPORT | {"Key", "Value", "Content", "Headers"}
+_API = {"partition", "offset", "timestamp", "timestampType", "headers"}
+_EVENTS = ("PHASE", "CONSUMING", "DONE", "EMIT_THROTTLING")
+# The serdes of kafka-ui whose text gives the bytes back.
+_SERDES: dict[str, Callable[[str], bytes]] = {
+    "String": str.encode,
+    "Fallback": str.encode,
+    "Base64": lambda text: b64decode(text, validate=True),
+    "Hex": lambda text: bytes.fromhex(text.replace(":", "")),
+    "Int32": lambda text: int(text).to_bytes(4, signed=True),
+    "Int64": lambda text: int(text).to_bytes(8, signed=True),
+    "UInt32": lambda text: int(text).to_bytes(4),
+    "UInt64": lambda text: int(text).to_bytes(8),
+}
+
+
+class Envelope(NamedTuple):
+    """A record and its offset. `doubt` says how the record may differ from the original."""
+
+    offset: int
+    record: NewRecord
+    doubt: str = ""
+
+
+class Shape(NamedTuple):
+    """`unpack` raises ValueError."""
+
+    tool: str
+    unpack: Callable[[Fields], Envelope]
+
+
+def shape_of(fields: Fields) -> Shape | None:
+    """Recognizes an envelope by all its fields, because other tools use similar names for base64 or decoded data."""
+    names = fields.keys()
+    if _KCAT <= names <= _KCAT_ALL:
+        return Shape("kcat -J", _of_kcat)
+    if _CONSUME <= names <= _CONSUME_ALL:
+        return Shape("consume --json", _of_consume)
+    if _EXPORT <= names <= _EXPORT_ALL and len(names) > len(_EXPORT):
+        return Shape("kafka-ui", _of_export)
+    message = _message(fields)
+    if message.keys() >= _API and "topic" not in message and isinstance(message["timestampType"], str):
+        return Shape("kafka-ui", _of_api)
+    return None
+
+
+def is_progress_event(fields: Fields) -> bool:
+    """Returns whether this is one of the events that kafka-ui's API sends between the records."""
+    return fields.get("type") in _EVENTS and ("phase" in fields or "consuming" in fields)
+
+
+def _message(fields: Fields) -> Fields:
+    message = fields.get("message")
+    return message if fields.get("type") == "MESSAGE" and isinstance(message, dict) else fields
+
+
+# kcat
+
+
+def _of_kcat(fields: Fields) -> Envelope:
+    for name, (schema_id, error) in _KCAT_DECODING.items():
+        # If decoding fails, kcat prints null, which is no tombstone.
+        if schema_id in fields or error in fields or not isinstance(fields[name], str | None):
+            raise _decoded(name, "dump the topic again without -s, and leave the field a string")
+    record = NewRecord(
+        _raw(fields["payload"]),
+        _raw(fields["key"]),
+        [_header(_raw(name), _raw(value)) for name, value in _kcat_headers(fields.get("headers"))],
+        _partition(fields, "partition"),
+        None if "ts" not in fields or fields.get("tstype") == "unknown" else _number(fields, "ts", -1),
+    )
+    doubt = "there is no timestamp, so the current time is used" if record.timestamp is None else ""
+    return Envelope(_number(fields, "offset"), record, doubt)
+
+
+def _kcat_headers(headers: Any) -> list[tuple[Any, Any]]:
+    """Reads a list of alternating names and values, or an object with a value or a list of values for each name."""
+    if isinstance(headers, list) and len(headers) % 2 == 0:
+        return list(zip(headers[::2], headers[1::2], strict=True))
+    members = _header_members(headers)
+    return [(name, value) for name, values in members for value in (values if isinstance(values, list) else [values])]
+
+
+def _raw(text: Any) -> bytes | None:
+    """Returns the bytes of a string, into which kcat has copied them even if they are not UTF-8."""
+    return text.encode(errors="surrogateescape") if isinstance(text, str) else _utf8(text)
+
+
+# consume --json
+
+
+def _of_consume(fields: Fields) -> Envelope:
+    for name in ("key", "value"):
+        if f"{name}_schema" in fields:
+            raise _decoded(name, "dump the topic again with --no-decode, or use `pykbroker save`")
+    pairs = fields["headers"]
+    if not isinstance(pairs, list) or not all(isinstance(pair, list) and len(pair) == 2 for pair in pairs):
+        raise _invalid_headers()
+    record = NewRecord(
+        _text_or_base64(fields["value"]),
+        _text_or_base64(fields["key"]),
+        [_header(_text_or_base64(name), _text_or_base64(value)) for name, value in pairs],
+        _partition(fields, "partition"),
+        _number(fields, "timestamp", -1),
+    )
+    return Envelope(_number(fields, "offset"), record)
+
+
+def _text_or_base64(value: Any) -> bytes | None:
+    return bytes_from_json(value) if isinstance(value, dict) and value.keys() == {"base64"} else _utf8(value)
+
+
+# kafka-ui, whose earlier releases call the value "content"
+
+
+def _of_export(fields: Fields) -> Envelope:
+    record = NewRecord(
+        _utf8(fields.get("Value", fields.get("Content"))),
+        _utf8(fields.get("Key")),
+        _ui_headers(fields.get("Headers")),
+        _partition(fields, "Partition"),
+        _milliseconds(fields["Timestamp"]),
+    )
+    doubt = "kafka-ui exports the text that it shows, so data that it had decoded, such as Avro, is loaded as text"
+    return Envelope(_number(fields, "Offset"), record, doubt)
+
+
+def _of_api(event: Fields) -> Envelope:
+    fields = _message(event)
+    headers = _ui_headers(fields["headers"])
+    record = NewRecord(
+        _serialized(fields, "value", fields.get("value", fields.get("content"))),
+        _serialized(fields, "key", fields.get("key")),
+        headers,
+        _partition(fields, "partition"),
+        _milliseconds(fields["timestamp"]),
+    )
+    is_whole = fields.get("headersSize") in (None, sum(len(name_bytes(name) + (data or b"")) for name, data in headers))
+    doubt = "" if is_whole else "the headers do not match headersSize, because kafka-ui loses repeated and binary ones"
+    return Envelope(_number(fields, "offset"), record, doubt)
+
+
+def _serialized(fields: Fields, name: str, text: Any) -> bytes | None:
+    """Reverses the serde of a key or value, and compares the result with the original's size."""
+    remedy = f"request the messages again with {name}Serde=Base64"
+    serde, size = str(fields.get(f"{name}Serde") or "String"), fields.get(f"{name}Size")
+    if (data := _utf8(text)) is not None:
+        if serde not in _SERDES or fields.get(f"{name}SchemaId"):
+            raise _decoded(name, remedy)
+        try:
+            data = _SERDES[serde](text)
+        except (ValueError, OverflowError):
+            raise ValueError(f"the {name} is not valid {serde}: {remedy}") from None
+    if isinstance(size, int) and max(size, 0) != len(data or b""):
+        problem = f"the size of the {name} is {len(data or b'')}, but {name}Size is {size}"
+        raise ValueError(f"{problem}, so it was decoded, masked or edited: {remedy}, or remove {name}Size")
+    return data
+
+
+def _ui_headers(headers: Any) -> _Headers:
+    return [_header(_utf8(name), _utf8(value)) for name, value in _header_members(headers)]
+
+
+def _milliseconds(text: Any) -> int:
+    try:
+        return (datetime.fromisoformat(text) - _EPOCH) // timedelta(milliseconds=1)
+    except (TypeError, ValueError):
+        raise ValueError(f"the timestamp must be like 2024-05-01T12:00:00Z, with a zone, not {text!r:.40}") from None
+
+
+# All tools
+
+
+def _utf8(text: Any) -> bytes | None:
+    if not isinstance(text, str | None):
+        raise ValueError(f"a key, value or header must be a string or null, not {text!r:.40}")
+    try:
+        return None if text is None else text.encode()
+    except UnicodeEncodeError:
+        raise ValueError("the text is not valid UTF-8: save the file again as UTF-8") from None
+
+
+def _header_members(headers: Any) -> list[tuple[str, Any]]:
+    if not isinstance(headers, dict | None):
+        raise _invalid_headers()
+    return pairs_of(headers or {})
+
+
+def _header(name: bytes | None, value: bytes | None) -> tuple[str | bytes, bytes | None]:
+    if name is None:
+        raise _invalid_headers()
+    text = bytes_to_json(name)
+    return text if isinstance(text, str) else name, value
+
+
+def _partition(fields: Fields, name: str) -> int:
+    return _number(fields, name, limit=2**31 - 1)
+
+
+def _number(fields: Fields, name: str, minimum: int = 0, limit: int = 2**63) -> int:
+    number = fields[name]
+    if type(number) is not int or not minimum <= number < limit:
+        raise ValueError(f"{number!r:.40} is not a valid {name}")
+    return number
+
+
+def _invalid_headers() -> ValueError:
+    return ValueError("the headers are not pairs of a name and a value")
+
+
+def _decoded(name: str, remedy: str) -> ValueError:
+    return ValueError(f"the {name} was decoded, so the dump does not have its bytes: {remedy}")

@@ -17,6 +17,7 @@ MONTH_LANGUAGES: Final = ("croatian", "czech", "polish")  # these use the same n
 CSV_OPTIONS: Final = ("decimal", "date_order", "time_zone", "clock_change", "month_language", "nulls", "columns")
 FIRST_YEAR: Final = 1950
 
+_FLAGS = {"column_names": "--columns", "fixed_key": "-k"}  # the other flags are named like their options
 # Python has these codecs too, but no file is saved in them, and some need quadratic time.
 _NOT_FOR_FILES = ("idna", "punycode", "unicode-escape", "raw-unicode-escape", "undefined")
 
@@ -90,8 +91,8 @@ class ReadOptions:
 
     def name(self, option: str) -> str:
         """Returns the name of an option as the user types it."""
-        if self.is_command and option == "column_names":
-            return "--columns"
+        if self.is_command and option in _FLAGS:
+            return _FLAGS[option]
         return f"--{option.replace('_', '-').removesuffix('s')}" if self.is_command else f"`{option}`"
 
     def setting(self, option: str, value: str | int) -> str:

@@ -72,20 +72,20 @@ def header(text: str) -> tuple[str, bytes]:
 
 
 def separator(text: str) -> bytes:
+    from pykbroker.serde.input_file import separator_of
+
     if not text:
         raise ArgumentTypeError("the separator is empty")
-    return os.fsencode(text.replace(r"\t", "\t"))
+    return separator_of(text)
 
 
 def config(text: str) -> tuple[str, str]:
     """Parses NAME=VALUE of a topic config. Converts units such as 1d for *.ms, and 10MB or 1GiB for *.bytes."""
+    from pykbroker.config.sources.units import without_unit
+
     key, value = _pair(name(text))
     key, value = key.strip().lower(), value.strip()
-    if key.endswith(".ms") and (span := moments.milliseconds(value)) is not None:
-        return key, str(span)
-    if key.endswith(".bytes") and (size := re.fullmatch(r"(\d{1,15}(?:\.\d+)?) ?([kmgt])(i?)b?", value.lower())):
-        return key, str(round(float(size[1]) * (1024 if size[3] else 1000) ** " kmgt".index(size[2])))
-    return key, value
+    return key, without_unit(key, value)
 
 
 def _pair(text: str) -> tuple[str, str]:

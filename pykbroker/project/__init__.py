@@ -1,0 +1,11 @@
+"""pykbroker.toml, in which a project declares its Kafka. admin/project/ applies it to a broker.
+
+location   finds the file. Every start imports it, so this package imports nothing else up front
+model      the content of a valid file
+keys       the table of keys, from which pykbroker.schema.json and the manual's reference are generated too
+document   bytes to TOML tables, with advice for syntax errors
+reader     checks the tables, and builds the model
+configs    checks broker settings and topic configs
+records    reads a topic's records file, as `produce` or `load` would
+writer     formats a file, for `pykbroker clone`
+"""

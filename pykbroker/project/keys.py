@@ -1,0 +1,83 @@
+"""The keys of pykbroker.toml. The reader, the JSON Schema and the manual's reference all come from these tables."""
+
+from collections.abc import Mapping
+from typing import Literal, NamedTuple
+
+from pykbroker.serde.options import DATE_ORDERS, MONTH_LANGUAGES
+
+# A "list" may also be a single string. A "table" has the keys in `Key.keys`, and "tables" has one such table for each
+# name. The keys of "broker" and "topic" are the names of Kafka's configs.
+Kind = Literal["string", "list", "integer", "boolean", "path", "version", "table", "tables", "broker", "topic"]
+
+
+class Key(NamedTuple):
+    kind: Kind
+    example: str  # a value in TOML
+    description: str
+    choices: tuple[str, ...] = ()
+    limits: tuple[int, int] = (1, 2**31 - 1)
+    needs: tuple[str, ...] = ()  # at least one of these keys
+    excludes: tuple[str, ...] = ()
+    keys: "Mapping[str, Key] | None" = None
+
+
+# The keys that apply only to JSON or CSV rows, and not to plain lines.
+ROW_KEYS = ("key", "delimiter", "header_row", "no_header", "column")
+
+PRODUCE_KEYS = {
+    "key": Key("string", '"id"', "Takes each key from this JSON field or CSV column."),
+    "fixed_key": Key("string", '"shop"', "Gives all records this key, like `-k`.", excludes=("key", "key_separator")),
+    "key_separator": Key("string", '":"', "Splits each line into key and value, like `-K`.", excludes=ROW_KEYS),
+    "header": Key("list", '["source=web"]', "Adds these headers to all records."),
+    "partition": Key("integer", "0", "Writes all records to this partition (default: by key).", limits=(0, 2**31 - 1)),
+    "tombstones": Key("boolean", "true", "Writes empty values as tombstones, with `key_separator` or `schema`."),
+    "schema": Key("string", '"orders-value"', "Encodes the values with this subject's latest schema."),
+    "key_schema": Key(
+        "string",
+        '"orders-key"',
+        "Encodes the keys with this subject's latest schema.",
+        needs=("key", "fixed_key", "key_separator"),
+    ),
+    "message": Key("string", '"Order"', "Chooses the Protobuf message (default: the first).", needs=("schema",)),
+    "input": Key(
+        "string", '"csv"', "Sets the format (default: by the file's name).", ("lines", "jsonl", "json", "csv", "tsv")
+    ),
+    "delimiter": Key("string", '";"', "Splits CSV cells at this character, or at `tab` (default: guessed)."),
+    "header_row": Key("integer", "3", "Takes the CSV column names from this line (default: guessed)."),
+    "no_header": Key("boolean", "true", "Reads the first CSV row, or that of `header_row`, as a record too."),
+    "columns": Key("list", '["id", "price"]', "Names the columns for `no_header` (default: the schema's fields)."),
+    "encoding": Key("string", '"cp1251"', "Converts the file from this encoding (default: guessed)."),
+    "decimal": Key("list", '["price=,"]', "Sets the decimal mark, as `MARK` or `COLUMN=MARK`."),
+    "date_order": Key("string", '"dmy"', "Reads dates such as 01/03/26 in this order.", DATE_ORDERS),
+    "first_year": Key("integer", "1930", "Reads two-digit years as this year or later (default: 1950)."),
+    "time_zone": Key("string", '"+01:00"', "Reads times in this zone, such as Europe/Berlin (default: UTC)."),
+    "clock_change": Key(
+        "string", '"earlier"', "Resolves a time that daylight saving repeats or skips.", ("earlier", "later")
+    ),
+    "month_language": Key("string", '"polish"', "Reads ambiguous month names in this language.", MONTH_LANGUAGES),
+    "null": Key("list", '["n/a"]', "Reads cells with these texts as no value."),
+    "unit": Key("list", '["created=seconds"]', "Sets the unit of numbers, as `UNIT` or `COLUMN=UNIT`."),
+    "column": Key(
+        "list", '["Preis=price"]', "Stores a CSV column in another field. `COLUMN=` leaves it out.", needs=("schema",)
+    ),
+}
+RECORDS_KEYS = {
+    "now": Key("boolean", "true", "Gives saved or dumped records the current time, so that retention counts from now."),
+    "compression": Key("string", '"zstd"', "Compresses the batches.", ("gzip", "snappy", "lz4", "zstd")),
+    **PRODUCE_KEYS,
+}
+TOPIC_KEYS = {
+    "partitions": Key("integer", "6", "Sets the number of partitions (default: the saved topic's or the broker's)."),
+    "replication_factor": Key(
+        "integer", "3", "Sets the number of replicas (default: the broker's).", limits=(1, 2**15 - 1)
+    ),
+    "config": Key("topic", '{ "retention.ms" = "7d" }', "Sets topic configs. Units such as 7d and 10MB are accepted."),
+    "records": Key("path", '"orders.csv"', "Loads this file, which may be any that `produce` or `load` reads."),
+    **{name: key._replace(needs=key.needs or ("records",)) for name, key in RECORDS_KEYS.items()},
+}
+PROJECT_KEYS = {
+    "kafka_version": Key("version", '"3.9"', "Makes the broker behave like this Kafka release (default: the latest)."),
+    "schemas": Key("path", '"schemas"', "Registers the schema files in this folder."),
+    "settings": Key("broker", '{ "num.partitions" = 3 }', "Sets broker settings, by their names in Kafka."),
+    "topics": Key("tables", "{ orders = { partitions = 6 } }", "Declares the topics, by name.", keys=TOPIC_KEYS),
+}

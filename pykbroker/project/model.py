@@ -1,0 +1,62 @@
+"""The content of a valid pykbroker.toml. All paths are absolute, and all values can be pickled."""
+
+from pathlib import Path
+from typing import NamedTuple
+
+from pykbroker.config.errors import ConfigError
+
+
+class ProjectError(ConfigError):
+    """The project file, or a file that it names, has a mistake. The message starts with that file's path."""
+
+
+class RecordsFile(NamedTuple):
+    """A topic's records, with the options of `produce` and `load`. keys.py describes them.
+
+    records.py applies all options except `compression`, which is for the writer."""
+
+    path: Path
+    topic: str  # a dump may have several topics, or name none
+    key: str | None = None
+    fixed_key: str | None = None
+    key_separator: str | None = None
+    header: tuple[str, ...] = ()
+    partition: int | None = None
+    compression: str | None = None
+    tombstones: bool = False
+    schema: str | None = None
+    key_schema: str | None = None
+    message: str | None = None
+    input: str | None = None
+    delimiter: str | None = None
+    header_row: int | None = None
+    no_header: bool = False
+    columns: tuple[str, ...] = ()
+    encoding: str | None = None
+    decimal: tuple[str, ...] = ()
+    date_order: str | None = None
+    first_year: int | None = None
+    time_zone: str | None = None
+    clock_change: str | None = None
+    month_language: str | None = None
+    null: tuple[str, ...] = ()
+    unit: tuple[str, ...] = ()
+    column: tuple[str, ...] = ()
+    now: bool = False
+
+
+class DeclaredTopic(NamedTuple):
+    """A number is None if the file does not give it."""
+
+    partitions: int | None
+    replication_factor: int | None
+    config: dict[str, str]
+    records: RecordsFile | None
+
+
+class Project(NamedTuple):
+    path: Path
+    kafka_version: str | None
+    schemas: Path | None
+    settings: dict[str, str]
+    topics: dict[str, DeclaredTopic]

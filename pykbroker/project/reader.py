@@ -1,0 +1,228 @@
+"""Reads pykbroker.toml, and checks it against the tables in keys.py. All front ends use read_project()."""
+
+import os
+import re
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import Any
+
+from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.config.definitions import BROKER, TOPIC
+from pykbroker.config.sources.setting import escaped
+from pykbroker.metadata import topic_names
+from pykbroker.project import configs, document
+from pykbroker.project.document import Float, Mistake, Place, Table, spelled
+from pykbroker.project.keys import PROJECT_KEYS, RECORDS_KEYS, ROW_KEYS, TOPIC_KEYS, Key
+from pykbroker.project.model import DeclaredTopic, Project, RecordsFile
+from pykbroker.project.model import ProjectError as ProjectError
+from pykbroker.text.near_names import closest
+
+_RESERVED_TOPICS = {*topic_names.INTERNAL_TOPICS, topic_names.CLUSTER_METADATA_TOPIC, topic_names.SCHEMAS_TOPIC}
+_CONFIG_HEADER = r"(?m)^[ \t]*\[ *topics *\. *([\w-]+) *\. *config *\]"
+
+
+def read_project(path: str | os.PathLike[str]) -> Project:
+    """Reads a project file, and checks that the files that it names exist. Raises ProjectError."""
+    file = Path(path).absolute()
+    try:
+        return _project(file)
+    except Mistake as mistake:
+        raise ProjectError(escaped(f"{file}: {mistake}")) from None
+    except RecursionError:
+        raise ProjectError(f"{file}: its tables or lists are nested too deeply") from None
+
+
+def _project(path: Path) -> Project:
+    text = document.read_text(path)
+    content = document.parse(text)
+    if isinstance(content.get("topics"), dict):
+        _reject_unquoted_topics(content["topics"], text)
+    values = _table(content, PROJECT_KEYS, (), path.parent)
+    version, tables = values.get("kafka_version"), values.get("topics", {})
+    settings, broker = configs.read_settings(values.get("settings", {}), version, path.parent)
+    _check_topic_names(tables)
+    topics = {name: _topic(table, ("topics", name), broker) for name, table in tables.items()}
+    return Project(path, version, values.get("schemas"), settings, topics)
+
+
+# Any table
+
+
+def _table(table: Any, keys: Mapping[str, Key], place: Place, folder: Path) -> Table:
+    """Returns the converted values. Leaves out a key that is false or an empty list."""
+    if not isinstance(table, dict):
+        raise Mistake(place, f"must be a table: write [{spelled(place)}], and its keys in the lines below")
+    for name, value in table.items():
+        if name not in keys or isinstance(value, dict):
+            _reject_misplaced_config(next(document.flattened({name: value}))[0], keys, place)
+        if name not in keys:
+            raise _unknown_key(name, keys, place)
+    values = {name: _value(value, keys[name], (*place, name), folder) for name, value in table.items()}
+    values = {name: value for name, value in values.items() if value is not False and value != ()}
+    for name in values:
+        if keys[name].needs and values.keys().isdisjoint(keys[name].needs):
+            raise Mistake((*place, name), f"needs {' or '.join(keys[name].needs)}{_plural_advice(name, keys)}")
+        if rivals := [other for other in keys[name].excludes if other in values]:
+            raise Mistake((*place, name), f"cannot be combined with {rivals[0]}")
+    return values
+
+
+def _plural_advice(name: str, keys: Mapping[str, Key]) -> str:
+    return f"; did you mean {name}s?" if f"{name}s" in keys else ""
+
+
+def _value(value: Any, key: Key, place: Place, folder: Path) -> Any:
+    match key.kind, value:
+        case "string", str() if key.choices:
+            if value.lower() in key.choices:
+                return value.lower()
+        case "string", str() if value:
+            return value
+        case "integer", int() if not isinstance(value, bool) and key.limits[0] <= value <= key.limits[1]:
+            return value
+        case ("boolean", bool()) | ("broker" | "topic", dict()):
+            return value
+        case "list", str():
+            return (value,)
+        case "list", list() if all(isinstance(entry, str) for entry in value):
+            return tuple(value)
+        case "path", str() if value:
+            return _existing(folder / os.path.expanduser(document.with_slashes(value, place)), place)
+        case ("version", str(text)) | ("version", Float(text)):
+            return _version(text, place)
+        case "table", _:
+            return _table(value, key.keys or {}, place, folder)
+        case "tables", dict():
+            return {name: _table(table, key.keys or {}, (*place, name), folder) for name, table in value.items()}
+        case "tables", _:
+            raise Mistake(place, f"must have a table for each name: write [{spelled(place)}.NAME]")
+    raise Mistake(place, f"must be {_expected(key)}, as in {place[-1]} = {key.example}")
+
+
+def _expected(key: Key) -> str:
+    if key.choices:
+        return f"one of {', '.join(key.choices)}"
+    return {
+        "string": "a string that is not empty",
+        "list": "a list of strings",
+        "integer": f"a whole number from {key.limits[0]} to {key.limits[1]} without quotes",
+        "boolean": "true or false without quotes",
+        "path": "one path",
+        "version": "a Kafka release",
+    }.get(key.kind, "a table")
+
+
+def _version(text: str, place: Place) -> str:
+    from pykbroker.protocol.releases.release import release_of
+
+    try:
+        return str(release_of(text))
+    except ValueError as error:
+        raise Mistake(place, f"{text!r:.40}: {error}") from None
+
+
+def _existing(path: Path, place: Place) -> Path:
+    try:
+        path.stat()
+    except FileNotFoundError:
+        similar = closest(path.name, os.listdir(path.parent)) if os.access(path.parent, os.R_OK) else []
+        advice = f"did you mean {similar[0]}?" if similar else "paths are relative to the project file"
+        raise Mistake(place, f"{path} does not exist; {advice}") from None
+    except OSError as error:
+        raise Mistake(place, f"cannot read {path}: {error.strerror}") from None
+    return path
+
+
+def _reject_misplaced_config(name: str, keys: Mapping[str, Key], place: Place) -> None:
+    config = configs.dotted(name)
+    if "config" in keys and config in TOPIC:
+        raise Mistake((*place, name), f'it is a topic config: write config = {{ "{config}" = ... }}')
+    if "settings" in keys and config in BROKER:
+        raise Mistake((*place, name), f'it is a broker setting: write "{config}" below [settings]')
+
+
+def _unknown_key(name: str, keys: Mapping[str, Key], place: Place) -> Mistake:
+    similar = closest(name, keys) or [key for key in keys if key[:4] == name[:4].lower()]
+    if name in PROJECT_KEYS:
+        advice = configs.MOVE_UP + (f", or write {similar[0]}" if similar else "")
+    elif similar:
+        advice = f"did you mean {similar[0]}?"
+    elif name in TOPIC_KEYS:
+        advice = "move it below [topics.NAME]"
+    else:
+        advice = f"the valid keys are {', '.join(keys)}"
+    return Mistake((*place, name), f"unknown key; {advice}")
+
+
+# Topics
+
+
+def _reject_unquoted_topics(topics: Table, text: str) -> None:
+    """Rejects [topics.shop.orders]. A guess could be wrong, because TOML also makes a table `shop` of it."""
+    with_config_header = set(re.findall(_CONFIG_HEADER, text))
+    for name, table in topics.items():
+        for key, value in table.items() if isinstance(table, dict) else ():
+            is_empty_config = key == "config" and value == {}
+            if is_empty_config and name not in with_config_header:
+                continue
+            if parts := _nested_topic(value, (name, key)):
+                advice = f"for a topic with a dot in its name, write [{spelled(('topics', '.'.join(parts)))}]"
+                if is_empty_config:
+                    advice += "; otherwise remove the empty table"
+                elif parts[1:] == ("config",):
+                    own = next(inner for inner in value if _is_topic_key(inner, value[inner]))
+                    advice += f"; otherwise move {own} up to [{spelled(('topics', name))}]"
+                raise Mistake(("topics", *parts), advice)
+
+
+def _nested_topic(table: Any, parts: Place) -> Place | None:
+    """Returns the place of the first table that is empty or has a key of a topic."""
+    if not isinstance(table, dict):
+        return None
+    if not table or any(_is_topic_key(name, value) for name, value in table.items()):
+        return parts
+    return next(filter(None, (_nested_topic(value, (*parts, name)) for name, value in table.items())), None)
+
+
+def _is_topic_key(name: str, value: Any) -> bool:
+    # In `compression.type = "gzip"`, compression is a table.
+    return name in TOPIC_KEYS and isinstance(value, dict) == (name == "config")
+
+
+def _check_topic_names(names: Iterable[str]) -> None:
+    unified: dict[str, str] = {}
+    for name in names:
+        place = ("topics", name)
+        if reason := topic_names.why_invalid(name[: topic_names.MAX_NAME_LENGTH + 1]):
+            raise Mistake(place, reason)
+        if name in _RESERVED_TOPICS:
+            raise Mistake(place, "the broker creates this topic itself, so leave it out")
+        if (other := unified.setdefault(topic_names.unify_collision_characters(name), name)) != name:
+            raise Mistake(place, f"collides with {other}, because Kafka treats . and _ alike")
+
+
+def _topic(values: Table, place: Place, broker: BrokerConfig) -> DeclaredTopic:
+    config = configs.read_topic_config(values.get("config", {}), (*place, "config"), broker)
+    records = _records_file(values, place) if "records" in values else None
+    return DeclaredTopic(values.get("partitions"), values.get("replication_factor"), config, records)
+
+
+def _records_file(values: Table, place: Place) -> RecordsFile:
+    from pykbroker.project.records import read_options
+
+    options = {name: values[name] for name in values.keys() & RECORDS_KEYS.keys()}
+    file = RecordsFile(values["records"], place[-1], **options)
+    if not file.path.is_file():
+        raise Mistake((*place, "records"), f"{file.path} is not a regular file")
+    for name in ROW_KEYS if file.input == "lines" else ("key_separator",) if file.input else ():
+        if name in values:
+            raise Mistake((*place, name), f'cannot be combined with input = "{file.input}"')
+    if not all(name.strip() and sign for name, sign, _ in (entry.partition("=") for entry in file.header)):
+        raise Mistake((*place, "header"), "each entry must be NAME=VALUE")
+    if file.partition is not None and "partitions" in values and file.partition >= values["partitions"]:
+        raise Mistake((*place, "partition"), f"the topic's last partition is {values['partitions'] - 1}")
+    try:
+        read_options(file, lambda _: None)
+    except ValueError as error:
+        raise Mistake(place, str(error)) from None
+    return file

@@ -1,0 +1,121 @@
+"""Reads the input of `pykbroker produce`, or a project's records file: as lines, or as JSON or CSV rows."""
+
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+from pykbroker.serde import file_records, saved_topic
+from pykbroker.serde.options import ReadOptions
+from pykbroker.serde.record import NewRecord
+from pykbroker.serde.text import File, LineRun, line_runs
+
+if TYPE_CHECKING:
+    from pykbroker.serde.schema_records import Encoder, ValueEncoder
+
+
+class InputFormat(NamedTuple):
+    path: str  # - for standard input
+    input: str | None  # lines, csv and so on; by default the path's suffix decides
+    key_field: str | None
+    separator: bytes | None  # splits a line into key and value
+    has_tombstones: bool
+
+    @property
+    def suffix(self) -> str:
+        return f".{self.input}" if self.input else os.path.splitext(self.path)[1].lower()
+
+
+def separator_of(text: str) -> bytes:
+    return os.fsencode(text.replace(r"\t", "\t"))
+
+
+class InputReader:
+    """`values` and `keys` have the schemas, if any. The constructor and all methods raise ValueError."""
+
+    def __init__(
+        self, form: InputFormat, options: ReadOptions, values: "Encoder | None" = None, keys: "Encoder | None" = None
+    ) -> None:
+        self._form, self._options = form, options
+        self._values, self._keys = _value_encoder(values, options), _value_encoder(keys, options)
+        self.has_schemas = bool(values or keys)
+        is_table = form.key_field or options.implies_csv or form.suffix in file_records.SUFFIXES
+        self._has_rows = not form.separator and bool(is_table or (values and not form.input))
+        # If this is true, each line is a value as it is, so line_runs() can replace records().
+        self.has_plain_lines = not (form.separator or values or self._has_rows)
+
+    def encode_key(self, key: bytes) -> bytes:
+        """Encodes the key that the user has given for all records."""
+        return self._keys.of_text(key, f"the key of {self._options.name('fixed_key')}") if self._keys else key
+
+    def records(self, file: File, *, is_check: bool = False) -> Iterator[NewRecord]:
+        """Yields the values and keys of the file. With `is_check`, it may skip valid records."""
+        return self._rows(file, is_check=is_check) if self._has_rows else self._lines(file)
+
+    def line_runs(self, file: File) -> Iterator[LineRun]:
+        self._reject_saved_topic(file.peek(1))
+        yield from line_runs(file, self._options, keeps_bytes=True, is_literal=self._form.input == "lines")
+
+    def _rows(self, file: File, *, is_check: bool) -> Iterator[NewRecord]:
+        form, options = self._form, self._options
+        head, suffix, field = file.peek(1), form.suffix, form.key_field
+        self._reject_saved_topic(head)
+        is_pipe, record = form.path == "-" and not form.input, None
+        if self.has_schemas:
+            from pykbroker.serde import schema_records
+
+            values, keys = (each.encoder if each else None for each in (self._values, self._keys))
+            records = schema_records.records_of(
+                file, suffix, field, options, values, keys, is_pipe=is_pipe, has_tombstones=form.has_tombstones
+            )
+        else:
+            records = file_records.records_of(file, suffix, field, options, is_pipe=is_pipe, is_check=is_check)
+        for record in records:
+            yield record
+        if record is None and suffix not in file_records.SUFFIXES and head.strip():
+            if field:
+                raise ValueError(
+                    f"{options.name('key')} takes a JSON field or CSV column, but the input has no JSON or CSV rows; "
+                    f"use {options.name('fixed_key')} for a fixed key"
+                )
+            if self._values:
+                raise ValueError(
+                    f"{options.name('schema')} needs JSON or CSV rows, but the input has none; "
+                    f"use {options.setting('input', 'lines')} for plain values"
+                )
+
+    def _lines(self, file: File) -> Iterator[NewRecord]:
+        def encoded(encoder: "ValueEncoder | None", data: bytes, place: str, number: int) -> bytes | None:
+            return encoder.of_text(data, f"{place} {number}", number) if encoder else data
+
+        separator, values = self._form.separator, self._values
+        for first, lines in self.line_runs(file):
+            for number, line in enumerate(lines, first):
+                if separator:
+                    key, has_separator, value = line.partition(separator)
+                    if not has_separator:
+                        raise ValueError(f"line {number} has no {os.fsdecode(separator)!r} between key and value")
+                    data = None if self._form.has_tombstones and not value else encoded(values, value, "line", number)
+                    yield NewRecord(data, encoded(self._keys, key, "the key of line", number), line=number)
+                else:
+                    data = encoded(values, line, "line", number) if values else line
+                    yield NewRecord(data, None, None, None, None, number)
+
+    def _reject_saved_topic(self, head: bytes) -> None:
+        if not self._form.input and head.startswith(f'{{"format": "{saved_topic.FORMAT}"'.encode()):
+            raise ValueError("it is a saved topic, which you can restore with `pykbroker load`")
+
+
+def with_common_fields(
+    records: Iterable[NewRecord], key: bytes | None, headers: Sequence[tuple[str, bytes]] | None, partition: int | None
+) -> Iterator[NewRecord]:
+    """Gives all records the headers and the partition, and gives `key` to those that have none."""
+    for value, own_key, _, _, _, line in records:
+        yield NewRecord(value, key if own_key is None else own_key, headers, partition, None, line)
+
+
+def _value_encoder(encoder: "Encoder | None", options: ReadOptions) -> "ValueEncoder | None":
+    if encoder is None:
+        return None
+    from pykbroker.serde.schema_records import ValueEncoder
+
+    return ValueEncoder(encoder, options)

@@ -13,6 +13,7 @@ from pykbroker.system.exit_codes import MISUSED
 from pykbroker.text.near_names import similar
 
 FOLDER = os.path.join(os.path.dirname(os.path.dirname(__file__)), "manual")
+_PROJECT_SCHEMA = os.path.join(os.path.dirname(FOLDER), "project", "pykbroker.schema.json")
 # Longer lines are hard to read, however wide the terminal.
 MAX_WIDTH = 100
 # How many pages to suggest when the search word appears only in their text.
@@ -22,7 +23,9 @@ FIRST = ("demo.md", "start.md")
 USAGE = """\
 usage: pykbroker help          list the commands and the pages of the manual
        pykbroker help PAGE     read a page; a prefix of its name is enough
-       pykbroker help COMMAND  the same as pykbroker COMMAND --help"""
+       pykbroker help COMMAND  the same as pykbroker COMMAND --help
+       pykbroker help --project-schema
+                               print the JSON Schema of pykbroker.toml, for editors"""
 
 
 class Page(NamedTuple):
@@ -48,6 +51,10 @@ def main(arguments: Sequence[str]) -> int:
 def _run(arguments: Sequence[str]) -> int:
     if not arguments:
         print(overview())
+        return 0
+    if list(arguments) == ["--project-schema"]:
+        with open(_PROJECT_SCHEMA, encoding="utf-8") as file:
+            sys.stdout.write(file.read())
         return 0
     if arguments[0].startswith("-"):
         is_asked = arguments[0] in ("-h", "--help")

@@ -18,6 +18,7 @@ Keys and values
 
 Files
   saved_topic   the format of save and load
+  input_file    the input of produce, and a project's records file: lines or rows, with keys and schemas
   file_records  turns the rows of a JSON or CSV file into records
   schema_records  does the same with schemas for keys and values
   options       ReadOptions: the user's choices for a file, and the callback that reports guesses

@@ -31,10 +31,11 @@ def expected() -> dict[str, str]:
 
 
 def reference_pages() -> dict[str, str]:
-    """Returns the reference pages and the list of public names. pykbroker's generated modules must be current."""
-    from tools.generate import command_reference, kit_reference, public_surface
+    """Returns the reference pages, the project schema and the public names. The generated modules must be current."""
+    from tools.generate import command_reference, kit_reference, project_reference, public_surface
 
-    return kit_reference.generate() | command_reference.generate() | public_surface.generate()
+    pages = kit_reference.generate() | command_reference.generate() | project_reference.generate()
+    return pages | public_surface.generate()
 
 
 def stale(files: dict[str, str]) -> list[Path]:

@@ -11,7 +11,7 @@ from pykbroker import testing
 from pykbroker.cli import commands as program
 from pykbroker.cli.help import find, read_pages
 from pykbroker.testing import Fault, KafkaBroker
-from tools.generate import command_reference, kit_reference
+from tools.generate import command_reference, kit_reference, project_reference
 
 pytestmark = pytest.mark.slow
 ROOT = Path(__file__).resolve().parents[3]
@@ -21,6 +21,11 @@ ROOT = Path(__file__).resolve().parents[3]
 def test_the_page_is_current(generator: ModuleType) -> None:
     page = (ROOT / generator.PAGE).read_text("utf-8")
     assert generator.generate() == {generator.PAGE: page}, "run `python3 tools/dev.py generate`"
+
+
+def test_the_page_and_the_schema_of_the_project_file_are_current() -> None:
+    files = {name: (ROOT / name).read_text("utf-8") for name in (project_reference.PAGE, project_reference.SCHEMA)}
+    assert project_reference.generate() == files, "run `python3 tools/dev.py generate`"
 
 
 def test_the_command_reference_does_not_depend_on_the_machine(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

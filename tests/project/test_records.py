@@ -1,0 +1,81 @@
+"""The records files of a project."""
+
+import pytest
+
+from pykbroker.project.model import ProjectError
+from pykbroker.project.reader import read_project
+from pykbroker.project.records import read_records, saved_head
+from pykbroker.serde import saved_topic
+from pykbroker.serde.record import NewRecord
+from pykbroker.serde.schema_file import parse_given
+from pykbroker.serde.schema_records import Encoder
+
+RECORD = NewRecord(b"v", b"k", [], 1, 1000)
+SAVED = saved_topic.head_line("old", 2, {}) + saved_topic.record_line(RECORD) + saved_topic.END_LINE
+DUMP = '{"topic":"old","partition":1,"offset":0,"tstype":"create","ts":1000,"broker":1,"key":"k","payload":"v"}\n'
+
+
+@pytest.fixture
+def declare(tmp_path):
+    def declare(name, content, options=""):
+        (tmp_path / name).write_bytes(content if isinstance(content, bytes) else content.encode())
+        (tmp_path / "pykbroker.toml").write_text(f"[topics.t]\nrecords = '{name}'\n{options}")
+        return read_project(tmp_path / "pykbroker.toml").topics["t"].records
+
+    return declare
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "options", "pairs"),
+    [
+        ("a.json", '[{"id":7}]', "key = 'id'", [(b"7", b'{"id":7}')]),
+        ("a.csv", "7;x\n", "no_header = true\ncolumns = 'a,b'\nkey = 'a'", [(b"7", b'{"a":"7","b":"x"}')]),
+        ("a.txt", "a\tb\nc\t\n", "key_separator = '\\t'\ntombstones = true", [(b"a", b"b"), (b"c", None)]),
+        ("a.txt", "да\n".encode("cp1251"), "encoding = 'cp1251'\nfixed_key = 'k'", [(b"k", "да".encode())]),
+        ("a.json", DUMP, "input = 'lines'", [(None, DUMP.strip().encode())]),
+    ],
+)
+def test_a_file_is_read_as_produce_reads_it(declare, name, content, options, pairs):
+    file = declare(name, content, options)
+    assert saved_head(file) is None
+    assert [(record.key, record.value) for record in read_records(file, pytest.fail)] == pairs
+
+
+def test_schemas_headers_and_the_partition_apply(declare):
+    options = "schema = 'v'\nkey_schema = 'k'\nfixed_key = '3'\nheader = 'a=b=c'\npartition = 0\n"
+    file = declare("a.csv", "Preis;x\n1.234;y\n", options + "decimal = ','\ncolumn = ['Preis=price', 'x=']")
+    schema = parse_given('{"type": "record", "name": "R", "fields": [{"name": "price", "type": "int"}]}')
+    values, keys = Encoder("v", 1, schema), Encoder("k", 2, parse_given('"int"'))
+    assert list(read_records(file, pytest.fail, values, keys)) == [
+        NewRecord(values.encode({"price": 1234}), keys.encode(3), [("a", b"b=c")], 0, None, 2)
+    ]
+
+
+@pytest.mark.parametrize("content", [SAVED, SAVED.encode("utf-16"), DUMP], ids=["saved", "UTF-16", "dump"])
+@pytest.mark.parametrize(("options", "timestamp"), [("", 1000), ("now = true", None)])
+def test_a_file_is_read_as_load_reads_it(declare, content, options, timestamp):
+    file = declare("a.json", content, options)
+    assert saved_head(file).partitions == 2
+    [record] = read_records(file, pytest.fail)
+    assert (record.key, record.value, record.partition, record.timestamp) == (b"k", b"v", 1, timestamp)
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "options", "problem"),
+    [
+        ("a.kafka", SAVED, "key = 'id'", "`key` does not apply"),
+        ("a.kafka", SAVED[:40], "", "incomplete"),
+        ("a.kafka", SAVED.removesuffix(saved_topic.END_LINE), "", "incomplete"),
+        ("a.jsonl", '{"id": 1}\n{}\n', "key = 'id'", "line 2 has no field 'id'"),
+        ("a.txt", "id\n", "key = 'id'", "use `fixed_key`"),
+    ],
+)
+def test_an_error_names_the_file(declare, name, content, options, problem):
+    with pytest.raises(ProjectError, match=f"{name}: .*{problem}"):
+        list(read_records(declare(name, content, options), print))
+
+
+def test_an_empty_file_is_reported(declare):
+    file, warnings = declare("a.txt", ""), []
+    assert list(read_records(file, warnings.append)) == []
+    assert warnings == [f"{file.path}: it has no records"]

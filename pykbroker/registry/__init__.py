@@ -14,6 +14,7 @@ records        the records of `_schemas`, in Confluent's format
 content        what an id stands for: a schema with its references; contracts has its metadata and rules
 subjects       names of subjects and contexts
 errors         Confluent's error codes
+transfer/      moves schemas between files and any registry
 
 claims lets the registries of several nodes write one topic.
 admin/records/schemas_topic.py is the store of a node, and web/registry/ serves the API.

@@ -64,6 +64,16 @@ def with_payload(data: bytes, frame: Frame, payload: bytes) -> bytes:
     return data[: len(data) - len(frame.payload)] + payload
 
 
+def with_schema_key(data: bytes, headers: Headers, key: SchemaKey, *, is_key: bool = False) -> tuple[bytes, Headers]:
+    """Returns the data and the headers with another id or GUID, in the place where frame_of() finds it."""
+    start = framed(key, b"") if isinstance(key, int) else b"\1" + bytes.fromhex(key.replace("-", ""))
+    for index in reversed(range(len(headers))):
+        if frame := frame_of(b"", [headers[index]], is_key=is_key):
+            return data, [*headers[:index], (headers[index][0], start + frame.payload), *headers[index + 1 :]]
+    frame = _split(data)
+    return start + frame.payload if frame else data, headers
+
+
 def without_schema_header(headers: Headers, *, is_key: bool = False) -> list[tuple[str | bytes, bytes | None]]:
     """Removes the header that names a schema, which would override the prefix of newly encoded data."""
     name = KEY_HEADER if is_key else VALUE_HEADER

@@ -15,6 +15,7 @@ from pykbroker.serde.json_bytes import bytes_from_json, bytes_to_json
 from pykbroker.serde.json_file import up_to_text
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
+from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.serde.text import File, decoded_lines, in_memory, raw_text
 
 FORMAT = "pykbroker topic 1"
@@ -30,6 +31,7 @@ class SavedTopic(NamedTuple):
     partitions: int
     settings: dict[str, str]
     records: list[NewRecord]
+    schemas: tuple[SavedSchema, ...] = ()
     is_dump: bool = False  # if so, `partitions` is only a minimum
 
     def fits(self, partitions: int) -> bool:
@@ -72,12 +74,15 @@ def replacing(path: str | os.PathLike[str]) -> Iterator[TextIO]:
             part.unlink()
 
 
-def head_line(name: str, partitions: int, settings: dict[str, str]) -> str:
+def head_line(name: str, partitions: int, settings: dict[str, str], schemas: Iterable[SavedSchema] = ()) -> str:
     """Returns the first line. Its field `has_end` says that the file must end with END_LINE.
 
-    Older files have neither that field nor END_LINE.
+    Older files have neither that field nor END_LINE. The schemas are in this line, because earlier releases
+    reject unknown fields in all others.
     """
-    return json_line({"format": FORMAT, "topic": name, "partitions": partitions, "settings": settings, "has_end": True})
+    head = {"format": FORMAT, "topic": name, "partitions": partitions, "settings": settings, "has_end": True}
+    listed = [schema.to_json() for schema in schemas]
+    return json_line(head | {"schemas": listed} if listed else head)
 
 
 def record_line(record: NewRecord) -> str:
@@ -139,7 +144,10 @@ def stream(lines: Iterable[str]) -> tuple[SavedTopic, Iterator[NewRecord]]:
             if not 0 < count < 2**31:
                 raise ValueError(f"a topic cannot have {count} partitions")
             settings = {key: value if isinstance(value, str) else json.dumps(value) for key, value in own.items()}
-            return SavedTopic(name, count, settings, []), _records(numbered, count, has_end="has_end" in head)
+            if not isinstance(listed := head.get("schemas", []), list):
+                raise ValueError(f"the schemas in line {number} are not a list")
+            schemas = tuple(map(SavedSchema.from_json, listed))
+            return SavedTopic(name, count, settings, [], schemas), _records(numbered, count, has_end="has_end" in head)
         case None if not line.endswith("\n") and _START.startswith(line[: len(_START)]):
             raise _incomplete(f"the file is truncated in line {number}")
     raise NotSavedTopic(

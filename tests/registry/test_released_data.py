@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from pykbroker.admin.schemas import find_version
-from pykbroker.cli.schemas import files, registration
 from pykbroker.registry.errors import RegistryError
+from pykbroker.registry.transfer import files, registration
 from tests.registry.memory import Memory
 
 WRITTEN = json.loads(Path(__file__).with_name("written_by_0_3_0.json").read_text())

@@ -1,12 +1,15 @@
 """Operations on the records of whole topics: save, load, copy and clear."""
 
 import logging
+from functools import partial
 from inspect import iscoroutinefunction
+from typing import Any
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.data_loss import reporting_loss
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, Owner
 from pykbroker.admin.operation import broker_call, operation
+from pykbroker.admin.records import saved_schemas
 from pykbroker.admin.records.read import TopicReader
 from pykbroker.admin.records.write import target_or_create, write_all
 from pykbroker.admin.topics import BROKER_DEFAULT, describe_topic, ensure_topic
@@ -15,6 +18,7 @@ from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import in_thread, in_turns
 from pykbroker.serde import saved_topic
 from pykbroker.serde.record import NewRecord
+from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.text import words
 
 LOG = logging.getLogger("pykbroker.testing")
@@ -23,10 +27,16 @@ _REMOVED_IN_KAFKA_4 = ("message.downconversion.enable", "message.format.version"
 
 @operation
 async def save(cluster: Cluster, topic: str) -> str:
-    """Returns the topic's settings and committed records as the text of a file for `pykbroker load`."""
+    """Returns the topic's settings, schemas and committed records as the text of a file for `pykbroker load`."""
     about, records = await describe_topic(cluster, topic), await _all_records(cluster, topic)
     lines = await in_thread(lambda: list(map(saved_topic.record_line, records)))
-    return "".join([saved_topic.head_line(topic, about.partitions, about.settings), *lines, saved_topic.END_LINE])
+    schemas = await saved_schemas.exported(cluster, topic, await saved_schemas.uses_in(records), partial(_warn, topic))
+    head = saved_topic.head_line(topic, about.partitions, about.settings, schemas)
+    return "".join([head, *lines, saved_topic.END_LINE])
+
+
+def _warn(topic: str, warning: str) -> None:
+    LOG.warning("Topic %s: %s", words.name(topic), warning)
 
 
 @operation
@@ -36,12 +46,22 @@ async def load(
     records: list[NewRecord],
     partitions: int = 1,
     settings: dict[str, str] | None = None,
+    schemas: list[dict[str, Any]] | None = None,
 ) -> int:
     """Writes records that come from a topic with `partitions` partitions, and creates the topic if it is missing.
 
     If the topic has another number of partitions, the records are partitioned again. A record that exceeds
-    max.message.bytes is compressed. Settings that Kafka 4 has removed are left out, with a warning in the log."""
-    settings = dict(settings or {})
+    max.message.bytes is compressed. Settings that Kafka 4 has removed are left out, with a warning in the log.
+
+    `schemas` is that field of a saved topic's first line. They are registered, and ids that change are rewritten."""
+    saved = list(map(SavedSchema.from_json, schemas or ()))
+    await _create(cluster, topic, partitions, settings or {})
+    records = await saved_schemas.restored(cluster, topic, records, saved, partial(_warn, topic))
+    return await _write(cluster, topic, records, partitions)
+
+
+async def _create(cluster: Cluster, topic: str, partitions: int, settings: dict[str, str]) -> None:
+    settings = dict(settings)
     for name in _REMOVED_IN_KAFKA_4:
         if settings.pop(name, None) is not None:
             LOG.warning("Left out the config %s of %s, because Kafka 4 has removed it", name, words.name(topic))
@@ -51,6 +71,9 @@ async def load(
         )
         del settings[name]
     await ensure_topic(cluster, topic, partitions, BROKER_DEFAULT, settings)
+
+
+async def _write(cluster: Cluster, topic: str, records: list[NewRecord], partitions: int) -> int:
     target = await target_or_create(cluster, topic)
     if len(target.leaders) != partitions:
         records = await in_turns(record._replace(partition=None) for record in records)
@@ -81,7 +104,9 @@ async def has_old_topic_settings(local: LocalBroker) -> bool:
 async def copy(cluster: Cluster, source: str, target: str) -> int:
     """Fills `target` with the committed records of `source`, and returns their number."""
     about = await describe_topic(cluster, source)
-    return await load(cluster, target, await _all_records(cluster, source), about.partitions, about.settings)
+    records = await _all_records(cluster, source)
+    await _create(cluster, target, about.partitions, about.settings)
+    return await _write(cluster, target, records, about.partitions)
 
 
 async def _all_records(cluster: Cluster, topic: str) -> list[NewRecord]:

@@ -6,7 +6,7 @@ import time
 from argparse import Namespace
 from collections import deque
 from collections.abc import Iterator
-from contextlib import closing, nullcontext
+from contextlib import ExitStack, closing, nullcontext
 from functools import partial
 
 from pykbroker.cli.client import source, topic_changes, topic_facts
@@ -16,9 +16,12 @@ from pykbroker.cli.client.screen import Failure, confirm, remark, result
 from pykbroker.cli.client.writer import Writer, before_writing
 from pykbroker.cli.output import goes_to_file
 from pykbroker.cli.progress import Progress
-from pykbroker.client.offsets import END, list_offsets
+from pykbroker.client.offsets import END, Offsets, list_offsets
+from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
+from pykbroker.registry.transfer.frames import Rewriter, Uses
 from pykbroker.serde import saved_topic
 from pykbroker.serde.record import NewRecord
+from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.serde.saved_topic import SavedTopic
 from pykbroker.serde.text import text_lines
 from pykbroker.text import words
@@ -26,6 +29,7 @@ from pykbroker.text.escaping import escape_json
 
 
 def save(kafka: Kafka, options: Namespace) -> None:
+    options = Namespace(**{"registry": None, "no_schemas": False} | vars(options))
     name, path, count = options.topic, options.file or f"{options.topic}.kafka", 0
     partitions = topic_facts.chosen(topic_facts.require(kafka, [name]))
     if path != "-" and os.path.isfile(path) and os.path.getsize(path):
@@ -34,17 +38,23 @@ def save(kafka: Kafka, options: Namespace) -> None:
     ends = list_offsets(kafka, partitions, END, "read_committed")
     starts = topic_facts.offsets_at(kafka, options.offset, ends)
     total = sum(ends.values()) - sum(starts.values())
+    has_registry, unsaved = not options.no_schemas and _has_registry(kafka, options), Uses()
     with closing(Reader(kafka, ends, "read_committed")) as reader:
         try:
+            schemas = _used_schemas(kafka, options, starts, ends) if has_registry else []
             with (
                 nullcontext(sys.stdout) if path == "-" else saved_topic.replacing(path) as file,
                 Progress(total, sys.stderr, "records", is_wanted=path != "-" or goes_to_file()) as bar,
             ):
+                configs = topic_facts.configs(kafka, name)
                 shown = escape_json if file.isatty() else str
-                file.write(shown(saved_topic.head_line(name, len(partitions), topic_facts.configs(kafka, name))))
+                file.write(shown(saved_topic.head_line(name, len(partitions), configs, schemas)))
                 reader.assign(starts)
                 while not reader.is_done:
-                    for record in reader.poll():
+                    records = reader.poll()
+                    if not (has_registry or options.no_schemas):
+                        unsaved.add(records)
+                    for record in records:
                         file.write(shown(saved_topic.record_line(NewRecord.of(record))))
                         count += 1
                     bar.add(reader.passed)
@@ -55,11 +65,54 @@ def save(kafka: Kafka, options: Namespace) -> None:
             # remark() flushes standard output, which would block on a pipe that is not being read.
             print(f"Stopped after {words.count(count, 'record')}; {outcome}.", file=sys.stderr, flush=True)
             raise
+    unsaved.warn_of_missing((), "To save the schemas, give --registry URL", _warn)
     if path != "-":
         result(options, f"{words.count(count, 'record')} of {name} in {path}", topic=name, records=count, file=path)
 
 
+def _has_registry(kafka: Kafka, options: Namespace) -> bool:
+    if options.registry is not None or "schema.registry.url" in kafka.config:
+        return True
+    # Requesting the topic by its name would be logged as a denial if the user may not see it.
+    return SCHEMAS_TOPIC in topic_facts.find(kafka)
+
+
+def _used_schemas(kafka: Kafka, options: Namespace, starts: Offsets, ends: Offsets) -> list[SavedSchema]:
+    """Reads the records a first time, because their schemas precede them in the file."""
+    uses, total = Uses(), sum(ends.values()) - sum(starts.values())
+    with (
+        closing(Reader(kafka, ends, "read_committed")) as reader,
+        Progress(total, sys.stderr, "records", is_wanted=options.file != "-" or goes_to_file()) as bar,
+    ):
+        reader.assign(starts)
+        while not reader.is_done:
+            uses.add(reader.poll())
+            bar.add(reader.passed)
+    if not uses.samples:
+        return []
+    from pykbroker.cli.schemas.saved import OptionalRegistry
+    from pykbroker.registry.transfer.export import export_used
+
+    with closing(OptionalRegistry(kafka, options)) as registry:
+        return export_used(registry.call, options.topic, uses, _warn)
+
+
+def _restore_schemas(kafka: Kafka, options: Namespace, name: str, saved: SavedTopic) -> Rewriter:
+    if options.no_schemas or not saved.schemas:
+        return Rewriter((), {})
+    from pykbroker.cli.schemas.saved import OptionalRegistry
+    from pykbroker.registry.transfer.restore import restore
+
+    with closing(OptionalRegistry(kafka, options)) as registry:
+        return Rewriter(saved.schemas, restore(registry.call, saved.schemas, _warn, name))
+
+
+def _warn(warning: str) -> None:
+    remark(f"Warning: {warning.removesuffix('.')}.")
+
+
 def load(kafka: Kafka, options: Namespace) -> None:
+    options = Namespace(**{"registry": None, "no_schemas": False} | vars(options))
     if source.can_be_read_twice(options.file):
         with before_writing(), source.opened(options.file) as file:
             deque(_read(file)[1], maxlen=0)
@@ -68,8 +121,12 @@ def load(kafka: Kafka, options: Namespace) -> None:
             saved, records = _read(file)
             name = options.topic or saved.name
             _prepare(kafka, name, saved)
+            rewriter = _restore_schemas(kafka, options, name, saved)
             writer = Writer(kafka, name, options.compression, may_compress=True)
-        with closing(writer):
+        with closing(writer), ExitStack() as stack:
+            if not options.no_schemas:
+                records = map(rewriter.rewrite, records)
+                stack.callback(rewriter.report, _warn)  # a load that fails may have written records too
             if options.now:
                 writer.write(record._replace(timestamp=None) for record in records)
             else:

@@ -2,11 +2,9 @@
 
 location      finds the registry and its credentials
 rest          a blocking client of Confluent's REST API
-responses     reads its responses
 sources       parsed schemas from that API, or from the topic _schemas
-files         reads schema files, resolves their imports, and orders them
-registration  registers such files
-checking      checks whether the registry would accept them
+saved         the registry of pykbroker save and load
+checking      checks whether the registry would accept schema files
 command       pykbroker schemas
 at_start      pykbroker serve --schemas
 encoding      pykbroker produce --schema

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 import trio
 
 from pykbroker.admin.registry import built_in
-from pykbroker.cli.schemas import files, registration
 from pykbroker.node.shared_server import StartError
+from pykbroker.registry.transfer import files, registration
 from pykbroker.text import words
 from pykbroker.text.escaping import one_line
 

@@ -6,15 +6,15 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from pykbroker.cli.client.screen import Failure
-from pykbroker.cli.schemas import registration
-from pykbroker.cli.schemas.files import Entry, FileError
-from pykbroker.cli.schemas.responses import Version, expect, expect_list
 from pykbroker.cli.schemas.rest import Client
 from pykbroker.registry import compatibility, format_rules, records, settings, subjects
 from pykbroker.registry.content import Content, Reference
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
 from pykbroker.registry.state import State
+from pykbroker.registry.transfer import registration
+from pykbroker.registry.transfer.files import Entry, FileError
+from pykbroker.registry.transfer.responses import Version, expect, expect_list
 from pykbroker.schemas.base import Schema, SchemaError
 from pykbroker.text import words
 from pykbroker.text.near_names import closest

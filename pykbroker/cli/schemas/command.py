@@ -12,11 +12,12 @@ from typing import Any
 from pykbroker.cli.client import client_config
 from pykbroker.cli.client.screen import Failure, UsageError, confirm, missing, remark, result, table
 from pykbroker.cli.output import as_json, is_coloured
-from pykbroker.cli.schemas import checking, files, location, registration
-from pykbroker.cli.schemas.responses import Version, expect, expect_list, sentences
+from pykbroker.cli.schemas import checking, location
 from pykbroker.cli.schemas.rest import Client
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
+from pykbroker.registry.transfer import files, registration
+from pykbroker.registry.transfer.responses import Version, expect, expect_list, sentences
 from pykbroker.schemas.difference import ADDED, REMOVED, SAME, difference, lines_of
 from pykbroker.text import words
 from pykbroker.text.escaping import escape_text, one_line

@@ -5,11 +5,11 @@ from contextlib import closing
 
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, UsageError, missing
-from pykbroker.cli.schemas.responses import Version, expect_list
 from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT
 from pykbroker.cli.schemas.sources import Source
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
+from pykbroker.registry.transfer.responses import Version, expect_list
 from pykbroker.schemas.base import PROTOBUF, SchemaError
 from pykbroker.serde.schema_records import Encoder
 from pykbroker.text import words

@@ -24,7 +24,7 @@ from pykbroker.serde.schema_cache import Place, SchemaCache, StoredSchema
 
 
 class Source:
-    """A read-only registry. Raises Failure if the registry cannot be read."""
+    """A registry, which is read-only without a URL. Raises Failure if the registry cannot be read."""
 
     def __init__(self, kafka: Kafka, options: Namespace, response_timeout: float) -> None:
         self._kafka = kafka
@@ -48,6 +48,14 @@ class Source:
         except RegistryError:
             self._catch_up()
         return decide(self._state, "GET", path, urlencode(query)).body
+
+    def call(self, method: str, path: str, body: Any = None, /, **query: bool | str) -> Any:
+        """Works like get(), for any method."""
+        if method == "GET":
+            return self.get(path, **query)
+        if self._client is None:
+            raise Failure("the cluster's registry is not known: give --registry URL")
+        return self._client.call(method, path, body, **query)
 
     def schema(self, place: Place, subject: str) -> Schema:
         """Returns a parsed schema. `subject` selects the context of an id, as in deserializers. Raises SchemaError."""

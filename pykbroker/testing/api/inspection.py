@@ -91,7 +91,7 @@ class TopicMethods(Face):
         return self._call(transfer.copy, source, target)
 
     def save(self, topic: str, file: str | PathLike[str]) -> int:
-        """Writes the topic's committed records to a file for load(), and returns their number.
+        """Writes the topic's committed records and their schemas to a file for load(), and returns the record count.
 
         If writing fails, an existing file is left unchanged.
         Raises OSError, KafkaError, or LookupError if a partition has no leader.
@@ -105,6 +105,7 @@ class TopicMethods(Face):
         """Writes the records of a saved file to their original topic or to `topic`, and returns their number.
 
         A missing topic is created, without the saved settings that Kafka 4.4 rejects. Each of them causes a warning.
+        The saved schemas are registered. If one gets another id, the records are rewritten, and the log says so.
 
         Raises OSError or KafkaError. An invalid file raises ValueError before anything is written.
         """
@@ -115,7 +116,8 @@ class TopicMethods(Face):
             target = "Kafka 4.4" if self._call(transfer.emulates_release) else "the broker"
             warn = partial(warnings.warn, stacklevel=3)
             settings = saved_topic.accepted_settings(saved.settings, _rejection, warn, target)
-        return self._call(transfer.load, name, saved.records, saved.partitions, settings)
+        schemas = [schema.to_json() for schema in saved.schemas]
+        return self._call(transfer.load, name, saved.records, saved.partitions, settings, schemas)
 
     def records(self, topic: str, partition: int | None = None, committed: bool = True) -> list[Record]:
         """Returns the records of the topic, or of one partition, in order of arrival.

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pykbroker.cli.schemas.files import FileError, read
+from pykbroker.registry.transfer.files import FileError, read
 from pykbroker.schemas.base import MAX_REFERENCE_DEPTH
 
 pytestmark = pytest.mark.slow

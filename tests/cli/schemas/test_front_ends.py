@@ -8,7 +8,7 @@ from urllib.request import Request, urlopen
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.cli.schemas import files
+from pykbroker.registry.transfer import files
 from pykbroker.serde.schema_file import parse_given
 from tests.cli.schemas.test_files import record
 

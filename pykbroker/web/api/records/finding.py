@@ -1,25 +1,30 @@
 """The endpoints that read records. Two are POST only because their arguments can be too long for a query."""
 
 import time
+from functools import partial
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
+from pykbroker.admin.records import saved_schemas
 from pykbroker.admin.records.decoded import MAX_DECODED_BYTES, Given, filtered_step, with_decoded
 from pykbroker.admin.records.found import Content, FoundRecord
 from pykbroker.admin.records.reader import COMMITTED
 from pykbroker.admin.records.search import MAX_STEP_WORK, NoSuchTopic, Search, Step, step
+from pykbroker.admin.schemas import has_registry
 from pykbroker.pending import in_thread
 from pykbroker.serde import saved_topic
 from pykbroker.serde.filtering.notice import Notice
 from pykbroker.serde.position import OffsetChanges
 from pykbroker.serde.record import NewRecord
+from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.serde.schema_file import parse_given, read_schema_file
 from pykbroker.web.api.endpoint import endpoint, with_warnings
 from pykbroker.web.api.topics.describing import metadata_of
 from pykbroker.web.messages import Response
 
 _MAX_RECORDS = 500
+_MAX_SCHEMA_STEPS, _MAX_SCHEMA_STEP_RECORDS = 200, 5000  # limit the search for the schemas of a saved file
 _QUICK_STEP_WORK = 6 << 20
 
 
@@ -122,11 +127,12 @@ async def save_records(
     result = await filtered_step(cluster, search._replace(oldest_first=True, limit=_MAX_RECORDS), where, given)
     _need_leaders(cluster, result)
     records = [record for record in result.records if record.transaction in (None, COMMITTED)]
-    head = await _head(cluster, topic) if low is None else ""
-    lines = await in_thread(lambda: "".join(map(_line, records)))
+    notices = list(result.notices)
+    head = await _head(cluster, topic, await _schemas(cluster, search, result, notices)) if low is None else ""
+    lines = await in_thread(lambda: "".join(saved_topic.record_line(_whole(record)) for record in records))
     end = "" if result.left else saved_topic.END_LINE
     rest = result.high, high or result.end, result.left
-    return SavedPart(head + lines + end, len(records), *rest, result.notices, result.resolved)
+    return SavedPart(head + lines + end, len(records), *rest, notices, result.resolved)
 
 
 @endpoint("POST", "/api/records/check_schema", str | CheckedSchema)
@@ -159,18 +165,31 @@ def _need_leaders(cluster: Cluster, result: Step) -> None:
         raise BrokerUnavailable(f"the leader of partition {result.absent[0]} does not respond")
 
 
-async def _head(cluster: Cluster, name: str) -> str:
+async def _schemas(cluster: Cluster, search: Search, first: Step, notices: list[Notice]) -> list[SavedSchema]:
+    """Searches ahead, because the first part of a file has the schemas of all parts. Appends to `notices`."""
+    uses, result = await saved_schemas.uses_in(list(map(_whole, first.records))), first
+    if await has_registry(cluster):
+        search = search._replace(oldest_first=True, limit=_MAX_SCHEMA_STEP_RECORDS, high=search.high or first.end)
+        for _ in range(_MAX_SCHEMA_STEPS):
+            if not result.left:
+                break
+            result = await step(cluster, search._replace(low=result.high))
+            await in_thread(partial(uses.add, map(_whole, result.records)))
+        if result.left and uses.samples:
+            notices.append(Notice("The file may lack the schemas of the newest records. `pykbroker save` saves all."))
+    return await saved_schemas.exported(cluster, search.topic, uses, lambda text: notices.append(Notice(text)))
+
+
+async def _head(cluster: Cluster, name: str, schemas: list[SavedSchema]) -> str:
     if (topic := await cluster.brokers.call_any(metadata_of, name)) is None:
         raise NoSuchTopic(name)
     own = {config.name: config.value for config in topic.configs if config.is_own and config.value is not None}
-    return saved_topic.head_line(name, topic.partitions, own)
+    return saved_topic.head_line(name, topic.partitions, own, schemas)
 
 
-def _line(record: FoundRecord) -> str:
+def _whole(record: FoundRecord) -> NewRecord:
     def data(content: Content | None) -> bytes | None:
         return None if content is None else content.data
 
     headers = [(name, data(value)) for name, value in record.headers]
-    return saved_topic.record_line(
-        NewRecord(data(record.value), data(record.key), headers, record.partition, record.timestamp)
-    )
+    return NewRecord(data(record.value), data(record.key), headers, record.partition, record.timestamp)

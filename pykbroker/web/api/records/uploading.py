@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
+from pykbroker.admin.records import saved_schemas
 from pykbroker.admin.records.decoded import registered_schemas
-from pykbroker.admin.records.sending import Batch, Target, send
+from pykbroker.admin.records.sending import Target, send
 from pykbroker.admin.schemas import registry_of
 from pykbroker.errors import KafkaError
 from pykbroker.pending import in_thread
@@ -16,6 +17,7 @@ from pykbroker.serde import file_records, saved_topic
 from pykbroker.serde.framing import frame_of
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
+from pykbroker.serde.saved_topic import SavedTopic
 from pykbroker.serde.text import in_memory, plain_lines, text_lines
 from pykbroker.web.api.endpoint import endpoint, with_warnings
 from pykbroker.web.api.records.producing import checked_batches, existing_target
@@ -121,7 +123,10 @@ async def produce_file(
     values = await _encoder(cluster, topic, schema, message)
     keys = await _encoder(cluster, topic, key_schema, key_message)
     upload = _Upload(name, content, key if key.strip() else None, options, values, keys)
-    batches = await in_thread(lambda: _file_batches(target, upload))
+    saved, records = await in_thread(lambda: _read(target, upload))
+    if saved is not None:
+        records = await saved_schemas.restored(cluster, topic, records, saved.schemas, warnings.append)
+    batches = await in_thread(lambda: checked_batches(target, records, may_compress=saved is not None))
     written, total = 0, sum(len(batch.indexes) for batch in batches)
     for batch in batches:
         try:
@@ -149,13 +154,13 @@ async def _encoder(cluster: Cluster, topic: str, schema: str | int | None, messa
     return Encoder(found.subject, found.id, found.schema, message)
 
 
-def _file_batches(target: Target, upload: _Upload) -> list[Batch]:
+def _read(target: Target, upload: _Upload) -> tuple[SavedTopic | None, list[NewRecord]]:
     name, content, key, options, values, _ = upload
     try:
         is_saved = f'"{saved_topic.FORMAT}"' in next(filter(str.strip, text_lines(in_memory(content), options)), "")
         if is_saved and key:
             raise ValueError("a saved topic has its own keys: name no field for the key")
-        stream = _saved_records(content, target, options) if is_saved else _records_in(upload)
+        saved, stream = _saved_records(content, target, options) if is_saved else (None, _records_in(upload))
         records = list(_within_limits(stream))
     except ValueError as error:
         raise ValueError(f"{name}: {error}") from None
@@ -167,7 +172,7 @@ def _file_batches(target: Target, upload: _Upload) -> list[Batch]:
         and not all(record.value is None or frame_of(record.value, record.headers or ()) for record in records)
     ):
         options.warn("saved topic", "a saved topic is written as it is, and this one has values without a schema")
-    return checked_batches(target, records, may_compress=is_saved)
+    return saved, records
 
 
 def _within_limits(records: Iterator[NewRecord]) -> Iterator[NewRecord]:
@@ -181,12 +186,12 @@ def _within_limits(records: Iterator[NewRecord]) -> Iterator[NewRecord]:
         yield record
 
 
-def _saved_records(content: bytes, target: Target, options: ReadOptions) -> Iterator[NewRecord]:
+def _saved_records(content: bytes, target: Target, options: ReadOptions) -> tuple[SavedTopic, Iterator[NewRecord]]:
     # A saved topic is Unicode, so its encoding is not guessed.
     saved, records = saved_topic.stream(text_lines(in_memory(content), options if options.encoding else None))
     if saved.partitions == len(target.leaders):
-        return records
-    return (record._replace(partition=None) for record in records)
+        return saved, records
+    return saved, (record._replace(partition=None) for record in records)
 
 
 def _records_in(upload: _Upload) -> Iterator[NewRecord]:

@@ -1,21 +1,18 @@
 """Registers schema files through the REST API, for `schemas register` and `serve --schemas`."""
 
 from collections.abc import Callable, Iterator
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
-from pykbroker.cli.schemas.files import Entry, FileError
-from pykbroker.cli.schemas.responses import Version, rejection
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
+from pykbroker.registry.transfer.calls import Call
+from pykbroker.registry.transfer.files import Entry, FileError
+from pykbroker.registry.transfer.responses import Version, rejection
+from pykbroker.registry.transfer.restore import Restorer
 from pykbroker.schemas.base import JSON
+from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.serde.schema_cache import Reference
 from pykbroker.text import words
-
-
-class Call(Protocol):
-    """Makes a REST call, and returns its JSON response. Raises RegistryError."""
-
-    def __call__(self, method: str, path: str, body: Any = None, /) -> Any: ...
 
 
 class Outcome(NamedTuple):
@@ -27,7 +24,11 @@ class Outcome(NamedTuple):
 def register(call: Call, entries: list[Entry], warn: Callable[[str], None]) -> Iterator[Outcome]:
     """Registers the entries in their order, and stops at the first that is rejected. Raises FileError."""
     versions: dict[str, int] = {}
+    restorer = Restorer(call, [entry.saved for entry in entries if entry.saved], warn)
     for entry in entries:
+        if entry.saved:
+            yield _restore(restorer, entry, entry.saved, warn)
+            continue
         body = body_of(entry, versions)
         try:
             version = known = look_up(call, entry.subject, body) or misread_body(call, entry, warn)
@@ -43,6 +44,17 @@ def register(call: Call, entries: list[Entry], warn: Callable[[str], None]) -> I
             raise FileError(entry.path, rejection(error)) from None
         versions[entry.subject] = version.version
         yield Outcome(entry, version, is_new=known is None)
+
+
+def _restore(restorer: Restorer, entry: Entry, saved: SavedSchema, warn: Callable[[str], None]) -> Outcome:
+    try:
+        is_new = restorer.add(saved)
+    except RegistryError as error:
+        raise FileError(entry.path, rejection(error)) from None
+    now = restorer.restored[saved.place]
+    if now.id != saved.id:
+        warn(f"{entry.path} has the id {now.id} in this registry, instead of {saved.id}")
+    return Outcome(entry, Version.of(now.to_json()), is_new)
 
 
 def misread_body(call: Call, entry: Entry, warn: Callable[[str], None]) -> Version | None:

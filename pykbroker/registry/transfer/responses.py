@@ -4,9 +4,11 @@ import re
 from http import HTTPStatus
 from typing import Any, NamedTuple, Self
 
-from pykbroker.cli.client.screen import Failure
-from pykbroker.registry.errors import RegistryError
+from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.schemas.base import AVRO
+from pykbroker.serde.saved_schema import SavedSchema
+
+_FOREIGN = "the response is not that of a schema registry: check the registry's URL"
 
 
 class Version(NamedTuple):
@@ -21,7 +23,7 @@ class Version(NamedTuple):
 
     @classmethod
     def of(cls, body: Any) -> Self:
-        """Reads a response. Raises Failure."""
+        """Reads a response. Raises RegistryError."""
         fields = {name: value for name, value in expect(body, dict).items() if value is not None}
         references = [
             (expect(entry.get("name"), str), expect(entry.get("subject"), str), expect(entry.get("version"), int))
@@ -37,10 +39,18 @@ class Version(NamedTuple):
         )
 
 
+def saved_schema(body: Any) -> SavedSchema:
+    """Reads a response that has a subject and a version. Raises RegistryError."""
+    try:
+        return SavedSchema.from_json(body)
+    except ValueError:
+        raise RegistryError(Code.STORE_FAILED, _FOREIGN) from None
+
+
 def expect(value: Any, kind: type) -> Any:
-    """Returns a part of a response. Raises Failure if it has another type."""
+    """Returns a part of a response. Raises RegistryError if it has another type."""
     if not isinstance(value, kind):
-        raise Failure("the response is not that of a schema registry: check the registry's URL")
+        raise RegistryError(Code.STORE_FAILED, _FOREIGN)
     return value
 
 

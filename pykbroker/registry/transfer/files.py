@@ -16,10 +16,15 @@ from typing import NamedTuple, NoReturn
 from urllib.parse import unquote, urljoin
 
 from pykbroker.registry import format_rules, subjects
+from pykbroker.registry.transfer.folder import INDEX_NAME, read_index, stored_text
+from pykbroker.registry.transfer.references import in_order, parser_of
 from pykbroker.schemas.base import AVRO, JSON, MAX_REFERENCE_DEPTH, PROTOBUF, Schema
 from pykbroker.schemas.formats import TYPE_OF_SUFFIX, schema_class
+from pykbroker.serde.saved_schema import SavedSchema
+from pykbroker.serde.schema_cache import Reference
 from pykbroker.serde.schema_file import NotASchema, SchemaFile, read_schema_path, type_of_name
 from pykbroker.serde.schema_type import guess_type
+from pykbroker.serde.text import whole_text
 
 _SUFFIXES = ", ".join(TYPE_OF_SUFFIX)
 
@@ -35,6 +40,7 @@ class Entry(NamedTuple):
     """A schema to register. `references` has the subject for each imported name.
 
     `schema` is None for a REST body with references, because those are resolved in the registry.
+    `saved` has the id and the version of a file that the index of a cloned folder lists.
     """
 
     path: Path
@@ -42,6 +48,7 @@ class Entry(NamedTuple):
     content: SchemaFile
     schema: Schema | None
     references: dict[str, str]
+    saved: SavedSchema | None = None
 
 
 class _File(NamedTuple):
@@ -83,7 +90,8 @@ def read(paths: Iterable[Path], warn: Callable[[str], None], subject: str | None
         elif not (found := _Folder(path, warn, is_whole=True).all_entries()):
             raise FileError(path, f"it contains no schema file ({_SUFFIXES})")
         for entry in found:
-            entries.setdefault((entry.subject, entry.content.body or entry.content.text, str(entry.references)), entry)
+            origin = str(entry.saved or entry.references)
+            entries.setdefault((entry.subject, entry.content.body or entry.content.text, origin), entry)
     return list(entries.values())
 
 
@@ -161,12 +169,36 @@ class _Folder:
 
     def all_entries(self) -> list[Entry]:
         """Skips a .json file that is not a schema, with a warning, unless a schema imports it."""
+        indexed = self._take_indexed() if (self._root / INDEX_NAME).exists() else []
         files = [self._file(name) for name in self.paths]
         used = self._with_imports(file.name for file in files if file.not_a_schema is None)
         for file in files:
             if file.name not in used:
                 self._warn(f"{file.path} is skipped: {file.not_a_schema}")
-        return self._entries(used, {})
+        return indexed + self._entries(used, {})
+
+    def _take_indexed(self) -> list[Entry]:
+        """Returns the files that the index lists, and removes them from `paths`."""
+        index = self._root / INDEX_NAME
+        with _blaming(index):
+            listed = read_index(whole_text(index.read_bytes(), self._warn))
+        schemas, paths, entries = {}, {}, []
+        for name, saved in listed.items():
+            if name not in self.paths:
+                raise FileError(index, f"it lists {name}, which is missing. Restore the file, or remove its entry")
+            with _blaming(self.paths[name]):
+                self._check_path(name)
+                path = paths[saved.place] = self.paths.pop(name)
+                text = read_schema_path(path, self._warn, saved.schema_type).text
+            schemas[saved.place] = saved._replace(text=stored_text(text))
+        parser = parser_of(schemas)
+        for saved in in_order(schemas.values()):
+            with _blaming(paths[saved.place]):
+                parsed = parser.schema(saved.place)
+            references = tuple(Reference(*reference) for reference in saved.references)
+            content = SchemaFile(saved.schema_type, saved.text, references, saved.contract)
+            entries.append(Entry(paths[saved.place], saved.subject, content, None if references else parsed, {}, saved))
+        return entries
 
     def entries_of(self, path: Path, subject: str | None) -> list[Entry]:
         name = _composed(path.name)

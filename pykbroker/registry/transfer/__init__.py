@@ -1,0 +1,12 @@
+"""Moves schemas between files and any registry, through a blocking function that makes REST calls.
+
+calls         that function
+responses     reads its responses
+files         reads schema files, resolves their imports, and orders them
+registration  registers such files
+export        reads schemas with their ids, versions and references
+restore       registers them with those ids where it can
+references    orders and parses exported schemas
+folder        exported schemas as readable files
+frames        finds the ids in records, and rewrites them
+"""

@@ -1,0 +1,46 @@
+"""The function through which this package reaches a registry."""
+
+import json
+from collections.abc import Callable
+from http import HTTPStatus
+from typing import Any, Protocol
+from urllib.parse import urlencode
+
+from pykbroker.registry.errors import RegistryError
+from pykbroker.registry.rest import decide
+from pykbroker.registry.state import State
+
+Warn = Callable[[str], object]
+
+
+class Call(Protocol):
+    """Makes a REST call, and returns its JSON response. Raises RegistryError."""
+
+    def __call__(self, method: str, path: str, body: Any = None, /, **query: bool | str) -> Any: ...
+
+
+def find(call: Call, method: str, path: str, body: Any = None, /, **query: bool | str) -> Any:
+    """Returns the response, or None if the registry does not have what is requested. Raises RegistryError."""
+    try:
+        return call(method, path, body, **query)
+    except RegistryError as error:
+        if error.status != HTTPStatus.NOT_FOUND:
+            raise
+        return None
+
+
+def is_outage(error: RegistryError) -> bool:
+    """Returns whether further calls would fail too, perhaps each after a timeout."""
+    return error.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+
+
+def in_memory(state: State) -> Call:
+    """Returns a registry that has no topic, and writes to `state`."""
+
+    def call(method: str, path: str, body: Any = None, /, **query: bool | str) -> Any:
+        decision = decide(state, method, path, urlencode(query), b"" if body is None else json.dumps(body).encode())
+        for key, value in decision.records:
+            state.replay(key, value, 0)
+        return decision.body
+
+    return call

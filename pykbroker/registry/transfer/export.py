@@ -1,0 +1,146 @@
+"""Reads schemas from a registry with their ids, versions and references. It makes only GET requests."""
+
+from collections.abc import Iterable
+
+from pykbroker.registry import subjects
+from pykbroker.registry.errors import RegistryError
+from pykbroker.registry.rest import path_of
+from pykbroker.registry.transfer.calls import Call, Warn, find, is_outage
+from pykbroker.registry.transfer.frames import Use, Uses
+from pykbroker.registry.transfer.references import fits, in_order, parser_of, targets
+from pykbroker.registry.transfer.responses import expect, expect_list, saved_schema
+from pykbroker.serde.framing import SchemaKey
+from pykbroker.serde.saved_schema import KEY, VALUE, Place, SavedSchema
+from pykbroker.text import words
+
+
+def export_subjects(call: Call, names: Iterable[str], warn: Warn | None = None) -> list[SavedSchema]:
+    """Returns all versions of the subjects, also softly deleted ones, and their references. Raises RegistryError.
+
+    With `warn`, it skips a subject or a compatibility level that the registry denies.
+    """
+    export = _Export(call)
+    for name in names:
+        what = "the subject"
+        try:
+            numbers = expect_list(find(call, "GET", path_of("subjects", name, "versions"), deleted=True) or [], int)
+            for number in numbers:
+                export.add((name, number), _role_of(name))
+            what = "the compatibility level of"
+            export.levels[name] = level_of(call, name)
+        except RegistryError as error:
+            if warn is None or is_outage(error):
+                raise
+            warn(f"cannot read {what} {words.name(name)}: {error}")
+    return export.result()
+
+
+def export_ids(call: Call, topic: str, keys: Iterable[SchemaKey]) -> list[SavedSchema]:
+    """Returns the schemas with these ids or GUIDs, and their references. Skips unknown ones. Raises RegistryError."""
+    export = _Export(call)
+    for key in keys:
+        for role in KEY, VALUE:
+            if place := export.locate(topic, role, key):
+                export.add(place, _role_of(place[0]))
+    return export.result()
+
+
+def export_used(call: Call, topic: str, uses: Uses, warn: Warn) -> list[SavedSchema]:
+    """Returns the schemas of a topic's records. If the registry fails, warns and returns those that it has read."""
+    export, problem = _Export(call), None
+    for use in sorted(uses.samples, key=lambda use: not use.is_likely):
+        try:
+            export.add_if_used(topic, use, uses.samples[use])
+        except RegistryError as error:
+            problem = f"Reading the registry failed: {error}"
+            if is_outage(error):
+                break
+    schemas = export.result()
+    uses.warn_of_missing(schemas, problem or "The registry has no schemas that fit these records", warn)
+    return schemas
+
+
+def level_of(call: Call, subject: str) -> str | None:
+    """Returns the compatibility level that applies to the subject. Raises RegistryError."""
+    config = find(call, "GET", path_of("config", subject), defaultToGlobal=True) or find(call, "GET", "/config")
+    return expect(expect(config or {}, dict).get("compatibilityLevel") or "", str) or None
+
+
+def _role_of(subject: str) -> str:
+    return KEY if subject.endswith("-key") else VALUE
+
+
+def _relation(subject: str, topic: str, role: str) -> int:
+    """Returns 1 for the topic's own subject for this role, -1 for any subject of the other role, and otherwise 0."""
+    if subjects.split(subject)[1] == f"{topic}-{role}":
+        return 1
+    return -1 if subject.endswith("-value" if role == KEY else "-key") else 0
+
+
+class _Export:
+    def __init__(self, call: Call) -> None:
+        self._call = call
+        self._read: dict[Place, SavedSchema] = {}
+        self._parser = parser_of(self._read)
+        self._live: dict[str, list[int]] = {}
+        self._roles: dict[Place, set[str]] = {}  # has each exported version
+        self.levels: dict[str, str | None] = {}
+
+    def result(self) -> list[SavedSchema]:
+        return in_order(
+            self._read[place]._replace(used_by=tuple(sorted(roles)), compatibility=self.levels.get(place[0]))
+            for place, roles in self._roles.items()
+        )
+
+    def add(self, place: Place, *roles: str) -> None:
+        for needed in self._fetch(place):
+            self._roles.setdefault(needed, set())
+        self._roles[place].update(roles)
+
+    def add_if_used(self, topic: str, use: Use, samples: set[bytes]) -> None:
+        """Exports the schema if the data may have it, but marks it as used only if nothing contradicts that."""
+        if (place := self.locate(topic, use.role, use.key)) is None:
+            return
+        relation = _relation(place[0], topic, use.role)
+        if use.is_in_header or isinstance(use.key, str) or relation > 0:
+            self.add(place, use.role)
+            if isinstance(use.key, str):  # records of pykbroker 0.3 can have a GUID that is no longer given out
+                self._read[place] = self._read[place]._replace(guid=use.key)
+            return
+        self._fetch(place)
+        fitting = [fits(self._parser, place, sample) for sample in samples]
+        if all(fitting) and relation == 0:
+            self.add(place, use.role)
+        elif any(fitting):
+            self.add(place)
+
+    def locate(self, topic: str, role: str, key: SchemaKey) -> Place | None:
+        """Returns the version that a deserializer would use. Each context has its own ids."""
+        if isinstance(key, str):
+            entries = expect_list(find(self._call, "GET", path_of("schemas", "guids", key, "ids")) or [], dict)
+            searches = [(expect(entry.get("id"), int), f":{entry.get('context') or '.'}:") for entry in entries]
+        else:
+            searches = [(key, f"{topic}-{role}"), (key, "")] if key < 2**31 else []
+        for number, subject in searches:
+            path = path_of("schemas", "ids", number, "versions")
+            entries = expect_list(find(self._call, "GET", path, subject=subject, deleted=True) or [], dict)
+            places = [(expect(entry.get("subject"), str), expect(entry.get("version"), int)) for entry in entries]
+            if places:
+                return max(places, key=lambda place: (_relation(place[0], topic, role), place[1]))
+        return None
+
+    def _fetch(self, start: Place) -> list[Place]:
+        """Reads a version and all that it references, and returns their places."""
+        places = [start]
+        for place in places:  # the list grows
+            if place not in self._read:
+                self._read[place] = self._version(*place)
+            places += [target for target in targets(self._read[place]) if target not in places]
+        return places
+
+    def _version(self, subject: str, number: int) -> SavedSchema:
+        path = path_of("subjects", subject, "versions")
+        schema = saved_schema(self._call("GET", f"{path}/{number}", deleted=True))
+        if subject not in self._live:  # older registries do not mark a deleted version
+            self._live[subject] = expect_list(find(self._call, "GET", path) or [], int)
+        return schema._replace(subject=subject, version=number, is_deleted=schema.version not in self._live[subject])

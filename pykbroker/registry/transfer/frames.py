@@ -1,0 +1,129 @@
+"""Finds the schema ids and GUIDs in records, and rewrites those that another registry has changed.
+
+Binary data can look framed by chance, so the first bytes alone are never a reason to rewrite it.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+from pykbroker.serde.framing import FRAME_BYTES, Frame, SchemaKey, frame_of, with_schema_key
+from pykbroker.serde.record import NewRecord, Record
+from pykbroker.serde.saved_schema import KEY, VALUE, Place, SavedSchema
+from pykbroker.text import words
+
+if TYPE_CHECKING:
+    from pykbroker.serde.schema_cache import SchemaCache
+
+_MAX_USES = 1000  # of each kind, because each costs a request
+_MAX_SAMPLES = 20
+_MAX_SAMPLE_BYTES = 20_000  # a use gets no further sample once it has this many bytes
+_MAX_LIKELY_ID = 2**24
+_LONG_BYTES = 8
+
+
+class Use(NamedTuple):
+    """An id or GUID that the keys or the values seem to have. `is_likely` says whether it deserves a warning."""
+
+    role: str
+    key: SchemaKey
+    is_in_header: bool
+    is_likely: bool
+
+
+def _frames(record: Record | NewRecord) -> list[tuple[Use, Frame]]:
+    frames = []
+    for role, data in (KEY, record.key), (VALUE, record.value):
+        if (frame := frame_of(data, record.headers or (), is_key=role == KEY)) is not None:
+            is_long_key = role == KEY and FRAME_BYTES + len(frame.payload) == _LONG_BYTES
+            is_likely = isinstance(frame.key, int) and 0 < frame.key < _MAX_LIKELY_ID and not is_long_key
+            frames.append((Use(role, frame.key, frame.is_in_header, is_likely or frame.is_in_header), frame))
+    return frames
+
+
+class Uses:
+    """Collects the ids and GUIDs that records seem to have, each with some payloads."""
+
+    def __init__(self) -> None:
+        self.samples: dict[Use, set[bytes]] = {}
+        self._counts: Counter[tuple[str, bool]] = Counter()
+
+    def add(self, records: Iterable[Record | NewRecord]) -> None:
+        for record in records:
+            for use, frame in _frames(record):
+                self.add_payload(use, frame.payload)
+
+    def add_payload(self, use: Use, payload: bytes) -> None:
+        if (samples := self.samples.get(use)) is not None:
+            if len(samples) < _MAX_SAMPLES and sum(map(len, samples)) < _MAX_SAMPLE_BYTES:
+                samples.add(payload)
+        elif self._counts[use.role, use.is_likely] < _MAX_USES:
+            self._counts[use.role, use.is_likely] += 1
+            self.samples[use] = {payload}
+
+    def warn_of_missing(self, schemas: Iterable[SavedSchema], reason: str, warn: Callable[[str], object]) -> None:
+        """Warns if a likely id is not among `schemas`."""
+        known = {key for schema in schemas for key in (schema.id, schema.guid)}
+        if missing := {str(use.key) for use in self.samples if use.is_likely and use.key not in known}:
+            warn(
+                f"the records seem to have schema ids ({words.names(missing)}) whose schemas are not in the file. "
+                f"Another registry may have other schemas with these ids, and consumers then misread them. {reason}"
+            )
+
+
+class Rewriter:
+    """Gives records the ids that their schemas have now. `restored` is the result of restore()."""
+
+    def __init__(self, schemas: Sequence[SavedSchema], restored: Mapping[Place, SavedSchema]) -> None:
+        self._schemas = {schema.place: schema for schema in schemas}
+        self._changes: dict[tuple[str, SchemaKey | None], tuple[SavedSchema, SchemaKey | None]] = {}
+        for role in KEY, VALUE:
+            # Two contexts can have the same id. The schema that the role uses comes last, and so takes precedence.
+            for _, place in sorted((role in schema.used_by, schema.place) for schema in schemas):
+                old = self._schemas[place]
+                new = restored.get(place, old)
+                self._changes[role, old.id] = old, new.id
+                self._changes[role, old.guid] = old, new.guid or new.id
+        self._parser: SchemaCache | None = None
+        self._unknown = Uses()
+        self._has_new_keys = False
+        self._rewritten: Counter[tuple[str, SchemaKey, SchemaKey]] = Counter()
+        self._doubted: Counter[tuple[str, SchemaKey]] = Counter()
+
+    def rewrite(self, record: NewRecord) -> NewRecord:
+        for use, frame in _frames(record):
+            schema, new = self._changes.get((use.role, use.key), (None, None))
+            if schema is None or new is None:
+                self._unknown.add_payload(use, b"")
+            elif new == use.key:
+                continue
+            elif use.is_in_header or (use.role in schema.used_by and self._fits(schema, frame)):
+                self._rewritten[use.role, use.key, new] += 1
+                is_key = use.role == KEY
+                data, headers = with_schema_key(getattr(record, use.role), record.headers or (), new, is_key=is_key)
+                record = (record._replace(key=data) if is_key else record._replace(value=data))._replace(
+                    headers=headers
+                )
+                self._has_new_keys |= is_key and not use.is_in_header
+            else:
+                self._doubted[use.role, use.key] += 1
+        return record
+
+    def _fits(self, schema: SavedSchema, frame: Frame) -> bool:
+        from pykbroker.registry.transfer.references import fits, parser_of
+
+        self._parser = self._parser or parser_of(self._schemas)
+        return fits(self._parser, schema.place, frame.payload)
+
+    def report(self, warn: Callable[[str], object]) -> None:
+        """Says what was rewritten, and which records may be misread."""
+        for (role, old, new), count in self._rewritten.items():
+            warn(f"rewrote the schema id {old} to {new} in {words.count(count, role)}, to match this registry")
+        if self._has_new_keys:
+            warn("a rewritten key has another hash, so producers may send the same key to another partition")
+        for (role, old), count in self._doubted.items():
+            warn(
+                f"left {words.count(count, role)} unchanged whose first bytes look like the schema id {old}, because "
+                "the bytes may be other binary data. That schema has another id in this registry"
+            )
+        self._unknown.warn_of_missing((), "To include the schemas, run `pykbroker save` with --registry", warn)

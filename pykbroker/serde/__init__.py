@@ -17,6 +17,7 @@ Keys and values
   json_bytes      bytes as JSON: text, or {"base64": ...}
 
 Files
+  saved_schema  a schema with its id and version, as saved topics store it
   saved_topic   the format of save and load
   input_file    the input of produce, and a project's records file: lines or rows, with keys and schemas
   file_records  turns the rows of a JSON or CSV file into records

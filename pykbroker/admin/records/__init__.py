@@ -8,6 +8,7 @@ decoded   decodes the records of a search with the registry's schemas, and filte
 read      whole topics in order of arrival: records and the waits for records
 sending   encodes batches and sends them to the leaders
 write     produce and fill
+saved_schemas      the schemas of saved and loaded records
 transfer  save, load, copy and clear
 
 remote_log reads a partition through Kafka's protocol. remote_partitions gets offsets from separate nodes.

@@ -20,6 +20,7 @@ usage: pykbroker [serve] [options]     run a broker (the default)
        pykbroker schemas [SUBJECT]     show schemas; register, check, compare and delete them
        pykbroker save TOPIC [FILE]     write a topic to a file
        pykbroker load FILE [TOPIC]     restore a saved topic
+       pykbroker clone DIR             write a project with the topics and schemas of any Kafka
        pykbroker why [NAME]            diagnose problems, or one group, topic or client
        pykbroker watch [-v]            print problems as they happen; -v: each request
        pykbroker cluster COMMAND       show, stop, kill and start brokers of serve --brokers N
@@ -46,6 +47,7 @@ COMMANDS = {
     "schemas": "cli.client.arguments:schemas",
     "save": "cli.client.arguments:save",
     "load": "cli.client.arguments:load",
+    "clone": "cli.client.arguments:clone",
     "why": "cli.why:why_main",
     "watch": "cli.why:watch_main",
     "cluster": "cli.cluster:main",

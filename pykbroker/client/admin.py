@@ -110,6 +110,14 @@ def describe_configs(
     return result
 
 
+def describe_all_configs(client: Client, kind: ConfigResourceType, names: list[str]) -> "list[DescribeConfigsResult]":
+    """Like describe_configs(), for several topics or one broker."""
+    from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
+
+    request = DescribeConfigsRequest([DescribeConfigsResource(kind, name, None) for name in names])
+    return list(client.send_once(request, _broker_of(kind, names[0])).results)
+
+
 def _broker_of(kind: ConfigResourceType, name: str) -> int | None:
     """Returns the broker that must get a request about this resource, or None if any broker may."""
     return int(name) if kind == ConfigResourceType.BROKER and name else None

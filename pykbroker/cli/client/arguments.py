@@ -1,4 +1,4 @@
-"""The arguments of topics, produce, consume, groups, schemas, save and load. This module must be quick to import."""
+"""The arguments of the commands that work with any Kafka. This module must be quick to import."""
 
 import os
 import re
@@ -52,6 +52,9 @@ _PRODUCE = """\
   pykbroker produce orders orders.csv --key id
   pykbroker produce orders orders.csv --key id --schema orders-value
   echo hello | pykbroker produce greetings -k me -H source=desk"""
+_CLONE = """\
+  pykbroker clone staging -b staging:9092 --registry http://staging:8081
+  pykbroker clone . -F client.properties --topics 'shop.*' --records 100"""
 _CONSUME = f"""\
   pykbroker consume orders                 print new records until Ctrl-C
   pykbroker consume orders -o 14:00 -e     print the records from 14:00 to the end
@@ -277,7 +280,7 @@ def consume(arguments: list[str]) -> int:
 
 def save(arguments: list[str]) -> int:
     about = "Writes a topic to a file: its configs, and the committed records with keys, headers and timestamps."
-    parser = _parser("save", "TOPIC [FILE]", about, "  pykbroker save orders orders.kafka")
+    parser = _parser("save", "TOPIC [FILE]", about, "  pykbroker save orders orders.kafka", uses_registry=True)
     add = parser.add_argument
     add("topic", type=values.name, metavar="TOPIC", help="save this topic")
     add("file", nargs="?", metavar="FILE", help="write to this file, - for standard output (default: TOPIC.kafka)")
@@ -290,12 +293,14 @@ def save(arguments: list[str]) -> int:
         help=f"start at {FORMS} (default: start)",
     )
     add("-y", "--yes", action="store_true", help="replace the file without confirmation")
+    add("--no-schemas", action="store_true", help="leave the schemas out")
+    parser.added_in("0.5", "--no-schemas", "--registry")
     return _run(parser, "saving:save", parser.parse_in_any_order(arguments))
 
 
 def load(arguments: list[str]) -> int:
     about = "Restores a topic from a file written by `pykbroker save`. Creates the topic, or appends to it."
-    parser = _parser("load", "FILE [TOPIC]", about, "  pykbroker load orders.kafka")
+    parser = _parser("load", "FILE [TOPIC]", about, "  pykbroker load orders.kafka", uses_registry=True)
     add = parser.add_argument
     add("file", metavar="FILE", help="read this file, - for standard input")
     add(
@@ -311,11 +316,38 @@ def load(arguments: list[str]) -> int:
         help="set all record timestamps to the current time, so that retention counts from now",
     )
     add("-z", "--compression", type=str.lower, choices=_CODECS, help="compress the batches (default: only if needed)")
+    add("--no-schemas", action="store_true", help="register no schemas, and rewrite no ids")
+    parser.added_in("0.5", "--no-schemas", "--registry")
     return _run(parser, "saving:load", parser.parse_in_any_order(arguments))
 
 
-def _parser(command: str, usage: str, description: str, examples: str, *, uses_registry: bool = False) -> Parser:
-    parser = Parser(f"pykbroker {command}", description, f"examples:\n{examples}\n\nmore: pykbroker help commands")
+def clone(arguments: list[str]) -> int:
+    about = "Writes a project with the release, settings, topics and schemas of any Kafka. It only reads from it."
+    parser = _parser("clone", "DIR", about, _CLONE, uses_registry=True, page="project")
+    add = parser.add_argument
+    add("directory", metavar="DIR", help="write pykbroker.toml and the folder `cloned` into this folder")
+    add(
+        "--topics",
+        type=lambda text: [values.name(glob.strip()) for glob in text.split(",")],
+        action="extend",
+        metavar="GLOB",
+        help="clone only matching topics and their subjects; separate several with commas (default: all)",
+    )
+    add(
+        "--records",
+        type=values.number,
+        default=0,
+        metavar="N",
+        help="add the last N committed records of each partition (default: none)",
+    )
+    add("-y", "--yes", action="store_true", help="replace pykbroker.toml and `cloned` without confirmation")
+    return _run(parser, "clone.command:run", parser.parse_in_any_order(arguments))
+
+
+def _parser(
+    command: str, usage: str, description: str, examples: str, *, uses_registry: bool = False, page: str = "commands"
+) -> Parser:
+    parser = Parser(f"pykbroker {command}", description, f"examples:\n{examples}\n\nmore: pykbroker help {page}")
     parser.set_defaults(is_client=True)  # makes tab completion query the broker for names
     parser.usage = f"%(prog)s {usage} [options]"
     parser._negative_number_matcher = re.compile(r"-\d")  # argparse would take the age -5m for an option

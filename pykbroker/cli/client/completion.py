@@ -72,7 +72,7 @@ def complete(parser: ArgumentParser) -> None:
         for action in actions:
             if not action.option_strings and action.nargs in ("?", "*"):
                 action.nargs = 1  # otherwise argparse stops matching positional arguments at the first option
-            if action.dest not in ("file", "config") and not action.choices:
+            if action.dest not in ("file", "directory", "config") and not action.choices:
                 action.completer = partial(_values, command, action.dest)
     autocomplete(parser, always_complete_options=False)
 
@@ -81,6 +81,8 @@ def _values(command: str, option: str, parsed_args: Namespace, prefix: str = "",
     words: list[str] = []
     if option in ("topic", "group"):
         words = _names(f"{option}s", parsed_args)
+    elif option == "topics":
+        words = _names(option, parsed_args)
     elif option in ("schema", "key_schema", "subject"):
         words = _names("schemas", parsed_args)
     elif option in ("offset", "to"):

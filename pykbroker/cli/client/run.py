@@ -11,7 +11,13 @@ from pykbroker.cli.client.signals import interruptible
 from pykbroker.cli.output import run_quietly
 
 # Selects among the settings that a framework's --config file has for its producers and its consumers.
-_ROLES = {"produce:run": "producer", "saving:load": "producer", "consume:run": "consumer", "saving:save": "consumer"}
+_ROLES = {
+    "produce:run": "producer",
+    "saving:load": "producer",
+    "consume:run": "consumer",
+    "saving:save": "consumer",
+    "clone.command:run": "consumer",
+}
 
 
 def run(program: str, command: str, options: Namespace) -> int:

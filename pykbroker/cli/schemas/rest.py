@@ -18,6 +18,10 @@ _CONTENT_TYPE = "application/vnd.schemaregistry.v1+json"
 _CREDENTIALS = "give --config with the broker's client file or with basic.auth.user.info=NAME:PASSWORD"
 
 
+class Denied(Failure):
+    """The registry does not allow this user to make the call."""
+
+
 class Client:
     """One connection to a registry. The timeouts are in seconds. The constructor raises UsageError."""
 
@@ -55,7 +59,8 @@ class Client:
             case {"error_code": int(code), "message": str(message)} if status in (404, 409, 422) and code > 404:
                 raise RegistryError(code, message[:_MAX_MESSAGE_LENGTH])
             case {"error_code": int(), "message": str(message)} if status != 404:
-                raise Failure(f"{self._location} responds with HTTP {status}: {message[:_MAX_MESSAGE_LENGTH]}")
+                failure = Denied if status == 403 else Failure
+                raise failure(f"{self._location} responds with HTTP {status}: {message[:_MAX_MESSAGE_LENGTH]}")
         raise self._foreign(f"HTTP {status}")
 
     def _foreign(self, detail: str) -> Failure:

@@ -35,6 +35,10 @@ class Source:
             self._client = Client(location.find(options, kafka.config), options.timeout, response_timeout)
         self._caches: dict[str, SchemaCache] = {}
 
+    @property
+    def has_url(self) -> bool:
+        return self._client is not None
+
     def close(self) -> None:
         if self._client is not None:
             self._client.close()
@@ -43,6 +47,8 @@ class Source:
         """Returns the response to a GET. Raises RegistryError for an unknown schema or subject."""
         if self._client is not None:
             return self._client.call("GET", path, **query)
+        if not self._replayed:  # an empty registry would return empty lists
+            self._catch_up()
         try:
             return decide(self._state, "GET", path, urlencode(query)).body
         except RegistryError:

@@ -1,0 +1,140 @@
+"""Decides which settings and topic configs a clone gets. It validates them as a broker of its release does.
+
+A note never has the value of an unknown config, because that may be a credential.
+"""
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import partial
+from typing import NamedTuple
+
+from pykbroker.cli.client.clone.notes import Notes
+from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.config.errors import ConfigError
+from pykbroker.config.known_names import KAFKA_VERSION
+from pykbroker.config.topic_config import TopicConfig
+from pykbroker.config.types import INERT, InvalidValue, is_valid, parse_valid
+from pykbroker.config.validate import validate_broker, validate_topic_overrides
+from pykbroker.config.values import ConfigValues
+from pykbroker.errors import KafkaError
+from pykbroker.serde.saved_topic import accepted_settings
+
+# The topic configs that clients notice. The broker's defaults for them are cloned too.
+_NOTICED_CONFIGS = re.compile(
+    r"cleanup\.policy|compression\.type|(delete\.)?retention\.(ms|bytes)|(min|max)\.compaction\.lag\.ms"
+    r"|max\.(decompressed\.)?message\.bytes|message\.(timestamp|downconversion)\..*"
+)
+_NOTICED_SETTINGS = re.compile(
+    r"auto\.create\.topics\.enable|delete\.topic\.enable|num\.partitions|connections\.max\.idle\.ms"
+    r"|(fetch|socket\.request|offset\.metadata)\.max\.bytes|offsets\.retention\.minutes"
+    r"|(producer|transactional)\.id\.expiration\.ms"
+    r"|transaction\.(max\.timeout\.ms|partition\.verification\.enable|two\.phase\.commit\.enable)"
+    r"|group\..*(session\.timeout\.ms|heartbeat\.interval\.ms|max\.size|migration\.policy|standby\.replicas)"
+    r"|group\.share\..*(delivery\.count\.limit|record\.lock\.duration\.ms|record\.locks)"
+)
+_REPLICATION = re.compile(r".*(replication\.|min\.insync\.|\.min\.isr|unclean\.leader\.).*")
+_NO_LIMIT = 2**63 - 1
+
+
+class Described(NamedTuple):
+    """A config of the source. `value` is None if it is unset or secret. `is_own` is false if it is inherited."""
+
+    value: str | None
+    is_own: bool
+
+
+@dataclass
+class Extent:
+    """Measures the copied records of a topic. `max_bytes` is enough for an uncompressed batch of any one record."""
+
+    count: int = 0
+    max_bytes: int = 0
+    max_timestamp: int = -1
+
+
+def local_broker(version: str, settings: Mapping[str, str]) -> BrokerConfig:
+    return BrokerConfig({KAFKA_VERSION: version, **settings})
+
+
+def broker_settings(described: Mapping[str, Described], version: str, notes: Notes) -> dict[str, str]:
+    """Returns the settings that clients notice and that differ from the release's defaults."""
+    plain = local_broker(version, {})
+    synonyms = plain.definitions.topic_synonyms
+    defaults = {name for config, names in synonyms.items() if _NOTICED_CONFIGS.fullmatch(config) for name in names}
+    settings = {}
+    for name, (value, is_own) in described.items():
+        reason = _why_not_local(name, plain)
+        if reason is None and (name in defaults or _NOTICED_SETTINGS.fullmatch(name)):
+            if value is not None and _differs(name, value, plain):
+                settings[name] = value
+        elif is_own:
+            notes.add("left out", f"broker settings ({reason or 'hosts, security and tuning'})", name)
+
+    def rejection(texts: dict[str, str]) -> str | None:
+        try:
+            validate_broker(local_broker(version, texts))
+        except (ConfigError, InvalidValue) as error:
+            return str(error)
+        return None
+
+    accepted = accepted_settings(settings, rejection, lambda _: None)
+    notes.add_each("left out", "broker settings (values that pykbroker rejects)", settings.keys() - accepted.keys())
+    return accepted
+
+
+def topic_config(topic: str, described: Mapping[str, Described], broker: BrokerConfig, notes: Notes) -> dict[str, str]:
+    """Returns the topic's overrides, and the noticeable values that it would not inherit from the clone's broker."""
+    inherited = TopicConfig.build(broker)
+    config = {}
+    for name, (value, is_own) in described.items():
+        if not (is_own or _NOTICED_CONFIGS.fullmatch(name)):
+            continue
+        reason = _why_not_local(name, inherited)
+        if reason is None and value is not None:
+            if is_own or _differs(name, value, inherited):
+                config[name] = value
+        elif is_own:
+            notes.add("left out", f"{name} ({reason or 'the source hides its value'})", topic)
+    accepted = accepted_settings(config, partial(_topic_rejection, broker), lambda _: None)
+    for name in sorted(config.keys() - accepted.keys()):
+        notes.add("left out", f"{name}={config[name]} (pykbroker rejects the value)", topic)
+    return accepted
+
+
+def lifted_limits(topic: str, config: TopicConfig, extent: Extent, now_ms: int, notes: Notes) -> dict[str, str]:
+    """Returns the overrides with which the topic accepts and keeps its records, however late the clone is started."""
+    needed = {name: max(config.get(name), extent.max_bytes) for name in ("max.message.bytes", "segment.bytes")}
+    if "delete" in config.cleanup_policy:
+        needed |= {"retention.ms": -1, "retention.bytes": -1}
+    if config.message_timestamp_type == "LogAppendTime":
+        notes.add("changed", "the records get the time at which they are loaded (LogAppendTime)", topic)
+    else:
+        needed |= dict.fromkeys(("message.timestamp.before.max.ms", "message.timestamp.difference.max.ms"), _NO_LIMIT)
+        if extent.max_timestamp - now_ms > config.message_timestamp_after_max_ms:
+            needed["message.timestamp.after.max.ms"] = _NO_LIMIT
+    lifted = {name: str(value) for name, value in needed.items() if name in config.TABLE and config.get(name) != value}
+    for name, text in lifted.items():
+        notes.add("changed", f"{name} from {config.get(name)} to {text}, to keep the cloned records", topic)
+    return lifted
+
+
+def _why_not_local(name: str, local: ConfigValues) -> str | None:
+    if name not in local.TABLE:
+        return "not defined by this release of Apache Kafka"
+    if _REPLICATION.fullmatch(name):
+        return "replication"
+    return "no effect in pykbroker" if local.TABLE[name][4] & INERT else None
+
+
+def _differs(name: str, text: str, local: ConfigValues) -> bool:
+    definition = local.TABLE[name]
+    return not is_valid(name, text, definition) or parse_valid(name, text, definition) != local.get(name)
+
+
+def _topic_rejection(broker: BrokerConfig, config: dict[str, str]) -> str | None:
+    try:
+        validate_topic_overrides(config, broker)
+    except KafkaError as error:
+        return str(error)
+    return None

@@ -1,0 +1,116 @@
+"""Declares the topics of a clone, and writes their records as saved topics."""
+
+import hashlib
+import re
+import shutil
+import time
+from collections.abc import Callable
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import TemporaryFile
+from typing import IO
+
+from pykbroker.cli.client.clone import cluster, configs, records
+from pykbroker.cli.client.clone.notes import Notes
+from pykbroker.cli.client.clone.schemas import SchemaCopy
+from pykbroker.cli.client.connection import Kafka
+from pykbroker.client.offsets import Offsets
+from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.config.topic_config import TopicConfig
+from pykbroker.project.model import DeclaredTopic, RecordsFile
+from pykbroker.registry.transfer.frames import Uses
+from pykbroker.serde import saved_topic
+from pykbroker.serde.batches import size_of
+from pykbroker.serde.record import NewRecord, Record
+from pykbroker.state.model import Topic
+
+_MAX_STEM = 100
+_WINDOWS_DEVICE = re.compile(r"(con|prn|aux|nul|com\d|lpt\d)(\..*)?")
+
+
+class _Spool:
+    """Keeps a topic's records in a temporary file, because their schemas must precede them in a saved topic."""
+
+    def __init__(self, file: IO[bytes], config: TopicConfig) -> None:
+        self._file = file
+        self.config, self.extent, self.uses = config, configs.Extent(), Uses()
+
+    def add(self, record: Record) -> None:
+        new, extent = NewRecord.of(record), self.extent
+        self._file.write(saved_topic.record_line(new).encode())
+        self.uses.add([record])
+        extent.count += 1
+        extent.max_bytes = max(extent.max_bytes, size_of(new))
+        extent.max_timestamp = max(extent.max_timestamp, record.timestamp)
+
+    def save(self, path: Path, head_line: str) -> None:
+        self._file.seek(0)
+        with path.open("xb") as file:
+            file.write(head_line.encode())
+            shutil.copyfileobj(self._file, file)
+            file.write(saved_topic.END_LINE.encode())
+        self._file.close()
+
+
+@dataclass
+class TopicCopy:
+    """`broker` is the config of the clone's broker, and `folder` gets the records files."""
+
+    kafka: Kafka
+    broker: BrokerConfig
+    schemas: SchemaCopy
+    folder: Path
+    notes: Notes
+
+    def __post_init__(self) -> None:
+        self.declared: dict[str, DeclaredTopic] = {}
+        self.record_count = 0
+
+    def declare(self, topics: list[Topic]) -> None:
+        described = cluster.topic_configs(self.kafka, topics, self.notes)
+        for topic in topics:
+            config = configs.topic_config(topic.name, described[topic.name], self.broker, self.notes)
+            self.declared[topic.name] = DeclaredTopic(len(topic.partitions), None, config, None)
+
+    def add_records(self, starts: Offsets, ends: Offsets, on_progress: Callable[[int], None]) -> None:
+        """Copies the records between the offsets, which must cover whole topics that are already declared."""
+        self.folder.mkdir(parents=True, exist_ok=True)
+        with ExitStack() as files:
+            spools = {
+                name: _Spool(
+                    files.enter_context(TemporaryFile(dir=self.folder)),
+                    TopicConfig.build(self.broker, self.declared[name].config),
+                )
+                for name in sorted({key.topic for key in ends})
+            }
+            for record in records.read(self.kafka, starts, ends, on_progress):
+                spool = spools[record.topic]
+                if record.key is None and "compact" in spool.config.cleanup_policy:
+                    self.notes.add("left out", "records without a key, which a compacted topic rejects", record.topic)
+                else:
+                    spool.add(record)
+            for name, spool in spools.items():
+                if spool.extent.count:
+                    self._save(name, spool)
+
+    def _save(self, name: str, spool: _Spool) -> None:
+        topic, path = self.declared[name], self.folder / _file_name(name)
+        assert topic.partitions is not None
+        # The configs are only in the project file, so that there is one place to edit them.
+        spool.save(path, saved_topic.head_line(name, topic.partitions, {}, self.schemas.used_by(name, spool.uses)))
+        lifted = configs.lifted_limits(name, spool.config, spool.extent, int(time.time() * 1000), self.notes)
+        self.declared[name] = topic._replace(config=topic.config | lifted, records=RecordsFile(path))
+        self.record_count += spool.extent.count
+
+
+def _file_name(topic: str) -> str:
+    """Returns a name that is valid and unique on every file system, also on one that ignores case."""
+    if (
+        re.fullmatch(r"[a-z0-9_][a-z0-9._-]*", topic)
+        and len(topic) <= _MAX_STEM
+        and not _WINDOWS_DEVICE.fullmatch(topic)
+    ):
+        return f"{topic}.kafka"
+    stem = re.sub(r"[^A-Za-z0-9]", "_", topic[:_MAX_STEM])
+    return f"{stem}+{hashlib.sha256(topic.encode()).hexdigest()[:8]}.kafka"  # no topic's name has a plus sign

@@ -1,0 +1,74 @@
+"""The decisions of `pykbroker clone` about sources that a kit cannot imitate."""
+
+import tomllib
+from pathlib import Path
+
+import pytest
+
+from pykbroker.cli.client.clone.configs import Described, broker_settings, local_broker, topic_config
+from pykbroker.cli.client.clone.notes import Notes
+from pykbroker.cli.client.clone.release import identify
+from pykbroker.project.model import DeclaredTopic, Project
+from pykbroker.project.writer import format_project
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.messages.api_versions import ApiVersion, ApiVersionsResponse, SupportedFeatureKey
+from pykbroker.protocol.releases.release import release_of
+
+
+def response(version, **changed):
+    release = release_of(version)
+    apis = release.apis | {ApiKey[name]: highest for name, highest in changed.items()}
+    return ApiVersionsResponse(
+        api_keys=[ApiVersion(key, 0, highest) for key, highest in apis.items() if highest >= 0],
+        supported_features=[SupportedFeatureKey(name, 1, level) for name, level in release.features.items()],
+    )
+
+
+def text_of(notes):
+    return "\n".join(note.line(is_complete=True) for note in notes.all())
+
+
+@pytest.mark.parametrize("version", ["2.8", "3.3", "3.4", "3.9", "3.9-zookeeper", "4.3", "4.4"])
+def test_a_release_is_identified(version):
+    notes = Notes()
+    assert (identify([response(version)], notes), notes.all()) == (version, [])
+
+
+@pytest.mark.parametrize(
+    ("responses", "version", "note"),
+    [
+        ([response("3.4-zookeeper")], "3.3-zookeeper", "3.3-zookeeper and 3.4-zookeeper look the same"),
+        ([response("4.0"), response("3.9")], "3.9", "the brokers run Kafka 3.9 and 4.0"),
+        ([response("4.4", FETCH=99, CREATE_ACLS=-1)], "4.4", "the nearest, and differs in: CreateAcls, Fetch"),
+    ],
+)
+def test_an_uncertain_release_is_reported(responses, version, note):
+    notes = Notes()
+    assert identify(responses, notes) == version
+    assert note in text_of(notes)
+
+
+def test_topic_configs_that_do_not_apply_are_listed_without_unknown_values():
+    own = {"vendor.token": "hush", "remote.storage.enable": "true", "min.insync.replicas": "2", "segment.bytes": "20"}
+    described = {name: Described(value, True) for name, value in (own | {"segment.ms": "9"}).items()}
+    described |= {"retention.ms": Described("5", False), "cleanup.policy": Described("delete", False)}
+    notes = Notes()
+    assert topic_config("t", described, local_broker("4.4", {}), notes) == {"segment.ms": "9", "retention.ms": "5"}
+    assert all(name in text_of(notes) for name in own)
+    assert "hush" not in text_of(notes)
+
+
+def test_broker_settings_that_do_not_apply_are_listed():
+    own = {"vendor.url": "hush", "log.dirs": "/hush", "default.replication.factor": "3", "compression.type": "brotli"}
+    described = {name: Described(value, True) for name, value in (own | {"num.partitions": "6"}).items()}
+    notes = Notes()
+    assert broker_settings(described, "3.9", notes) == {"num.partitions": "6"}
+    assert all(name in text_of(notes) for name in own)
+    assert "hush" not in text_of(notes)
+
+
+@pytest.mark.parametrize("text", ["007", "1.10", "", "a.b", '"]\n[settings]\\', "\x7f\x00é😀", str(2**63)])
+def test_names_values_and_comments_stay_text(text):
+    project = Project(Path("pykbroker.toml"), "4.0", None, {}, {text: DeclaredTopic(1, None, {text: text}, None)})
+    expected = {"kafka_version": "4.0", "topics": {text: {"partitions": 1, "config": {text: text}}}}
+    assert tomllib.loads(format_project(project, [text])) == expected

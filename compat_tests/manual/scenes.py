@@ -122,9 +122,15 @@ def running_groups(person: Person) -> Iterator[None]:
 
 
 @contextmanager
-def a_staging_cluster(person: Person) -> Iterator[None]:
+def a_cluster_to_clone(person: Person) -> Iterator[None]:
     with KafkaBroker(port=int(person.here("staging:9092").partition(":")[2])) as staging:
         staging.produce("orders", "from staging")
+        yield
+
+
+@contextmanager
+def a_staging_cluster(person: Person) -> Iterator[None]:
+    with a_cluster_to_clone(person):
         yield
     assert "from staging" in [record["value"] for record in call(person, "records", topic="orders")]
 
@@ -189,6 +195,7 @@ SCENES: dict[tuple[str, str], Callable[[Person], AbstractContextManager[None]]] 
     ("commands", "$ pykbroker topics\n"): a_shop,
     ("commands", "$ pykbroker groups\n"): running_groups,
     ("commands", "$ pykbroker save "): a_staging_cluster,
+    ("project", "pykbroker clone "): a_cluster_to_clone,
     ("metrics", "$ curl "): a_lag_of_three,
     ("security", "Refused connection "): the_log_of_two_failed_connections,
     ("why", "$ pykbroker why\n"): a_group_that_starts_at_the_end,

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.serde import file_records, saved_topic
+from pykbroker.serde.dumps.reader import envelope_warning
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import File, LineRun, line_runs
@@ -52,13 +53,13 @@ class InputReader:
         return self._rows(file, is_check=is_check) if self._has_rows else self._lines(file)
 
     def line_runs(self, file: File) -> Iterator[LineRun]:
-        self._reject_saved_topic(file.peek(1))
+        self._point_to_load(file.peek(1))
         yield from line_runs(file, self._options, keeps_bytes=True, is_literal=self._form.input == "lines")
 
     def _rows(self, file: File, *, is_check: bool) -> Iterator[NewRecord]:
         form, options = self._form, self._options
         head, suffix, field = file.peek(1), form.suffix, form.key_field
-        self._reject_saved_topic(head)
+        self._point_to_load(head)
         is_pipe, record = form.path == "-" and not form.input, None
         if self.has_schemas:
             from pykbroker.serde import schema_records
@@ -100,9 +101,14 @@ class InputReader:
                     data = encoded(values, line, "line", number) if values else line
                     yield NewRecord(data, None, None, None, None, number)
 
-    def _reject_saved_topic(self, head: bytes) -> None:
-        if not self._form.input and head.startswith(f'{{"format": "{saved_topic.FORMAT}"'.encode()):
+    def _point_to_load(self, head: bytes) -> None:
+        """Rejects a saved topic and warns of a dump, unless the user has chosen the format."""
+        if self._form.input:
+            return
+        if head.startswith(f'{{"format": "{saved_topic.FORMAT}"'.encode()):
             raise ValueError("it is a saved topic, which you can restore with `pykbroker load`")
+        if warning := envelope_warning(head, "`pykbroker load`"):
+            self._options.warn("dump", warning)
 
 
 def with_common_fields(

@@ -184,6 +184,17 @@ def test_an_uploaded_saved_topic_is_compressed_where_needed(cluster, topic):
     assert cluster.call("records/produce_file", topic=topic, name="t.kafka", content=content) == 1
 
 
+@pytest.mark.slow
+def test_an_uploaded_dump_is_restored_only_on_request(cluster, topic):
+    dump = '{"topic":"t","partition":1,"offset":0,"ts":-1,"key":"k","payload":"v"}'
+    upload = {"topic": topic, "name": "a.json", "content": dump, "details": True}
+    assert cluster.call("records/produce_file", **upload, load_dump=True) == {"records": 1, "warnings": []}
+    [record] = saved_topic.stream(cluster.call("save", topic=topic).splitlines())[1]
+    assert record[:4] == (b"v", b"k", [], 1)
+    assert "`pykbroker load`" in cluster.call("records/produce_file", **upload)["warnings"][0]
+    assert json.dumps(dump) in cluster.call("save", topic=topic)
+
+
 def post(cluster, path, body):
     return urlopen(Request(f"{cluster.url}/api/{path}", body, {"Content-Type": "application/json"}), timeout=60)
 

@@ -299,7 +299,10 @@ def save(arguments: list[str]) -> int:
 
 
 def load(arguments: list[str]) -> int:
-    about = "Restores a topic from a file written by `pykbroker save`. Creates the topic, or appends to it."
+    about = (
+        "Restores a topic from a file written by `pykbroker save`. Creates the topic, or appends to it.\n"
+        "Also reads the JSON dumps of `kcat -J`, kafka-ui and `pykbroker consume --json`."
+    )
     parser = _parser("load", "FILE [TOPIC]", about, "  pykbroker load orders.kafka", uses_registry=True)
     add = parser.add_argument
     add("file", metavar="FILE", help="read this file, - for standard input")

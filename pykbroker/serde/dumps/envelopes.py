@@ -91,6 +91,8 @@ def _of_kcat(fields: Fields) -> Envelope:
         None if "ts" not in fields or fields.get("tstype") == "unknown" else _number(fields, "ts", -1),
     )
     doubt = "there is no timestamp, so the current time is used" if record.timestamp is None else ""
+    if fields.keys() == _KCAT:
+        doubt += ". kafkacat before 1.4 also leaves out headers, and prints null keys and tombstones as empty text"
     return Envelope(_number(fields, "offset"), record, doubt)
 
 

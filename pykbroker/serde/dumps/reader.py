@@ -54,18 +54,22 @@ def _first_tool(lines: Iterator[str]) -> str | None:
     return "kafka-ui" if is_progress_event(fields) else None
 
 
-def envelope_warning(head: bytes, loader: str) -> str | None:
-    """Returns the warning for storing a file's rows as values, if `head` is the start of a dump."""
+def likely_tool(head: bytes) -> str | None:
+    """Works like tool_of() for the first bytes of a file. It guesses if they end inside the first record."""
     try:
-        tool = _first_tool(raw_text(in_memory(head[:_HEAD_BYTES])).lines)
+        return _first_tool(raw_text(in_memory(head[:_HEAD_BYTES])).lines)
     except Truncated:
         start = b"".join(head[:1000].split())
-        tool = next((tool for tool, pattern in _STARTS.items() if re.match(pattern, start)), None)
+        return next((tool for tool, pattern in _STARTS.items() if re.match(pattern, start)), None)
     except ValueError:
         return None
-    return (
-        tool and f"it is a dump of {tool}, whose envelopes are stored as values. To restore its records, use {loader}"
-    )
+
+
+def envelope_warning(head: bytes, loader: str) -> str | None:
+    """Returns the warning for storing a file's rows as values, if `head` is the start of a dump."""
+    if tool := likely_tool(head):
+        return f"it is a dump of {tool}, whose envelopes are stored as values. To restore its records, use {loader}"
+    return None
 
 
 def read(lines: Iterator[str], topic: str | None, warn: Callable[[str], object], *, is_converted: bool) -> Dump:

@@ -1,5 +1,6 @@
 """The method that fills a topic from a CSV or JSON file."""
 
+import logging
 import warnings
 from collections.abc import Iterable
 from os import PathLike
@@ -17,6 +18,8 @@ from pykbroker.testing.link import Face
 
 if TYPE_CHECKING:
     from pykbroker.serde.schema_records import Encoder
+
+LOG = logging.getLogger("pykbroker.testing")
 
 
 class FileMethods(Face):
@@ -99,7 +102,12 @@ class AsyncFileMethods(AsyncFace):
 
 
 def _records(path: Path, key: str | None, options: ReadOptions, encoder: "Encoder | None") -> list[NewRecord]:
-    file, suffix = in_memory(path.read_bytes()), path.suffix.lower()
+    from pykbroker.serde.dumps.reader import envelope_warning
+
+    content = path.read_bytes()
+    if warning := envelope_warning(content, "load()"):
+        LOG.warning("%s: %s", path, warning)  # a UserWarning would fail existing tests under -W error
+    file, suffix = in_memory(content), path.suffix.lower()
     try:
         if encoder is None:
             return list(file_records.records_of(file, suffix, key, options))

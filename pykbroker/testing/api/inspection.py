@@ -104,18 +104,24 @@ class TopicMethods(Face):
     def load(self, file: str | PathLike[str], topic: str | None = None) -> int:
         """Writes the records of a saved file to their original topic or to `topic`, and returns their number.
 
+        The file may also be a dump of `kcat -J`, kafka-ui or `consume --json`. Possible damage causes a warning.
         A missing topic is created, without the saved settings that Kafka 4.4 rejects. Each of them causes a warning.
         The saved schemas are registered. If one gets another id, the records are rewritten, and the log says so.
 
         Raises OSError or KafkaError. An invalid file raises ValueError before anything is written.
         """
-        saved = saved_topic.read(Path(file))
+        doubts: list[str] = []
+        saved = saved_topic.read(Path(file), topic, doubts.append)
+        for doubt in doubts:
+            warnings.warn(doubt, stacklevel=2)
         name, settings = topic or saved.name, {}
         if name not in self.topics():
             # Every release leaves out the same settings, because a small segment.bytes would reject large records.
             target = "Kafka 4.4" if self._call(transfer.emulates_release) else "the broker"
             warn = partial(warnings.warn, stacklevel=3)
             settings = saved_topic.accepted_settings(saved.settings, _rejection, warn, target)
+        elif saved.is_dump and saved.fits(partitions := self.describe_topic(name).partitions):
+            saved = saved._replace(partitions=partitions)
         schemas = [schema.to_json() for schema in saved.schemas]
         return self._call(transfer.load, name, saved.records, saved.partitions, settings, schemas)
 

@@ -14,6 +14,7 @@ from pykbroker.admin.schemas import registry_of
 from pykbroker.errors import KafkaError
 from pykbroker.pending import in_thread
 from pykbroker.serde import file_records, saved_topic
+from pykbroker.serde.dumps.reader import envelope_warning, tool_of
 from pykbroker.serde.framing import frame_of
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
@@ -74,11 +75,13 @@ async def produce_file(
     month_language: str | None = None,
     no_header: bool = False,
     column_names: str | list[str] | None = None,
+    load_dump: bool = False,
 ) -> Response:
     """Writes the records of a file, and returns their number. At most 10 MB and 200,000 records.
 
     `name` is the file's name, which helps to tell lines of text, JSON, CSV and a saved topic apart. `key` names a field
-    or column. Nothing is written of a file that cannot be read.
+    or column. Nothing is written of a file that cannot be read. With `load_dump`, the records in a dump of `kcat -J`,
+    kafka-ui or `consume --json` are restored. Otherwise the dump's rows become values, with a warning.
 
     `delimiter`, `header_row` (a line number from 1) and `encoding` are guessed if they are null. Guesses that may be
     wrong are listed in the response header Pykbroker-Warnings, as JSON. With `details`, the body has them too.
@@ -123,7 +126,7 @@ async def produce_file(
     values = await _encoder(cluster, topic, schema, message)
     keys = await _encoder(cluster, topic, key_schema, key_message)
     upload = _Upload(name, content, key if key.strip() else None, options, values, keys)
-    saved, records = await in_thread(lambda: _read(target, upload))
+    saved, records = await in_thread(lambda: _read(topic, target, upload, load_dump=load_dump))
     if saved is not None:
         records = await saved_schemas.restored(cluster, topic, records, saved.schemas, warnings.append)
     batches = await in_thread(lambda: checked_batches(target, records, may_compress=saved is not None))
@@ -154,13 +157,16 @@ async def _encoder(cluster: Cluster, topic: str, schema: str | int | None, messa
     return Encoder(found.subject, found.id, found.schema, message)
 
 
-def _read(target: Target, upload: _Upload) -> tuple[SavedTopic | None, list[NewRecord]]:
+def _read(topic: str, target: Target, upload: _Upload, *, load_dump: bool) -> tuple[SavedTopic | None, list[NewRecord]]:
     name, content, key, options, values, _ = upload
     try:
-        is_saved = f'"{saved_topic.FORMAT}"' in next(filter(str.strip, text_lines(in_memory(content), options)), "")
+        is_dump = load_dump and tool_of(in_memory(content)) is not None
+        if not load_dump and (warning := envelope_warning(content, "`load_dump` or `pykbroker load`")):
+            options.warn("dump", warning)
+        is_saved = is_dump or _is_saved_topic(content, options)
         if is_saved and key:
-            raise ValueError("a saved topic has its own keys: name no field for the key")
-        saved, stream = _saved_records(content, target, options) if is_saved else (None, _records_in(upload))
+            raise ValueError(f"a {'dump' if is_dump else 'saved topic'} has its own keys: name no field for the key")
+        saved, stream = _saved_records(content, topic, target, options) if is_saved else (None, _records_in(upload))
         records = list(_within_limits(stream))
     except ValueError as error:
         raise ValueError(f"{name}: {error}") from None
@@ -175,6 +181,10 @@ def _read(target: Target, upload: _Upload) -> tuple[SavedTopic | None, list[NewR
     return saved, records
 
 
+def _is_saved_topic(content: bytes, options: ReadOptions) -> bool:
+    return f'"{saved_topic.FORMAT}"' in next(filter(str.strip, text_lines(in_memory(content), options)), "")
+
+
 def _within_limits(records: Iterator[NewRecord]) -> Iterator[NewRecord]:
     size = 0
     for number, record in enumerate(records, 1):
@@ -186,11 +196,19 @@ def _within_limits(records: Iterator[NewRecord]) -> Iterator[NewRecord]:
         yield record
 
 
-def _saved_records(content: bytes, target: Target, options: ReadOptions) -> tuple[SavedTopic, Iterator[NewRecord]]:
+def _saved_records(
+    content: bytes, topic: str, target: Target, options: ReadOptions
+) -> tuple[SavedTopic, Iterator[NewRecord]]:
     # A saved topic is Unicode, so its encoding is not guessed.
-    saved, records = saved_topic.stream(text_lines(in_memory(content), options if options.encoding else None))
-    if saved.partitions == len(target.leaders):
+    saved, records = saved_topic.stream_file(
+        in_memory(content), topic, lambda text: options.warn(text, text), options if options.encoding else None
+    )
+    if saved.fits(len(target.leaders)):
         return saved, records
+    if saved.is_dump:
+        options.warn(
+            "partitions", f"the dump needs {saved.partitions} partitions, so its records are partitioned again"
+        )
     return saved, (record._replace(partition=None) for record in records)
 
 

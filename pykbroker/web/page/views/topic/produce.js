@@ -90,6 +90,7 @@ export async function produceFile(view, { name, loss_warning }) {
     registryWarning(loss_warning),
     schemas.problem,
     field("File", input("file", { type: "file", required: true }), kinds),
+    h("label", input("load_dump", { type: "checkbox", checked: true }), " Restore a dump of kcat or kafka-ui"),
     values.element,
     field("Key from", input("key", { placeholder: "A field or column; optional" })),
     keys.element,
@@ -103,6 +104,7 @@ export async function produceFile(view, { name, loss_warning }) {
     const { file, key, delimiter, header_row, no_header, column_names, encoding } = form;
     const body = {
       topic: name, name: file.name, content: await upload(file), key, details: true,
+      load_dump: Boolean(form.load_dump),
       delimiter: delimiter || null, header_row: numberOf(header_row), encoding: encoding.trim() || null,
       no_header: Boolean(no_header), column_names: column_names.trim() || null,
       ...values.parameters(), ...(key.trim() && keys.parameters()), ...(!cells.hidden && cellOptions(form)),

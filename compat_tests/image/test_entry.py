@@ -30,6 +30,17 @@ def test_without_settings_the_container_runs_kafkas_default_node(container: Cont
     assert consume("localhost:9092") == b"kept"
 
 
+def test_the_container_starts_from_a_mounted_project(container: Container) -> None:
+    project = '[topics.orders]\nrecords = "orders.txt"\n[topics.bills]\npartitions = 3\n'
+    container.write("/etc/pykbroker/project/pykbroker.toml", project)
+    container.write("/etc/pykbroker/project/orders.txt", "declared\n")
+    container.start()
+    container.wait_for()
+    container.wait_for("Using the project /etc/pykbroker/project/pykbroker.toml")
+    assert len(metadata("localhost:9092").topics["bills"].partitions) == 3
+    assert consume("localhost:9092") == b"declared"
+
+
 def test_any_user_can_start_with_one_setting_and_http_stays_on_loopback(container: Container) -> None:
     container.user = "4711:4711"
     container.start(

@@ -26,6 +26,7 @@ shaken_waits                 the hook through which shake/ lengthens the waits
 events, report               diagnoses, and the report of a failed test
 reachability                 which other nodes respond
 client_settings              settings for client libraries
+project/                     the topics, schemas and records that a cluster starts with
 acls/                        the least ACLs that the clients need
 faults/, timing/             injected faults and the clock
 """

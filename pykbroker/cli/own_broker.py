@@ -3,13 +3,17 @@
 The supervisor of --brokers N shares BeforeReady.
 """
 
+import logging
+import os
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Protocol, cast
 
 import trio
 
+from pykbroker.config.errors import ConfigError
 from pykbroker.node.broker import Broker
 from pykbroker.node.shared_server import StartError
+from pykbroker.supervisor.lines import HAS_SUPERVISOR, IS_LOADING
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -21,6 +25,7 @@ if TYPE_CHECKING:
     from pykbroker.diagnostics.event import Event
     from pykbroker.node.loop_clock import LoopClock
     from pykbroker.node.secured import Secured
+    from pykbroker.project.model import Project
     from pykbroker.web.port import HttpPort, Page
 
 
@@ -35,6 +40,29 @@ def schema_registration(
     return prepare(options.schemas, warn)
 
 
+def start_step(
+    options: "Namespace", project: "Project | None", config: "Callable[[], BrokerConfig]", *, is_shared: bool = False
+) -> "Callable[[Cluster], Awaitable[None]] | None":
+    """Checks the project, --topic and --schemas. Returns the step that applies them, or None. Raises ConfigError."""
+    if not (options.topics or options.schemas or (project and (project.topics or project.schemas))):
+        return None
+    from pykbroker.admin.project import apply, prepare
+    from pykbroker.admin.project.applying import admit_clients
+
+    warn, topics = logging.getLogger("pykbroker.project").warning, dict(options.topics)
+    checked_against = config() if project or topics else None
+    state = prepare(project, topics, warn, schemas=options.schemas, config=checked_against, origin="--topic")
+
+    async def step(cluster: "Cluster") -> None:
+        try:
+            await apply(cluster, state, is_shared=is_shared)
+        except ConfigError as error:
+            raise StartError(str(error)) from error
+        await cluster.brokers.call_all(admit_clients)
+
+    return step
+
+
 class Stoppable(Protocol):
     @property
     def is_stopping(self) -> bool: ...
@@ -43,13 +71,14 @@ class Stoppable(Protocol):
 
 
 class BeforeReady:
-    """An optional step that runs while the brokers serve, but before they count as ready.
+    """An optional step that runs while the brokers serve each other, but delay clients and do not count as ready.
 
     A StartError of the step stops the brokers, and is kept in `error`.
     """
 
     def __init__(self, step: "Callable[[Cluster], Awaitable[None]] | None") -> None:
         self._step = step
+        self.has_step = step is not None
         self.error: StartError | None = None
 
     def start(
@@ -141,6 +170,10 @@ class OwnBroker:
 
         self._first = Broker(self._config)
         self._first.why.listeners += self.listeners
+        if self._before_ready.has_step or os.environ.get(HAS_SUPERVISOR) == IS_LOADING:
+            from pykbroker.node.client_gate import ClientGate
+
+            self._first.dispatcher.set_intercept(ClientGate(self._first.dispatcher))
         failure: Exception | None = None
         async with trio.open_nursery() as self._nursery:
             try:

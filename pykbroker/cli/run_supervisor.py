@@ -16,16 +16,16 @@ from pykbroker.cli.cluster import default_cluster_directory
 from pykbroker.cli.directories import expand_home, need_home, remove_client_files, shown, temporary_directory
 from pykbroker.cli.http_port import open_port
 from pykbroker.cli.main import main
-from pykbroker.cli.own_broker import BeforeReady, schema_registration
+from pykbroker.cli.own_broker import BeforeReady, start_step
 from pykbroker.cli.run_broker import STOP_LINE, format_fresh_for, freeze_startup_objects, read_input, secured_by
 from pykbroker.config.directories import log_directories
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given, load
-from pykbroker.config.sources.environment import cluster_id
+from pykbroker.config.sources.environment import SETTINGS_REPORTED_VARIABLE, cluster_id
 from pykbroker.log.descriptors import raise_limit
 from pykbroker.network.listener import BindError, bind
 from pykbroker.node.loop_clock import LoopClock
-from pykbroker.node.plan import CONTROLLER, MAX_BROKERS, Plan
+from pykbroker.node.plan import CONTROLLER, MAX_BROKERS, OWN_SETTINGS, Plan
 from pykbroker.node.shared_server import StartError
 from pykbroker.observability.line_writer import say, unblock
 from pykbroker.supervisor.command_line import CommandLine
@@ -39,6 +39,7 @@ from pykbroker.web.port import HttpPort, Page
 
 if TYPE_CHECKING:
     from pykbroker.node.secured import Secured
+    from pykbroker.project.model import Project
     from pykbroker.protocol.releases.release import Release
     from pykbroker.supervisor.cluster_loop import SupervisedCluster
 
@@ -46,16 +47,34 @@ LOG = logging.getLogger("pykbroker.console")
 Companion = Callable[[SupervisorLoop], Awaitable[None]]
 
 
-def run(options: Namespace, default_port: int) -> int:
+def run(options: Namespace, default_port: int, project: "Project | None" = None) -> int:
     """Runs the cluster and returns the exit code. Raises ConfigError or StartError."""
     with _directory(options) as directory:
         port = default_port if options.port is None else options.port
         plan = Plan(directory, options.brokers, options.host or "localhost", port)
-        command_line = CommandLine(options.config, tuple(options.settings), options.log_level, options.log_format)
+        settings = (*_project_settings(project, options), *options.settings)
+        command_line = CommandLine(options.config, settings, options.log_level, options.log_format)
         _check(plan, command_line)
         _check_ports(plan)
         secured = secured_by(options)
-        return _run(plan if secured is None else _secure(plan, command_line, secured), command_line, options, secured)
+        quiet = {**os.environ, SETTINGS_REPORTED_VARIABLE: "yes"}
+        step = start_step(options, project, partial(load, options.config, quiet, command_line.controller(plan)))
+        if secured is not None:
+            plan = _secure(plan, command_line, secured)
+        return _run(plan, command_line, options, secured, BeforeReady(step))
+
+
+def _project_settings(project: "Project | None", options: Namespace) -> list[str]:
+    """Returns the project's settings that no other source replaces. The brokers do not read the file themselves."""
+    if project is None:
+        return []
+    own, quiet = project.as_settings(), {**os.environ, SETTINGS_REPORTED_VARIABLE: "yes"}
+    merged = given(options.config, quiet, options.settings, project=own)
+    return [
+        f"{name}={value}"
+        for name, value, source in own
+        if name in merged and merged[name].source == source and name not in OWN_SETTINGS
+    ]
 
 
 def _secure(plan: Plan, command_line: CommandLine, secured: "Secured") -> Plan:
@@ -111,7 +130,9 @@ def _check_ports(plan: Plan) -> None:
                 raise StartError(str(error)) from error
 
 
-def _run(plan: Plan, command_line: CommandLine, options: Namespace, secured: "Secured | None") -> int:
+def _run(
+    plan: Plan, command_line: CommandLine, options: Namespace, secured: "Secured | None", before_ready: BeforeReady
+) -> int:
     """Runs the supervisor and returns the exit code. Raises ConfigError or StartError."""
     config = load(command_line.config, os.environ, command_line.controller(plan))
     if config.release is not None:
@@ -123,7 +144,6 @@ def _run(plan: Plan, command_line: CommandLine, options: Namespace, secured: "Se
     command = "pykbroker cluster" if is_usual else f"pykbroker cluster --data-dir {shown(plan.directory)}"
     on_ready = partial(_announce, plan=plan, command=command, is_ephemeral=options.ephemeral, secured=secured)
     chosen = set(given(command_line.config, os.environ, command_line.settings))
-    before_ready = BeforeReady(schema_registration(options))
     announced = trio.Event()
     supervisor: SupervisorLoop
 
@@ -152,6 +172,7 @@ def _run(plan: Plan, command_line: CommandLine, options: Namespace, secured: "Se
                 before_ready.start(supervisor, supervisor.nursery, get_cluster, partial(announce, addresses))
 
             def announce(addresses: tuple[str, ...]) -> None:
+                supervisor.is_loading = False
                 open_private_port(supervisor.nursery, get_cluster, addresses, page=page)
                 on_ready(addresses)
                 announced.set()
@@ -159,6 +180,7 @@ def _run(plan: Plan, command_line: CommandLine, options: Namespace, secured: "Se
             async def supervise() -> int:
                 nonlocal supervisor
                 supervisor = SupervisorLoop(plan, command_line, config, chosen, processes, ready, command)
+                supervisor.is_loading = before_ready.has_step
                 return await supervisor.run(*companions)
 
             code = trio.run(supervise, clock=LoopClock())

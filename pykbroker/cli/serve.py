@@ -2,6 +2,7 @@
 
 import gc
 import os
+import re
 import stat
 import sys
 from argparse import ArgumentTypeError, Namespace
@@ -25,10 +26,12 @@ from pykbroker.system.exit_codes import MISUSED
 from pykbroker.text.addresses import host_and_port
 
 if TYPE_CHECKING:
-    from pykbroker.cli.own_broker import OwnBroker
+    from pykbroker.cli.own_broker import BeforeReady, OwnBroker
     from pykbroker.cli.users import User
     from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.config.sources.setting import Setting
     from pykbroker.node.secured import Secured
+    from pykbroker.project.model import Project
     from pykbroker.web.port import Page
 
 DEFAULT_PORT = 9092
@@ -48,9 +51,9 @@ examples:
   pykbroker --tls --user alice:secret     enable TLS and SASL, and write client config files
 
 Settings have Kafka's names. Precedence, highest first: --set, other options, the environment
-(KAFKA_LOG_RETENTION_HOURS=1), the --config file. An empty data directory is formatted with
-a new cluster id, or with the environment variable CLUSTER_ID. Unless advertised.listeners
-is set, the broker advertises the address that the client connected to.
+(KAFKA_LOG_RETENTION_HOURS=1), the --config file, pykbroker.toml. An empty data directory is
+formatted with a new cluster id, or with the environment variable CLUSTER_ID. Unless
+advertised.listeners is set, the broker advertises the address that the client connected to.
 `pykbroker help` lists the manual."""
 
 
@@ -107,6 +110,9 @@ def parser() -> Parser:
         type=parse_port,
         help="also serve the schema registry on this port, such as 8081 (default: only at /registry on the HTTP port)",
     )
+    add_project_options(result)
+    add_topic_option(result)
+    result.added_in("0.5", "--topic")
     add_schemas_option(result)
     result.add_argument(
         "--http-host",
@@ -157,6 +163,31 @@ def add_kafka_options(command: Parser) -> None:
     command.added_in("0.5", "--kafka-version", "--kafka-timing")
 
 
+def add_project_options(command: Parser) -> None:
+    choice = command.add_mutually_exclusive_group()
+    choice.add_argument(
+        "--project",
+        metavar="FILE",
+        type=expand_home,
+        default=True,
+        help="start from this project (default: the pykbroker.toml here or above, in this repository)",
+    )
+    choice.add_argument("--no-project", action="store_false", dest="project", help="ignore pykbroker.toml")
+    command.added_in("0.5", "--project", "--no-project")
+
+
+def add_topic_option(command: Parser) -> None:
+    command.add_argument(
+        "--topic",
+        metavar="NAME[:PARTITIONS]",
+        action="append_by_name",
+        default=[],
+        dest="topics",
+        type=_topics,
+        help="create this topic first; may be repeated",
+    )
+
+
 def add_schemas_option(command: Parser) -> None:
     command.add_argument(
         "--schemas",
@@ -188,10 +219,26 @@ def main(arguments: list[str]) -> int:
 
     configure(options.log_level, as_json=options.log_format == "json")
     try:
-        return _run(options) if options.brokers is None else _run_cluster(options)
+        project = _read_project(options)
+        return _run(options, project) if options.brokers is None else _run_cluster(options, project)
     except (ConfigError, StartError) as error:
         say(f"pykbroker: {error}", sys.stderr)
         return MISUSED
+
+
+def _read_project(options: Namespace) -> "Project | None":
+    """Finds and reads the project, and logs its path. Raises ConfigError."""
+    from pykbroker.project.location import find_project
+
+    if (path := find_project(options.project)) is None:
+        return None
+    from logging import getLogger
+
+    from pykbroker.project.reader import read_project
+
+    project = read_project(path)
+    getLogger("pykbroker.project").info("Using the project %s", path)
+    return project
 
 
 def _kafka_settings(options: Namespace) -> list[str]:
@@ -201,14 +248,16 @@ def _kafka_settings(options: Namespace) -> list[str]:
     return [*version, f"{KAFKA_TIMING}=true"] if options.kafka_timing else version
 
 
-def _run(options: Namespace) -> int:
+def _run(options: Namespace, project: "Project | None") -> int:
     """Runs a single node and returns the exit code. Raises ConfigError or StartError."""
     from pykbroker.cli.run_broker import run, secured_by
     from pykbroker.config.sources.environment import cluster_id
 
     secured = secured_by(options)
-    config = load_config(options, os.environ, "PLAINTEXT" if secured is None else secured.protocol)
+    protocol = "PLAINTEXT" if secured is None else secured.protocol
+    config = load_config(options, os.environ, protocol, () if project is None else project.as_settings())
     _refuse_cluster(config)
+    before_ready = _before_ready(options, project, config)
     if config.release is not None:
         from pykbroker.cli.banner import log_release
 
@@ -221,23 +270,37 @@ def _run(options: Namespace) -> int:
         cluster_id=cluster_id(os.environ, () if options.ephemeral else log_directories(config)),
         stop_with_stdin=options.stop_with_stdin,
         prepare=None if secured is None else secured.prepare,
-        make_node=lambda stored: _with_http(options, stored, secured),
+        make_node=lambda stored: _with_http(options, stored, secured, before_ready),
         on_ready=partial(_announce, config, is_ephemeral=options.ephemeral, secured=secured),
     )
 
 
-def _with_http(options: Namespace, config: "BrokerConfig", secured: "Secured | None") -> "OwnBroker | None":
+def _before_ready(options: Namespace, project: "Project | None", config: "BrokerConfig") -> "BeforeReady | None":
+    """Checks the first topics, schemas and records. A controller takes only a project's settings."""
+    from pykbroker.config.errors import ConfigError
+
+    if "broker" in config.process_roles:
+        from pykbroker.cli.own_broker import BeforeReady, start_step
+
+        is_shared = any(name.startswith("controller.quorum.") for name in config.texts)
+        return BeforeReady(start_step(options, project, lambda: config, is_shared=is_shared))
+    for flag, value in (("--schemas", options.schemas), ("--topic", options.topics)):
+        if value:
+            raise ConfigError(f"{flag} needs a broker, and process.roles makes this node a controller only")
+    return None
+
+
+def _with_http(
+    options: Namespace, config: "BrokerConfig", secured: "Secured | None", before_ready: "BeforeReady | None"
+) -> "OwnBroker | None":
     """Returns the broker with its HTTP port, or None for a controller-only node. Raises ConfigError or StartError."""
     from pykbroker.cli.http_port import open_port
     from pykbroker.config.errors import ConfigError
 
     if "broker" in config.process_roles:
-        from pykbroker.cli.own_broker import BeforeReady, OwnBroker, schema_registration
+        from pykbroker.cli.own_broker import OwnBroker
 
-        before_ready = BeforeReady(schema_registration(options))
         return OwnBroker(config, open_port(options, config), secured, before_ready)
-    if options.schemas is not None:
-        raise ConfigError("--schemas needs a broker, and process.roles makes this node a controller only")
     for flag, port in (("--http-port", options.http_port), ("--registry-port", options.registry_port)):
         if isinstance(port, int):
             raise ConfigError(f"{flag} needs a broker, and process.roles makes this node a controller only")
@@ -280,20 +343,23 @@ def _refuse_cluster(config: "BrokerConfig") -> None:
             )
 
 
-def _run_cluster(options: Namespace) -> int:
+def _run_cluster(options: Namespace, project: "Project | None") -> int:
     """Runs --brokers N and returns the exit code. Raises ConfigError or StartError."""
     from pykbroker.cli.run_supervisor import run
 
     if options.stop_with_stdin:
         _prepare_stdin()
-    return run(options, DEFAULT_PORT)
+    return run(options, DEFAULT_PORT, project)
 
 
-def load_config(options: Namespace, environ: Mapping[str, str], protocol: str = "PLAINTEXT") -> "BrokerConfig":
+def load_config(
+    options: Namespace, environ: Mapping[str, str], protocol: str = "PLAINTEXT", project: "Sequence[Setting]" = ()
+) -> "BrokerConfig":
     """Loads the config from all sources. `protocol` is for the listener of --host and --port. Raises ConfigError."""
     from pykbroker.config.parse import load
 
-    config = with_home(load(options.config, environ, [*_listener(options, environ, protocol), *_overrides(options)]))
+    overrides = [*_listener(options, environ, protocol, project), *_overrides(options)]
+    config = with_home(load(options.config, environ, overrides, project=project))
     if not options.ephemeral and "log.dirs" not in config.texts and "log.dir" not in config.texts:
         return config.with_overrides({"log.dirs": need_home(default_data_directory())})
     return config
@@ -304,11 +370,11 @@ def _overrides(options: Namespace) -> list[str]:
     return [*data, *options.settings]
 
 
-def _listener(options: Namespace, environ: Mapping[str, str], protocol: str) -> list[str]:
+def _listener(options: Namespace, environ: Mapping[str, str], protocol: str, project: "Sequence[Setting]") -> list[str]:
     """Returns the settings for --port, --host, --tls and --user: one listener that replaces all configured ones."""
     if options.port is None and options.host is None and protocol == "PLAINTEXT":
         return []
-    written = _written(options.config, environ, options.settings)
+    written = _written(options.config, environ, options.settings, project)
     host = "localhost" if options.host is None else options.host
     port = DEFAULT_PORT if options.port is None else options.port
     result = []
@@ -336,20 +402,22 @@ def _warn_listeners_ignored(written: str, listener: str) -> None:
     getLogger("pykbroker.config").warning(message, written, listener)
 
 
-def _written(file: str | None, environ: Mapping[str, str], settings: Sequence[str]) -> "BrokerConfig | None":
+def _written(
+    file: str | None, environ: Mapping[str, str], settings: Sequence[str], project: "Sequence[Setting]"
+) -> "BrokerConfig | None":
     """Returns the config without --host and --port. None if it is invalid, or if no file or variable has settings."""
     from pykbroker.config.errors import ConfigError
     from pykbroker.config.parse import load
     from pykbroker.config.sources.environment import is_setting
 
-    if file is None and not any(map(is_setting, environ)):
+    if file is None and not project and not any(map(is_setting, environ)):
         return None
     from logging import getLogger
 
     log = getLogger("pykbroker.config")
     log.disabled = True  # warnings are logged later, when the full config is loaded
     try:
-        return load(file, environ, settings)
+        return load(file, environ, settings, project=project)
     except ConfigError:
         return None
     finally:
@@ -412,6 +480,16 @@ def _schema_folder(text: str) -> str:
     if not text.strip():  # reject an empty path, as from an unset shell variable, or it would mean the current folder
         raise ArgumentTypeError("the path is empty: give the folder that has the schema files")
     return expand_home(text)
+
+
+def _topics(text: str) -> list[tuple[str, int | None]]:
+    """Parses NAME or NAME:PARTITIONS, or several of them with commas between."""
+    topics = []
+    for entry in text.split(","):
+        if not (match := re.fullmatch(r"\s*([^\s:]+)\s*(?::\s*([0-9]{1,10})\s*)?", entry)):
+            raise ArgumentTypeError(f"{entry!r} is not NAME or NAME:PARTITIONS, such as orders:3")
+        topics.append((match[1], int(match[2]) if match[2] else None))
+    return topics
 
 
 def _user(text: str) -> "User":

@@ -1,4 +1,4 @@
-"""Loads a node's static config. Precedence, lowest first: defaults, server.properties, environment, --set."""
+"""Loads a node's static config. Precedence, lowest first: defaults, project, server.properties, environment, --set."""
 
 import logging
 import os
@@ -53,13 +53,18 @@ _SUSPICIOUS_CHARACTERS = frozenset("\"'$%{:#\t\n\f\r")
 
 
 def load(
-    path: str | None, environ: Mapping[str, str], overrides: Sequence[str], *, runs_here: bool = True
+    path: str | None,
+    environ: Mapping[str, str],
+    overrides: Sequence[str],
+    *,
+    runs_here: bool = True,
+    project: Sequence[Setting] = (),
 ) -> BrokerConfig:
     """Loads and validates the node's config, and logs warnings about it. Raises ConfigError.
 
     `overrides` are name=value strings. If `runs_here` is true, listener hosts are checked against this machine.
     """
-    merged, remarks = _collect(path, environ, overrides)
+    merged, remarks = _collect(path, environ, overrides, project)
     if any(setting.source != COMMAND_LINE for setting in merged.values()):
         from pykbroker.config.sources.adapt_to_host import adapt
 
@@ -89,17 +94,27 @@ def load(
 
 
 def given(
-    path: str | None, environ: Mapping[str, str], overrides: Sequence[str], *, keeps_old_values: bool = False
+    path: str | None,
+    environ: Mapping[str, str],
+    overrides: Sequence[str],
+    *,
+    keeps_old_values: bool = False,
+    project: Sequence[Setting] = (),
 ) -> dict[str, Setting]:
     """Returns the explicitly configured settings by name, without validating them. Raises ConfigError."""
-    return _collect(path, environ, overrides, keeps_old_values=keeps_old_values)[0]
+    return _collect(path, environ, overrides, project, keeps_old_values=keeps_old_values)[0]
 
 
 def _collect(
-    path: str | None, environ: Mapping[str, str], overrides: Sequence[str], *, keeps_old_values: bool = False
+    path: str | None,
+    environ: Mapping[str, str],
+    overrides: Sequence[str],
+    project: Sequence[Setting],
+    *,
+    keeps_old_values: bool = False,
 ) -> tuple[dict[str, Setting], list[str]]:
     """Returns the settings of all sources, and warnings about how they were read. Raises ConfigError."""
-    merged: dict[str, Setting] = {}
+    merged = {setting.name: setting for setting in project}
     if path is not None:
         _merge(merged, _from_file(path, is_told=SETTINGS_REPORTED_VARIABLE in environ))
     variables, remarks = _from_environment(environ)

@@ -11,6 +11,7 @@ from pykbroker.controller.replica_placement import has_uncordoned_directory
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.metadata.topic_names import (
     GROUP_METADATA_TOPIC,
+    PROJECT_TOPIC,
     SCHEMAS_TOPIC,
     SHARE_GROUP_STATE_TOPIC,
     TRANSACTION_STATE_TOPIC,
@@ -27,6 +28,7 @@ FACTOR_SETTINGS = {
     TRANSACTION_STATE_TOPIC: "transaction.state.log.replication.factor",
     SHARE_GROUP_STATE_TOPIC: "share.coordinator.state.topic.replication.factor",
     SCHEMAS_TOPIC: "offsets.topic.replication.factor",  # it has no broker setting of its own
+    PROJECT_TOPIC: "offsets.topic.replication.factor",
 }
 _MIN_ISR_SETTINGS = {
     TRANSACTION_STATE_TOPIC: "transaction.state.log.min.isr",

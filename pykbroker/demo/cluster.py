@@ -50,7 +50,7 @@ def started(port: int, http_port: int) -> Iterator[Cluster]:
     # The child uses this process's import path. -P keeps the working directory out of it.
     python, options = detached_python(environ | {"PYTHONPATH": os.pathsep.join(sys.path)})
     command = [python, "-P", "-m", "pykbroker", f"--brokers={len(BROKERS)}", "--ephemeral", "--stop-with-stdin"]
-    command += [f"--port={port}", f"--http-port={http_port}", "--log-level=error"]
+    command += [f"--port={port}", f"--http-port={http_port}", "--log-level=error", "--no-project"]
     command += [f"--set={setting}" for setting in _SETTINGS]
     with ExitStack() as stack:
         try:

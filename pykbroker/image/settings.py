@@ -15,8 +15,10 @@ from pykbroker.config.sources.java_options import JAAS_FILE, system_properties
 from pykbroker.config.values import checked_release
 from pykbroker.image import confluent_local, data_directory, data_report, wurstmeister
 from pykbroker.image.log_levels import level_of
+from pykbroker.project.location import PROJECT_VARIABLE, find_project
 
 VERSION_VARIABLE = "PYKBROKER_KAFKA_VERSION"
+PROJECT_FOLDER = "/etc/pykbroker/project"
 # The first of these files that exists is read.
 _MOUNTED = tuple(
     f"{folder}/server.properties"
@@ -60,6 +62,9 @@ def prepare(
     """
     environ[OLD_VALUES_VARIABLE] = "yes"
     _tidy(environ)
+    if not environ.get(PROJECT_VARIABLE):
+        # A mounted folder without the file is an error, because Docker mounts an empty one for a mistyped path.
+        environ[PROJECT_VARIABLE] = PROJECT_FOLDER if os.path.exists(PROJECT_FOLDER) else "none"
     wurstmeister.run_commands(environ)
     _override(environ, overrides)
     own = _written(_chosen(file), environ)
@@ -74,7 +79,7 @@ def prepare(
     if has_zookeeper := bool(written.get("zookeeper.connect")):
         from pykbroker.image.zookeeper import member
 
-        member.join(environ, written)
+        member.join(environ, _project_settings(environ) | written)
         written = _written(file, environ)
     is_broker = "broker" in written.get("process.roles", "broker")
     options = [] if file is None else ["--config", file]
@@ -126,6 +131,16 @@ def is_stock_file(path: str) -> bool:
 
 def _chosen(file: str | None) -> str | None:
     return file if file and not is_stock_file(file) else next(filter(os.path.exists, _MOUNTED), None)
+
+
+def _project_settings(environ: Mapping[str, str]) -> dict[str, str]:
+    """Returns the project's settings for the controller in the ZooKeeper container, which does not have the file."""
+    choice = environ[PROJECT_VARIABLE]
+    if choice == "none" or (path := find_project(choice)) is None:
+        return {}
+    from pykbroker.project.reader import read_project
+
+    return {setting.name: setting.value for setting in read_project(path).as_settings()}
 
 
 def _written(file: str | None, environ: Mapping[str, str]) -> dict[str, str]:

@@ -6,6 +6,7 @@ SHARE_GROUP_STATE_TOPIC = "__share_group_state"
 CLUSTER_METADATA_TOPIC = "__cluster_metadata"
 INTERNAL_TOPICS = frozenset((GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, SHARE_GROUP_STATE_TOPIC))
 SCHEMAS_TOPIC = "_schemas"  # the schema registry's, which is an ordinary topic for Kafka
+PROJECT_TOPIC = "__pykbroker_project"  # lists the records files that were loaded; also an ordinary topic
 
 MAX_NAME_LENGTH = 249
 _LEGAL = frozenset("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-")

@@ -4,6 +4,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.config.known_names import KAFKA_VERSION
+from pykbroker.config.sources.setting import Setting
 
 
 class ProjectError(ConfigError):
@@ -60,3 +62,8 @@ class Project(NamedTuple):
     schemas: Path | None
     settings: dict[str, str]
     topics: dict[str, DeclaredTopic]
+
+    def as_settings(self) -> list[Setting]:
+        """Returns the settings and the Kafka version, with this file as their source."""
+        version = {KAFKA_VERSION: self.kafka_version} if self.kafka_version else {}
+        return [Setting(name, value, str(self.path)) for name, value in (self.settings | version).items()]

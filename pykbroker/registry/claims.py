@@ -16,10 +16,18 @@ _FIRST_PRODUCER_ID: Final = 2**62  # the controller counts from 0, and never get
 
 
 def claiming(batch: bytes, position: Position) -> bytes:
-    """Returns the batch with the producer id for `position`. All releases in a cluster must derive the same id."""
-    producer_id = _FIRST_PRODUCER_ID + int.from_bytes(sha256(position.topic_id.encode()).digest()[:7]) + position.offset
+    """Returns the batch with the producer id for `position`."""
+    return as_producer(batch, producer_id_at(position), 0)
+
+
+def producer_id_at(position: Position) -> int:
+    """Returns the producer id for a topic's offset. All releases in a cluster must derive the same id."""
+    return _FIRST_PRODUCER_ID + int.from_bytes(sha256(position.topic_id.encode()).digest()[:7]) + position.offset
+
+
+def as_producer(batch: bytes, producer_id: int, sequence: int) -> bytes:
     data = bytearray(batch)
-    pack_header(data, unpack_header(data)._replace(producer_id=producer_id, producer_epoch=0, base_sequence=0))
+    pack_header(data, unpack_header(data)._replace(producer_id=producer_id, producer_epoch=0, base_sequence=sequence))
     return bytes(data)
 
 

@@ -19,10 +19,11 @@ from pykbroker.node.shared_server import BrokerFailure, StartError
 from pykbroker.node.stop_signals import stop_signals
 from pykbroker.observability.line_writer import say
 from pykbroker.pending import Pending
+from pykbroker.project.location import PROJECT_VARIABLE
 from pykbroker.supervisor import socket_path
 from pykbroker.supervisor.findings import Findings
 from pykbroker.supervisor.launcher import Launched, Launcher
-from pykbroker.supervisor.lines import HAS_SUPERVISOR, marked, ready_address
+from pykbroker.supervisor.lines import HAS_SUPERVISOR, IS_LOADING, marked, ready_address
 from pykbroker.supervisor.port_file import HANDSHAKE_TIMEOUT, Handshake
 from pykbroker.supervisor.predecessors_loop import wait_for_end
 from pykbroker.supervisor.status import status
@@ -89,6 +90,7 @@ class SupervisorLoop:
         self.findings = Findings()
         self.config = config  # the controller's settings
         self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
+        self.is_loading = False  # while true, a broker delays clients after its first start
         self._may_signal_follow = False
         self._code = 0
         self.nursery: trio.Nursery
@@ -221,11 +223,17 @@ class SupervisorLoop:
             self._do(self._supervisor.exited(number, 0, trio.current_time()))
             return
         port = port_of(child.address) if child.address else self._plan.first_port(number)
+        variables = {
+            CLUSTER_ID: self._node.cluster_id,
+            SETTINGS_REPORTED_VARIABLE: "yes",
+            HAS_SUPERVISOR: IS_LOADING if self.is_loading and not child.address else "yes",
+            PROJECT_VARIABLE: "none",
+        }
         try:
             code = await self._processes.work(
                 f"broker-{number}",
                 self._command_line.broker(self._plan, number, port, self._controller_port, self._chosen),
-                {CLUSTER_ID: self._node.cluster_id, SETTINGS_REPORTED_VARIABLE: "yes", HAS_SUPERVISOR: "yes"},
+                variables,
                 on_start=partial(self._started, number),
                 on_output=partial(self._take, number),
                 on_errors=partial(self._show, number),

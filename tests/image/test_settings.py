@@ -7,7 +7,7 @@ import pytest
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import load
-from pykbroker.image import confluent_local, data_directory
+from pykbroker.image import confluent_local, data_directory, settings
 from pykbroker.image.settings import prepare
 
 MOVED = {"KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:29092,PLAINTEXT_HOST://localhost:19092"}
@@ -22,6 +22,19 @@ def as_in_a_container(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
 def in_image(variables: dict[str, str], file: str | None = None) -> BrokerConfig:
     environ = dict(variables)
     return load(prepare(environ, file).file, environ, [])
+
+
+def test_only_a_mounted_or_named_project_is_used(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    def chosen(**environ: str) -> str:
+        prepare(environ)
+        return environ["PYKBROKER_PROJECT"]
+
+    folder = tmp_path / "project"
+    monkeypatch.setattr(settings, "PROJECT_FOLDER", str(folder))
+    assert chosen() == "none"
+    folder.mkdir()
+    assert chosen() == chosen(PYKBROKER_PROJECT="") == str(folder)
+    assert chosen(PYKBROKER_PROJECT="/other.toml") == "/other.toml"
 
 
 @pytest.mark.parametrize(

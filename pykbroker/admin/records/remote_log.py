@@ -77,6 +77,11 @@ class RemoteLog:
             raise KafkaError(ErrorCode.OFFSET_NOT_AVAILABLE, f"the broker returned no record at offset {offset}")
         return records, reached
 
+    async def producer_at(self, offset: int) -> int | None:
+        """Returns the producer id of the batch at `offset`, or None if compaction has left no batch from there on."""
+        data = bytes((await self._fetch(offset, 1)).records or b"")
+        return next((header.producer_id for header, _ in iterate_batches(data)), None)
+
     async def _fetch(self, offset: int, max_bytes: int) -> Any:
         wanted = FetchPartition(self._number, fetch_offset=offset, partition_max_bytes=max_bytes)
         request = FetchRequest(isolation_level=self._isolation, topics=[FetchTopic(self._topic, partitions=[wanted])])

@@ -58,7 +58,17 @@ class Controller:
         file.touch(0o600)  # it may have the key of delegation tokens
         file.write_text("".join(f"{name}={escape(value)}\n" for name, value in self._config(directory).items()))
         self._process = subprocess.Popen(
-            [sys.executable, "-P", "-m", "pykbroker", "serve", "--config", str(file), "--stop-with-stdin"],
+            [
+                sys.executable,
+                "-P",
+                "-m",
+                "pykbroker",
+                "serve",
+                "--no-project",
+                "--config",
+                str(file),
+                "--stop-with-stdin",
+            ],
             env={name: value for name, value in os.environ.items() if not name.startswith((PREFIX, "CLUSTER_ID"))},
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,

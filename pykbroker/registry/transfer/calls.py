@@ -6,6 +6,7 @@ from http import HTTPStatus
 from typing import Any, Protocol
 from urllib.parse import urlencode
 
+from pykbroker.registry.call import Decision
 from pykbroker.registry.errors import RegistryError
 from pykbroker.registry.rest import decide
 from pykbroker.registry.state import State
@@ -34,13 +35,14 @@ def is_outage(error: RegistryError) -> bool:
     return error.status >= HTTPStatus.INTERNAL_SERVER_ERROR
 
 
-def in_memory(state: State) -> Call:
+def in_memory(state: State, observe: Callable[[Decision], None] = lambda _: None) -> Call:
     """Returns a registry that has no topic, and writes to `state`."""
 
     def call(method: str, path: str, body: Any = None, /, **query: bool | str) -> Any:
         decision = decide(state, method, path, urlencode(query), b"" if body is None else json.dumps(body).encode())
         for key, value in decision.records:
             state.replay(key, value, 0)
+        observe(decision)
         return decision.body
 
     return call

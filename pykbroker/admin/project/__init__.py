@@ -1,0 +1,17 @@
+"""Gives a starting cluster the topics, schemas and records of a project, of --topic and of --schemas.
+
+state       StartState, which several clusters can start from
+preparing   builds it before any broker starts; checking rehearses the schemas and records for that
+applying    the order of the steps, and their repetition while other nodes are starting
+topics      creates the missing topics, and reports how the others differ
+schemas     registers the schemas, first in memory and then in the cluster
+batches     reads a records file into batches, which are the same at each start and on each node
+loading     writes each record once
+ledger      the topic that lists the loads that have begun and ended
+"""
+
+from pykbroker.admin.project.applying import apply
+from pykbroker.admin.project.preparing import prepare
+from pykbroker.admin.project.state import StartState
+
+__all__ = ["StartState", "apply", "prepare"]

@@ -1,0 +1,98 @@
+"""Applies a StartState to a cluster. The code for schemas and records is imported only if the state has any."""
+
+import logging
+from functools import cache
+from math import inf
+from typing import Final
+
+import trio
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import broker_call
+from pykbroker.admin.project.state import StartState, Warn
+from pykbroker.admin.project.topics import create_missing
+from pykbroker.config.errors import ConfigError
+from pykbroker.errors import KafkaError
+from pykbroker.node.client_gate import ClientGate
+from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
+
+LOG = logging.getLogger("pykbroker.project")
+_RETRY_TIMEOUT: Final = 120.0  # seconds for the other nodes to start
+_RETRY_DELAY: Final = 0.2
+_TRANSIENT: Final = frozenset((*RETRIABLE, ErrorCode.INVALID_REPLICATION_FACTOR))
+
+
+async def apply(cluster: Cluster, state: StartState, *, is_shared: bool = False) -> None:
+    """Adds what the cluster lacks, and logs how the rest differs. Raises ConfigError.
+
+    `is_shared` means that separate nodes may apply the state too.
+    """
+
+    @cache  # logs each message once
+    def warn(message: str) -> None:
+        if message not in state.warnings:
+            LOG.warning("%s", message)
+
+    try:
+        if is_shared or cluster.has_persistent_data:
+            await _with_retries(cluster, state, warn)
+        else:
+            await _fill_new(cluster, state, warn)
+    except (KafkaError, BrokerUnavailable, TimeoutError) as error:
+        raise ConfigError(f"cannot create the first topics, schemas and records: {error}") from error
+
+
+async def _fill_new(cluster: Cluster, state: StartState, warn: Warn) -> None:
+    """Fills a cluster that starts only once, and so needs no ledger."""
+    await create_missing(cluster, state.topics, warn)
+    if state.schemas is None and not state.files:
+        return
+    from pykbroker.admin.project import loading, schemas
+
+    is_as_rehearsed = state.registry_records is not None
+    if state.registry_records:
+        is_as_rehearsed = await schemas.seed(cluster, state.registry_records, warn)
+    if state.schemas is not None and not is_as_rehearsed:
+        await schemas.register(cluster, state.schemas, warn)
+    for name, records in state.files.items():
+        if records.kept is not None and is_as_rehearsed:
+            await loading.write_kept(cluster, name, records.kept, records.file)
+        else:
+            await loading.write_file(cluster, name, records.file, warn)
+
+
+async def _with_retries(cluster: Cluster, state: StartState, warn: Warn) -> None:
+    deadline = inf
+    while True:
+        try:
+            return await _complete(cluster, state, warn)
+        except (KafkaError, BrokerUnavailable) as error:
+            if trio.current_time() >= deadline or (isinstance(error, KafkaError) and error.code not in _TRANSIENT):
+                raise
+            if deadline == inf:
+                LOG.info("Waiting up to %g s for other brokers: %s", _RETRY_TIMEOUT, error)
+                deadline = trio.current_time() + _RETRY_TIMEOUT
+        await trio.sleep(_RETRY_DELAY)
+
+
+async def _complete(cluster: Cluster, state: StartState, warn: Warn) -> None:
+    """Adds what is missing. It may be interrupted at any point, and may run on several nodes concurrently."""
+    # The schemas come first, because they are the part that existing data can reject.
+    if state.schemas or state.registry_records:
+        from pykbroker.admin.project import schemas
+
+        is_seeded = bool(state.registry_records and await schemas.seed(cluster, state.registry_records, warn))
+        if state.schemas is not None:
+            await schemas.register(cluster, state.schemas, warn, is_seeded=is_seeded)
+    await create_missing(cluster, state.topics, warn)
+    if state.files:
+        from pykbroker.admin.project import loading
+
+        await loading.load_once(cluster, state.files, warn)
+
+
+@broker_call
+async def admit_clients(local: LocalBroker) -> None:
+    if isinstance(gate := local.broker.dispatcher.intercept, ClientGate):
+        gate.open()

@@ -1,0 +1,80 @@
+"""Builds a StartState. The code for schemas and records is imported only if there are any."""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from pykbroker.admin.project.state import SchemaFolder, StartState, StartTopic, Warn
+from pykbroker.admin.project.topics import cannot_create
+from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.config.validate import validate_topic_overrides
+from pykbroker.controller.result import MAX_RECORDS_PER_USER_OP
+from pykbroker.errors import KafkaError
+from pykbroker.metadata.topic_names import unify_collision_characters, why_invalid
+
+if TYPE_CHECKING:
+    from pykbroker.project.model import Project
+
+
+def prepare(
+    project: "Project | None",
+    topics: Mapping[str, int | None],
+    warn: Warn,
+    *,
+    schemas: str | None = None,
+    config: BrokerConfig | None = None,
+    origin: str = "KafkaBroker topics",
+) -> StartState:
+    """Reads and checks all files. Raises ConfigError.
+
+    The partition counts of `topics` and the folder `schemas` replace the project's. `origin` names `topics` in errors.
+    With the broker's `config`, it also finds what the broker would reject. Without it, the state is for kits with any
+    settings, and keeps small files in memory.
+    """
+    warnings: set[str] = set()
+
+    def warn_once(warning: str) -> None:
+        if warning not in warnings:
+            warnings.add(warning)
+            warn(warning)
+
+    folder = None if schemas is None else SchemaFolder("--schemas", Path(schemas))
+    wanted = {}
+    if project is not None:
+        if folder is None and project.schemas is not None:
+            folder = SchemaFolder("schemas", project.schemas)
+        for name, own in project.topics.items():
+            wanted[name] = StartTopic(str(project.path), own.partitions, own.replication_factor, own.config)
+    for name, partitions in topics.items():
+        if name not in wanted or partitions is not None:
+            wanted[name] = wanted.get(name, StartTopic(origin))._replace(origin=origin, partitions=partitions)
+    if config is not None:
+        _check_topics(wanted, config)
+    state = StartState(wanted, folder)
+    if project is not None and (project.schemas or any(topic.records for topic in project.topics.values())):
+        from pykbroker.admin.project.checking import with_files
+
+        state = with_files(state, project, config, warn_once)
+    elif folder is not None:
+        from pykbroker.admin.project.schemas import read_folder
+
+        # There is no rehearsal, because a file of --schemas may reference a subject of the existing data.
+        read_folder(folder, warn_once)
+        state = state._replace(registry_records=None)
+    return state._replace(warnings=frozenset(warnings))
+
+
+def _check_topics(topics: dict[str, StartTopic], config: BrokerConfig) -> None:
+    seen: dict[str, str] = {}
+    for name, topic in topics.items():
+        if problem := why_invalid(name):
+            raise cannot_create(name, topic, problem)
+        if (other := seen.setdefault(unify_collision_characters(name), name)) != name:
+            raise cannot_create(name, topic, f"it collides with {other!r}, because Kafka treats '.' like '_'")
+        limit = MAX_RECORDS_PER_USER_OP - 1 - len(topic.config)
+        if topic.partitions is not None and not 1 <= topic.partitions <= limit:
+            raise cannot_create(name, topic, f"give 1 to {limit:,} partitions, not {topic.partitions}")
+        try:
+            validate_topic_overrides(topic.config, config)
+        except KafkaError as error:
+            raise cannot_create(name, topic, error) from None

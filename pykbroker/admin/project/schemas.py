@@ -1,0 +1,118 @@
+"""Registers the schemas of a start: first in memory, to find mistakes, and then in the cluster."""
+
+import logging
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from typing import Any, NamedTuple, TypeVar
+
+import trio
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable
+from pykbroker.admin.project.ledger import ends_of, ensure_compacted, identity_of, target
+from pykbroker.admin.project.state import SchemaFolder, Warn
+from pykbroker.admin.records.saved_schemas import with_registry
+from pykbroker.admin.records.sending import Batch, send
+from pykbroker.admin.schemas import registry_of
+from pykbroker.config.errors import ConfigError
+from pykbroker.errors import KafkaError
+from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.registry.call import Decision
+from pykbroker.registry.claims import claiming
+from pykbroker.registry.errors import Code, RegistryError
+from pykbroker.registry.state import Registered, State
+from pykbroker.registry.store import Position
+from pykbroker.registry.transfer import files, registration
+from pykbroker.registry.transfer.calls import Call, in_memory, is_outage
+from pykbroker.serde.batches import fitting_batch
+from pykbroker.serde.record import NewRecord
+from pykbroker.text import words
+from pykbroker.text.escaping import one_line
+
+T = TypeVar("T")
+LOG = logging.getLogger("pykbroker.registry")
+
+
+class Schemas(NamedTuple):
+    """A registry for blocking code. `latest` returns a subject's latest version. Both raise RegistryError."""
+
+    call: Call
+    latest: Callable[[str], Registered]
+
+
+class Rehearsal:
+    """An empty registry in memory."""
+
+    def __init__(self) -> None:
+        state = State()
+        self._decisions: list[Decision] = []
+        self.schemas = Schemas(in_memory(state, self._decisions.append), state.by_subject)
+
+    def records(self) -> list[NewRecord] | None:
+        """Returns what it has written, or None if a real registry would also report a hazard to `why`."""
+        if any(decision.hazards for decision in self._decisions):
+            return None
+        return [NewRecord(value, key) for decision in self._decisions for key, value in decision.records]
+
+
+@contextmanager
+def _naming(folder: SchemaFolder, warn: Warn) -> Iterator[Warn]:
+    try:
+        yield lambda warning: warn(f"{folder.origin}: {warning}")
+    except files.FileError as error:
+        raise ConfigError(one_line(f"{folder.origin}: {error}")) from None
+
+
+def read_folder(folder: SchemaFolder, warn: Warn) -> list[files.Entry]:
+    with _naming(folder, warn) as named:
+        return files.read([folder.path], named)
+
+
+def add_folder(folder: SchemaFolder, warn: Warn, schemas: Schemas) -> list[registration.Outcome]:
+    with _naming(folder, warn) as named:
+        return list(registration.register(schemas.call, read_folder(folder, warn), named))
+
+
+async def register(cluster: Cluster, folder: SchemaFolder, warn: Warn, *, is_seeded: bool = False) -> None:
+    outcomes = await with_schemas(cluster, partial(add_folder, folder, warn))
+    new = sum(is_seeded or outcome.is_new for outcome in outcomes)
+    LOG.info("The registry has the %s of %s (%d new)", words.count(len(outcomes), "schema"), folder.path, new)
+
+
+async def seed(cluster: Cluster, records: Sequence[NewRecord], warn: Warn) -> bool:
+    """Gives a registry that has never had a record those of a Rehearsal. Returns whether it has sent them.
+
+    They are one batch, so that neither a crash nor another node can split them.
+    """
+    await ensure_compacted(cluster, SCHEMAS_TOPIC, warn)
+    if [end.offset for end in await ends_of(cluster, SCHEMAS_TOPIC)] != [0]:
+        return False
+    topic, start = await target(cluster, SCHEMAS_TOPIC), Position(await identity_of(cluster, SCHEMAS_TOPIC), 0, 0)
+    limit = min(topic.max_message_bytes, topic.segment_bytes)
+    if len(data := fitting_batch(records, topic.now, limit)) > limit:
+        return False
+    try:
+        await send(cluster, topic, Batch(0, list(range(len(records))), claiming(data, start)))
+    except KafkaError as error:
+        if error.code != ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
+            raise
+        return False  # another node has written first
+    return True
+
+
+async def with_schemas(cluster: Cluster, function: Callable[[Schemas], T]) -> T:
+    """Runs a blocking function. Raises BrokerUnavailable if the registry fails while other nodes may be starting."""
+    registry, has_peers = await registry_of(cluster), bool(cluster.other_brokers)
+
+    def guarded(request: Callable[..., Any], /, *arguments: Any, **query: bool | str) -> Any:
+        try:
+            return request(*arguments, **query)
+        except RegistryError as error:
+            if error.code == Code.STORE_TIMED_OUT or (has_peers and is_outage(error)):
+                raise BrokerUnavailable(str(error)) from error
+            raise
+
+    latest = partial(guarded, trio.from_thread.run, registry.by_subject)
+    return await with_registry(cluster, lambda call: function(Schemas(partial(guarded, call), latest)))

@@ -1,0 +1,53 @@
+"""The checked topics, schemas and records that a cluster starts with. All types can be pickled."""
+
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from pykbroker.project.model import RecordsFile
+    from pykbroker.serde.record import NewRecord
+
+Warn = Callable[[str], None]
+
+
+class StartRecords(NamedTuple):
+    """`digest` identifies the file's content and options.
+
+    `kept` has the records of a small file, with the schema ids of `StartState.registry_records`.
+    """
+
+    file: "RecordsFile"
+    digest: str
+    kept: "list[NewRecord] | None"
+
+
+class StartTopic(NamedTuple):
+    """`origin` is the file or option that has declared the topic. None is the broker's default."""
+
+    origin: str
+    partitions: int | None = None
+    replicas: int | None = None
+    config: Mapping[str, str] = {}
+    records: StartRecords | None = None
+
+
+class SchemaFolder(NamedTuple):
+    origin: str
+    path: Path
+
+
+class StartState(NamedTuple):
+    """`registry_records` is what an empty registry writes for all schemas, or None if only its API can add them.
+
+    `warnings` were reported when the files were checked.
+    """
+
+    topics: dict[str, StartTopic]
+    schemas: SchemaFolder | None = None
+    registry_records: "Sequence[NewRecord] | None" = ()
+    warnings: frozenset[str] = frozenset()
+
+    @property
+    def files(self) -> dict[str, StartRecords]:
+        return {name: topic.records for name, topic in self.topics.items() if topic.records}

@@ -1,0 +1,132 @@
+"""Creates the missing topics in few requests, and reports how the existing ones differ from their declarations."""
+
+from collections.abc import Iterator, Mapping
+from typing import Final, NamedTuple
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
+from pykbroker.admin.project.state import StartTopic, Warn
+from pykbroker.admin.topics import BROKER_DEFAULT, serves_topic
+from pykbroker.config.errors import ConfigError
+from pykbroker.config.quorum import has_other_voters
+from pykbroker.controller.result import MAX_RECORDS_PER_USER_OP
+from pykbroker.errors import KafkaError
+from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
+from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest
+from pykbroker.text import words
+
+_TIMEOUT: Final = 120  # seconds; a slow disk needs long for thousands of logs
+
+
+class Shape(NamedTuple):
+    partitions: int
+    replicas: int
+    config: dict[str, str]
+
+
+class Survey(NamedTuple):
+    """`may_grow`: the controller runs in another node too, so more brokers may be starting."""
+
+    existing: dict[str, Shape]
+    brokers: int
+    default_partitions: int
+    may_grow: bool
+
+
+async def create_missing(cluster: Cluster, topics: Mapping[str, StartTopic], warn: Warn) -> set[str]:
+    """Returns the names of the new topics, when all brokers serve them.
+
+    Raises ConfigError, or KafkaError if a retry may help.
+    """
+    survey = await cluster.brokers.call_any(survey_topics, list(topics))
+    may_grow = survey.may_grow and cluster.controller is None
+    missing: dict[str, Shape] = {}
+    for name, topic in topics.items():
+        replicas = topic.replicas or BROKER_DEFAULT
+        if replicas > survey.brokers and not may_grow:
+            replicas = survey.brokers
+            warn(f"{topic.origin}: no topic gets more than {words.count(replicas, 'replica')}, one for each broker")
+        wanted = Shape(topic.partitions or BROKER_DEFAULT, replicas, dict(topic.config))
+        if name not in survey.existing:
+            missing[name] = wanted
+        elif differences := ", ".join(_differences(survey.existing[name], wanted)):
+            warn(f"{topic.origin}: the topic {name} exists with {differences}, and is left as it is")
+    created = set(missing)
+    for request in _requests(missing, survey.default_partitions):
+        for name, code, message in await cluster.brokers.call_any(request_creations, request):
+            error = KafkaError(ErrorCode(code), message)
+            if code in RETRIABLE or (may_grow and code == ErrorCode.INVALID_REPLICATION_FACTOR):
+                raise KafkaError(error.code, f"cannot create {name!r}: {message}")
+            if code != ErrorCode.TOPIC_ALREADY_EXISTS:
+                raise cannot_create(name, topics[name], error)
+            created.remove(name)
+
+    async def are_served() -> bool | None:
+        return all((await cluster.brokers.call_all(serves_topics, list(topics))).values()) or None
+
+    _ = await cluster.wait(are_served, lambda: "not all brokers know the new topics", _TIMEOUT)
+    return created
+
+
+def cannot_create(name: str, topic: StartTopic, problem: object) -> ConfigError:
+    return ConfigError(f"{topic.origin}: cannot create {name!r}: {problem}")
+
+
+def _differences(existing: Shape, wanted: Shape) -> Iterator[str]:
+    if wanted.partitions not in (BROKER_DEFAULT, existing.partitions):
+        yield f"{words.count(existing.partitions, 'partition')} instead of {wanted.partitions}"
+    if wanted.replicas not in (BROKER_DEFAULT, existing.replicas):
+        yield f"{words.count(existing.replicas, 'replica')} instead of {wanted.replicas}"
+    for name, value in wanted.config.items():
+        if (own := existing.config.get(name)) != value:
+            yield f"the default {name} instead of {value}" if own is None else f"{name}={own} instead of {value}"
+
+
+def _requests(topics: dict[str, Shape], default_partitions: int) -> Iterator[dict[str, Shape]]:
+    """Splits the topics, because the controller limits the metadata records of one request."""
+    request: dict[str, Shape] = {}
+    room = MAX_RECORDS_PER_USER_OP
+    for name, shape in topics.items():
+        records = 1 + len(shape.config) + max(shape.partitions, default_partitions)
+        if records > room and request:
+            yield request
+            request, room = {}, MAX_RECORDS_PER_USER_OP
+        request[name] = shape
+        room -= records
+    if request:
+        yield request
+
+
+@broker_call
+async def survey_topics(local: LocalBroker, names: list[str]) -> Survey:
+    image, config = local.broker.image, local.broker.config
+    existing = {
+        name: Shape(len(topic.partitions), len(topic.partitions[0].replicas), dict(image.configs.topic(name)))
+        for name in names
+        if (topic := image.topics.get(name)) is not None
+    }
+    may_grow = "controller" not in config.process_roles or has_other_voters(config)
+    return Survey(existing, len(image.brokers), config.num_partitions, may_grow)
+
+
+@broker_call(timeout=_TIMEOUT)
+async def request_creations(local: LocalBroker, topics: dict[str, Shape]) -> list[tuple[str, int, str | None]]:
+    """Returns the name, error code and message of each topic that was not created."""
+    request = CreateTopicsRequest(topics=[_creatable(*each) for each in topics.items()], timeout_ms=_TIMEOUT * 1000)
+    results = (await local.client.ask(request)).topics
+    return [(result.name, int(result.error_code), result.error_message) for result in results if result.error_code]
+
+
+def _creatable(name: str, shape: Shape) -> CreatableTopic:
+    partitions, replicas, config = shape
+    configs = [CreatableTopicConfig(name=key, value=value) for key, value in config.items()]
+    return CreatableTopic(name=name, num_partitions=partitions, replication_factor=replicas, configs=configs)
+
+
+@broker_call
+async def serves_topics(local: LocalBroker, names: list[str]) -> bool:
+    for name in reversed(names):  # the last topic is the most likely to be missing
+        if not await serves_topic(local, name):
+            return False
+    return True

@@ -1,0 +1,60 @@
+"""Delays the requests of clients while a starting broker gets its first topics, schemas and records.
+
+The listeners must be open by then, because other brokers replicate through them.
+"""
+
+from collections.abc import Callable
+from typing import Final
+
+import trio
+
+from pykbroker.capture.exchange import read_arrival
+from pykbroker.dispatch.dispatcher import Dispatcher
+from pykbroker.dispatch.responses import Answer, Later
+from pykbroker.dispatch.session import HEADER, Session
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.request import is_broker
+
+# These requests show no state, and clients have short timeouts for them.
+_CONNECTING: Final = frozenset((ApiKey.API_VERSIONS, ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE))
+
+
+class ClientGate:
+    """The dispatcher's interceptor until open() is called."""
+
+    def __init__(self, dispatcher: Dispatcher) -> None:
+        self._dispatcher = dispatcher
+        self._opened = trio.Event()
+
+    def open(self) -> None:
+        self._dispatcher.set_intercept(None)
+        self._opened.set()
+
+    def __call__(self, session: Session, frame: memoryview, received_at: float) -> Answer | Later:
+        arrival = read_arrival(session, frame, received_at)  # None if the session will reject the frame
+        is_client = arrival is not None and not is_broker(session.principal, arrival.client_id)
+        if is_client and HEADER.unpack_from(frame)[0] not in _CONNECTING:
+            return _Delayed(self._opened, lambda: session.begin(frame, self._dispatcher.broker.clock.monotonic()))
+        session.is_intercepted = True
+        try:
+            return session.begin(frame, received_at)
+        finally:
+            session.is_intercepted = False
+
+
+class _Delayed:
+    keeps_frame = True
+    throttle_time = 0.0
+
+    def __init__(self, opened: trio.Event, begin: Callable[[], Answer | Later]) -> None:
+        self._opened = opened
+        self._begin = begin
+
+    async def finish(self) -> Answer:
+        await self._opened.wait()
+        response = self._begin()
+        if response is None or isinstance(response, (bytearray, tuple)):
+            return response
+        answer = await response.finish()
+        self.throttle_time = response.throttle_time
+        return answer

@@ -2,17 +2,29 @@
 
 import time
 from collections.abc import Collection
+from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.records.found import UNCUT, Content, FoundRecord, cut_record
+from pykbroker.admin.records.scanner import RecordFilter
 from pykbroker.admin.records.search import MAX_STEP_WORK, Search, Step, step
 from pykbroker.admin.schemas import find_version, has_registry, registry_of
 from pykbroker.pending import in_thread
 from pykbroker.schemas.base import Schema, SchemaError
 from pykbroker.serde.decoding import Decoded, decode
 from pykbroker.serde.field_filter import FieldFilter
-from pykbroker.serde.framing import KEY_HEADER, VALUE_HEADER, Headers, SchemaKey, frame_of, has_schema, schema_keys
+from pykbroker.serde.framing import (
+    AVRO_CONTAINER,
+    KEY_HEADER,
+    VALUE_HEADER,
+    Headers,
+    SchemaKey,
+    frame_of,
+    framed,
+    has_schema,
+    schema_keys,
+)
 from pykbroker.serde.schema_cache import NO_REGISTRY
 from pykbroker.serde.schema_file import parse_given
 
@@ -96,16 +108,34 @@ async def with_decoded(cluster: Cluster, topic: str, records: list[FoundRecord],
 
 
 async def filtered_step(cluster: Cluster, search: Search, where: str, given: Given) -> Step:
-    """Runs one search step. If the field filter `where` is not empty, returns only the records that match it."""
-    if not where.strip():
-        return await step(cluster, search)
-    field_filter = FieldFilter(where)
+    """Runs one search step, which also finds the text in decoded keys and values. `where` is a field filter."""
+    field_filter = FieldFilter(where) if where.strip() else None
+    text_filter = RecordFilter(None, search.text)
+    if search.text:
+        search = search._replace(schema_signs=await _schema_signs(cluster, given))
+
+    def stores_text(record: FoundRecord) -> bool:
+        return not search.text or text_filter.finds_text(*_parts(record))
+
+    if field_filter is None:
+        result = await step(cluster, search)
+        if not search.text or await in_thread(lambda: all(map(stores_text, result.records))):
+            return result
     limit = max(search.limit, MAX_FILTERED_RECORDS * search.work // MAX_STEP_WORK)
     result = await step(cluster, search._replace(limit=limit, cut=UNCUT))
     known = await _schemas_of(cluster, search.topic, result.records)
 
+    def shown_text(record: FoundRecord, *, is_key: bool) -> bytes | None:
+        shown = _shown(record, known, given.key if is_key else given.value, inf, is_key=is_key)
+        return shown.avro.encode() if shown and shown.avro else None
+
+    def shows_text(record: FoundRecord) -> bool:
+        return text_filter.finds_text(shown_text(record, is_key=True), shown_text(record, is_key=False), ())
+
     def is_match(record: FoundRecord) -> bool:
-        return field_filter.accepts(
+        if not (stores_text(record) or shows_text(record)):
+            return False
+        return field_filter is None or field_filter.accepts(
             *_parts(record),
             lambda is_key: _decode(record, known, given.key if is_key else given.value, is_key=is_key, is_typed=True),
         )
@@ -120,9 +150,30 @@ async def filtered_step(cluster: Cluster, search: Search, where: str, given: Giv
                 return _ending_before(result.records[count:], result, search)._replace(records=matches)
         return result._replace(records=matches)
 
+    if field_filter is None:
+        return await in_thread(select)
     return await in_thread(
         lambda: select()._replace(notices=result.notices + field_filter.notices(), resolved=field_filter.resolved())
     )
+
+
+async def _schema_signs(cluster: Cluster, given: Given) -> tuple[bytes, ...]:
+    """Returns the byte strings that mark a record with a schema. A text search does not decode other records."""
+    if given != Given():
+        return (b"",)  # A given schema applies to every record.
+    if not await has_registry(cluster):
+        return (AVRO_CONTAINER,)
+
+    def id_prefixes(state: "State") -> set[bytes]:
+        subjects = state.subject_names()
+        # Without its last byte, one frame stands for 256 ids.
+        return {framed(stored.id, b"")[:-1] for name in subjects for stored in state.newest_first(name, deleted=True)}
+
+    try:
+        prefixes = await (await registry_of(cluster)).read(id_prefixes)
+    except ValueError:  # The records then stay encoded, and each of them reports the registry's problem.
+        return (AVRO_CONTAINER,)
+    return AVRO_CONTAINER, KEY_HEADER.encode(), VALUE_HEADER.encode(), *prefixes
 
 
 def _ending_before(rest: list[FoundRecord], result: Step, search: Search) -> Step:

@@ -3,7 +3,7 @@
 import json
 import re
 from bisect import bisect_left
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
 from typing import NamedTuple
 
@@ -12,6 +12,8 @@ from pykbroker.record.batch import CURRENT_MAGIC, HEADER_SIZE, MAGIC_OFFSET, Bat
 from pykbroker.record.compression import decompress
 from pykbroker.record.reader import Record, iterate_payload, iterate_records
 from pykbroker.record.varints import read_varint
+from pykbroker.serde.framing import Headers
+from pykbroker.serde.record import name_bytes
 
 # The unit of work is the time that searching one byte takes.
 _BATCH_WORK, _RECORD_WORK, _DECODING_WORK = 1000, 200, 2000
@@ -20,9 +22,13 @@ _MAX_DECODED_RECORDS = 2000  # per piece of the log
 
 
 class RecordFilter:
-    """Matches records by their whole `key`, and by `text` in the key, the value or a header, ignoring case."""
+    """Matches records by their whole `key`, and by `text` in the key, the value or a header, ignoring case.
 
-    def __init__(self, key: bytes | None, text: str) -> None:
+    A record that contains one of `schema_signs` need not contain the text, because the caller decodes and checks it.
+    """
+
+    def __init__(self, key: bytes | None, text: str, schema_signs: Sequence[bytes] = ()) -> None:
+        self._schema_signs = schema_signs
         self._key = key
         self._stored_key = bytearray()
         if key is not None:
@@ -44,10 +50,15 @@ class RecordFilter:
     def matches(self, record: Record) -> bool:
         if self._key is not None and record.key != self._key:
             return False
-        headers = (part for name, value in record.headers for part in (name.encode(), value))
-        return not self._text or any(part and self._has_text(part) for part in (record.key, record.value, *headers))
+        return not self._text or self.finds_text(record.key, record.value, record.headers)
+
+    def finds_text(self, key: bytes | None, value: bytes | None, headers: Headers) -> bool:
+        parts = (part for name, content in headers for part in (name_bytes(name), content))
+        return any(part and self._has_text(part) for part in (key, value, *parts))
 
     def _has_text(self, data: bytes) -> bool:
+        if any(map(data.__contains__, self._schema_signs)):
+            return True
         lowered = data.lower()
         if len(self._spellings) > 1 and self._in_all_spellings not in lowered:
             return False

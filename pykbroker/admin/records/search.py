@@ -27,7 +27,7 @@ class NoSuchTopic(LookupError):
 
 
 class Search(NamedTuple):
-    """The arguments of one step. `at` has the arguments of position.parse()."""
+    """The arguments of one step. `at` has the arguments of position.parse(). For `schema_signs`, see RecordFilter."""
 
     topic: str
     partition: int | None = None
@@ -40,6 +40,7 @@ class Search(NamedTuple):
     limit: int = 50
     cut: int = UNCUT
     work: int = MAX_STEP_WORK
+    schema_signs: tuple[bytes, ...] = ()
 
 
 class Bounds(NamedTuple):
@@ -225,7 +226,7 @@ class _Cursor:
 
 
 async def _merge_partitions(cursors: dict[int, _Cursor], search: Search, turn: Turn) -> list[Mark]:
-    sign, record_filter = 1 if search.oldest_first else -1, RecordFilter(search.key, search.text)
+    sign, record_filter = 1 if search.oldest_first else -1, RecordFilter(search.key, search.text, search.schema_signs)
     queue: list[tuple[int, int]] = []
 
     async def enqueue(number: int) -> None:

@@ -73,6 +73,7 @@ async def find_records(
     """Runs one step of a search for records, newest first. It changes nothing.
 
     `key` must be the whole key. `text` may appear in the key, the value or a header, in upper or lower case.
+    It is also found in the JSON of a key or value that has a schema.
     `where` filters by the fields of the decoded value, as in `customer.id = 7 and price > 10`.
     The search covers each partition from `low` to before `high`. Without `low` it starts `at` an offset, -10, 5m,
     14:00 or a date, in the zone `utc_offset` seconds east of UTC. For a zone with daylight saving time,

@@ -41,12 +41,15 @@ class TopicStats:
 
 
 class Flow:
-    """Traffic between one client and one topic. A consumer's `records` stays 0, as fetched bytes are not parsed."""
+    """Traffic between one client and one topic. A consumer's `records` stays 0, as fetched bytes are not parsed.
 
-    __slots__ = ("bytes", "records", "requests")
+    `error` is the error code of a producer's latest batch.
+    """
+
+    __slots__ = ("bytes", "error", "records", "requests")
 
     def __init__(self) -> None:
-        self.records = self.bytes = self.requests = 0
+        self.records = self.bytes = self.requests = self.error = 0
 
 
 class Flows(OrderedDict[tuple[str, str], Flow]):
@@ -62,6 +65,12 @@ class Flows(OrderedDict[tuple[str, str], Flow]):
         flow.records += records
         flow.bytes += size
         flow.requests += 1
+        flow.error = 0
+
+    def count_rejection(self, client_id: str | None, topic: str, code: int) -> None:
+        flow = self._open(client_id or "", topic)
+        flow.requests += 1
+        flow.error = int(code)
 
     def _open(self, client_id: str, topic: str) -> Flow:
         flow = self.setdefault((client_id[:MAX_NAME_LENGTH], topic), Flow())

@@ -67,6 +67,9 @@ class Fail(Rule):
     async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
         is_for_whole, places = self._is_for_whole(exchange, request), self._places(exchange)
         exchange.failed.append(self.match.place)
+        if exchange.key == ApiKey.PRODUCE and (writers := exchange.broker.replicas.stats.writers) is not None:
+            for topic in {place.topic for place in places if place.topic}:
+                writers.count_rejection(exchange.client_id, topic, self._code)
         response = await self.take_effect(request, serve) if self.is_after else None
         if is_for_whole:
             return self._rejection(exchange, request)

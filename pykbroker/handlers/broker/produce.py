@@ -54,7 +54,7 @@ from pykbroker.replica.produce_checks import (
 )
 from pykbroker.replica.topic_stats import Flows
 from pykbroker.replica.transaction.produce import NotAdmitted, TransactionalProduce
-from pykbroker.request import RequestContext
+from pykbroker.request import NODE, RequestContext
 from pykbroker.services import Services
 
 FAST: Final = True
@@ -417,6 +417,17 @@ class Produce:
         )
         note_rejection(rejected)
 
+    def _count_rejected_writes(self) -> None:
+        replicas = self.broker.replicas
+        if (writers := replicas.stats.writers) is None or self.ctx.principal == NODE:
+            return
+        for topic, entries in self.topics[:MANY]:
+            # One partition stands for the topic, so that a large request costs no more.
+            if entries and (code := entries[-1][1]):
+                name = replicas.name_of(topic) if isinstance(topic, Uuid) else topic
+                if name is not None and replicas.knows(name, 0):
+                    writers.count_rejection(self.ctx.client_id, name, code)
+
     def _add_leader_hint(self, name: str, index: int, code: int, where: Where) -> None:
         if code == ErrorCode.NOT_LEADER_OR_FOLLOWER and self.ctx.api_version >= LEADERS_FROM:
             leader = LeaderIdAndEpoch(*self.broker.replicas.leader_of(name, index))
@@ -430,6 +441,7 @@ class Produce:
         """Returns the response after all appends, or a coroutine if it must wait. Raises as finish() does."""
         if self.later or self.unflushed:
             return self.finish()
+        self._count_rejected_writes()
         if self.request.acks == 0:
             self.close_if_failed()
             return None
@@ -444,6 +456,7 @@ class Produce:
             await self._append_later(name, partition, records, where, progress)
         if self.unflushed:
             await self._wait_for_disk(self.unflushed)
+        self._count_rejected_writes()
         if self.request.acks == 0:
             self.close_if_failed()
             return None

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.metadata.topic_names import is_internal
+from pykbroker.protocol.message_classes import error_of
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.picture import Picture, Rates
 from pykbroker.web.api.flow.sampling import Flow
@@ -20,12 +21,14 @@ _MAX_BARS = 24
 class FlowClient(NamedTuple):
     """A client. `name`: its client id. `topics`: records per second, for the topics that are shown.
     `rules`: the rules with open warnings or errors about it. A consumer's rates are estimated from bytes.
+    `error`: the latest error of a producer whose recent writes to a topic were all rejected.
     """
 
     name: str
     rate: float
     topics: dict[str, float]
     rules: list[str]
+    error: str | None = None
 
 
 class FlowTopic(NamedTuple):
@@ -119,9 +122,13 @@ class _Choice:
         for trouble in self._picture.troubles:
             if trouble.group is None and (trouble.topic is None or trouble.client in rates.get(trouble.topic, ())):
                 rules.setdefault(trouble.client, set()).add(trouble.rule)
-        for name in self._best(kind, {name: _rank(name in rules, rate, True) for name, rate in totals.items()}):
+        rejected = self._picture.rejected.items() if kind == "writers" else ()
+        errors = {name: error_of(code).name for (name, topic), code in rejected if not rates.get(topic, {}).get(name)}
+        ranks = {name: _rank(name in rules or name in errors, rate, True) for name, rate in totals.items()}
+        for name in self._best(kind, ranks):
             own = {topic: rates[topic][name] for topic in sorted(topics) if name in rates.get(topic, ())}
-            getattr(self.result, kind).append(FlowClient(name, totals[name], own, sorted(rules.get(name, ()))))
+            card = FlowClient(name, totals[name], own, sorted(rules.get(name, ())), errors.get(name))
+            getattr(self.result, kind).append(card)
 
 
 class _Latest:

@@ -80,6 +80,7 @@ class Picture:
     """The sampled state of the cluster. Its dicts may change whenever the caller awaits.
 
     `readers` are groups, and `lone_readers` are consumers without a group.
+    `rejected` has the latest error code by client id and topic, until a write succeeds.
     """
 
     def __init__(self) -> None:
@@ -88,6 +89,7 @@ class Picture:
         self.writers: Rates = {}
         self.readers: Rates = {}
         self.lone_readers: Rates = {}
+        self.rejected: dict[tuple[str, str], int] = {}
         self.troubles: list[Trouble] = []
         self.now = 0.0
         self._topic_reports: _Reports[TopicState] = _Reports()
@@ -114,6 +116,16 @@ class Picture:
         yield from self._fetched.update((entry for part in parts for entry in part.fetched), self._samples)
         yield from self._attribute_fetches(now)
         self.writers, self.now = self._written.rates, now
+        self._update_rejected(parts)
+
+    def _update_rejected(self, parts: list[Changes]) -> None:
+        errors = self.rejected | {(client, topic): code for part in parts for client, topic, code in part.rejected}
+        accepted = {(client, topic) for part in parts for client, topic, records in part.written if records}
+        self.rejected = {
+            (client, topic): code
+            for (client, topic), code in errors.items()
+            if (client, topic) not in accepted and client in self.writers.get(topic, ())
+        }
 
     def _take(self, broker: int, parts: list[Changes]) -> Steps:
         if not parts or parts[0].is_first:

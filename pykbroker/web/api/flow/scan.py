@@ -40,6 +40,7 @@ class Trouble(NamedTuple):
 class Changes(NamedTuple):
     """A broker's changes since the last sample. None marks a deleted topic or group.
     `is_first`: this starts a full snapshot, which replaces earlier responses.
+    `rejected`: the client id, topic and error code of each entry in `written` whose latest batch has failed.
     """
 
     token: str
@@ -51,6 +52,7 @@ class Changes(NamedTuple):
     written: list[Moved]
     fetched: list[Moved]
     troubles: list[Trouble]
+    rejected: tuple[tuple[str, str, int], ...] = ()
 
 
 class _Table(Generic[T]):
@@ -80,15 +82,17 @@ class _Table(Generic[T]):
 class _Clients:
     def __init__(self, amount_of: Callable[[Flow], int]) -> None:
         self.unsent: list[Moved] = []
+        self.errors: dict[tuple[str, str], int] = {}
         self._amount_of = amount_of
         self._known: dict[tuple[str, str], tuple[int, int]] | None = None
 
     def scan(self, flows: Mapping[tuple[str, str], Flow]) -> Steps:
-        before, self._known = self._known, {}
+        before, self._known, self.errors = self._known, {}, {}
         for key, flow in list(flows.items()):
             counts = self._known[key] = self._amount_of(flow), flow.requests
             if before is not None and counts != (old := before.get(key, (0, 0))):
                 self.unsent.append((*key, max(counts[0] - old[0], 0)))
+                self.errors[key] = flow.error
             yield
 
     def take(self) -> list[Moved]:
@@ -123,10 +127,12 @@ class _Scan:
             self._forget()
         self._token = token_hex(8)
         cost = 0.0 if self._has_more else await self._scan()
-        taken = self._topics.take(), self._groups.take(), self._written.take(), self._fetched.take()
+        written, errors = self._written.take(), self._written.errors
+        taken = self._topics.take(), self._groups.take(), written, self._fetched.take()
+        rejected = tuple((client, topic, code) for client, topic, _ in written if (code := errors.get((client, topic))))
         events = [] if self._has_more else self._broker.why.open_events()
         troubles = [Trouble(e.rule, e.group, e.topic, e.client) for e in events if e.id and e.level != "info"]
-        return Changes(self._token, is_first, self._has_more, cost, *taken, troubles)
+        return Changes(self._token, is_first, self._has_more, cost, *taken, troubles, rejected)
 
     async def _scan(self) -> float:
         shares: dict[str, Group] = {}

@@ -83,10 +83,10 @@ function spoken(verb, topics) {
   return named.length > 0 && h("p.spoken.dim", `${verb} ${named.join(", ")}`);
 }
 
-function writerCard({ name, rate: flows, topics, rules }) {
-  return card(`writers ${name}`, rules.length,
-    row(clientLink(name), dim(flows ? rate(flows) : "quiet")),
-    rules.length > 0 && h("p.red", ruleWords(rules)),
+function writerCard({ name, rate: flows, topics, rules, error }) {
+  return card(`writers ${name}`, rules.length || error,
+    row(clientLink(name), error && !flows ? h("span.red", "rejected") : dim(flows ? rate(flows) : "quiet")),
+    (rules.length > 0 || error) && h("p.red", ruleWords(rules.length ? rules : [error.toLowerCase()])),
     spoken("writes to", topics));
 }
 

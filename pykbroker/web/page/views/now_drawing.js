@@ -28,7 +28,7 @@ export function linksOf(flow) {
   const absent = new Set(flow.topics.filter((topic) => !topic.exists).map((topic) => topic.name));
   const link = (kind, who, [topic, flows]) => {
     const ends = [`topics ${topic}`, `${kind} ${who.name}`];
-    const isBad = who.is_troubled || who.rules.length > 0 || absent.has(topic);
+    const isBad = who.is_troubled || Boolean(who.error) || who.rules.length > 0 || absent.has(topic);
     return { ends: kind === "writers" ? ends.reverse() : ends, flows, isBad };
   };
   return ["writers", "groups", "readers", "askers"].flatMap((kind) =>

@@ -96,6 +96,12 @@ def test_a_new_service_replays_all_orders(page, demo):
     expect(page.get_by_role("link", name="analytics-1").first).to_be_visible()
 
 
+def test_products_have_a_schema_and_are_found_by_their_enum(page, demo):
+    page.goto(f"{demo.url}/#topic?name=products&text=food")
+    expect(page.locator("td.records-key")).to_have_text(["honey", "tea"])
+    expect(page.get_by_role("link", name="products-value")).to_be_visible()
+
+
 def test_only_billing_deduplicates_an_order_that_is_sent_twice(demo):
     answer = demo.type("twice")
     assert "billing got it twice and acted once" in answer

@@ -1,4 +1,4 @@
-"""Creates, deletes and describes topics."""
+"""Creates, alters, deletes and describes topics."""
 
 from collections.abc import Awaitable, Callable
 from itertools import count
@@ -11,6 +11,7 @@ from pykbroker.admin.records.remote_partitions import remote_offsets
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC, is_internal
 from pykbroker.pending import in_turns
+from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest
 from pykbroker.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicState
@@ -90,12 +91,16 @@ async def ensure_topic(
     if abs(partitions) >= 2**31 or abs(replicas) >= 2**15:
         raise ValueError("no topic can have that many partitions or replicas")
     is_new = await cluster.brokers.call_any(request_creation, name, partitions, replicas, settings, may_exist)
-
-    async def is_served() -> bool | None:
-        return all((await cluster.brokers.call_all(serves_topic, name)).values()) or None
-
-    _ = await cluster.wait(is_served, lambda: f"not all brokers know the topic {name}", TIMEOUT)
+    await _wait_until_served(cluster, name)
     return is_new
+
+
+async def _wait_until_served(cluster: Cluster, name: str, partitions: int = 1) -> None:
+    async def is_served() -> bool | None:
+        return all((await cluster.brokers.call_all(serves_topic, name, partitions)).values()) or None
+
+    what = "the topic" if partitions == 1 else "the new partitions of"
+    _ = await cluster.wait(is_served, lambda: f"not all brokers know {what} {name}", TIMEOUT)
 
 
 @broker_call
@@ -111,13 +116,51 @@ async def request_creation(
 
 
 @broker_call
-async def serves_topic(local: LocalBroker, name: str) -> bool:
-    """Returns whether this broker knows the topic, and leads the partitions that it should."""
+async def serves_topic(local: LocalBroker, name: str, partitions: int = 1) -> bool:
+    """Returns whether this broker knows at least `partitions` partitions, and leads those that it should."""
     broker = local.broker
-    if (topic := broker.image.topics.get(name)) is None:
+    if (topic := broker.image.topics.get(name)) is None or len(topic.partitions) < partitions:
         return False
     led = {number for number, _ in led_logs(broker, name)}
     return all(number in led for number, partition in topic.partitions.items() if partition.leader == broker.node_id)
+
+
+async def add_partitions(cluster: Cluster, name: str, total: int) -> None:
+    """Raises the partition count to `total`, and waits until the brokers serve all partitions. Raises KafkaError."""
+    if abs(total) >= 2**31:
+        raise ValueError("no topic can have that many partitions")
+    await cluster.brokers.call_any(request_partitions, name, total)
+    await _wait_until_served(cluster, name, total)
+
+
+@broker_call
+async def request_partitions(local: LocalBroker, name: str, total: int) -> None:
+    from pykbroker.protocol.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsTopic
+
+    request = CreatePartitionsRequest([CreatePartitionsTopic(name, total, None)], TIMEOUT * 1000)
+    [result] = (await local.client.ask(request)).results
+    if result.error_code:
+        raise KafkaError(ErrorCode(result.error_code), result.error_message)
+
+
+async def alter_configs(cluster: Cluster, name: str, changes: dict[str, str | None]) -> None:
+    """Applies all changes to a topic's configs, or none. The value None restores a default. Raises KafkaError."""
+    await cluster.brokers.call_any(request_configs, name, changes)
+    await cluster.spread()
+
+
+@broker_call
+async def request_configs(local: LocalBroker, name: str, changes: dict[str, str | None]) -> None:
+    from pykbroker.protocol.messages import incremental_alter_configs as messages
+
+    configs = [
+        messages.AlterableConfig(key, AlterConfigOp.DELETE if value is None else AlterConfigOp.SET, value)
+        for key, value in changes.items()
+    ]
+    resource = messages.AlterConfigsResource(ConfigResourceType.TOPIC, name, configs)
+    [result] = (await local.client.ask(messages.IncrementalAlterConfigsRequest([resource]))).responses
+    if result.error_code:
+        raise KafkaError(ErrorCode(result.error_code), result.error_message)
 
 
 @operation

@@ -42,7 +42,7 @@ def _greet(stage: Stage, *, opens_browser: bool) -> None:
         "",
         "The shop writes orders into the topic orders. Billing, inventory and shipping each read all of them, at their "
         "own pace. Unlike a queue such as RabbitMQ's, a topic keeps what was read, for any number of readers, and each "
-        "of its partitions keeps its order.",
+        "of its partitions keeps its order. The topic products has the price list, with an Avro schema.",
         "",
         f"  Page     {stage.cluster.page}",
         f"  Brokers  {stage.servers}",

@@ -19,6 +19,19 @@ from pykbroker.serde.record import NewRecord
 Order = dict[str, Any]
 CUSTOMERS = ("ada", "ben", "chen", "dana", "emil", "farah", "gus", "hana", "ivo", "june", "kofi", "lena")
 PRICES = {"tea": 6, "mug": 9, "honey": 7, "teapot": 24, "kettle": 39}
+PRODUCT_SCHEMA = {
+    "type": "record",
+    "name": "Product",
+    "fields": [
+        {"name": "item", "type": "string"},
+        {"name": "price", "type": "int"},
+        {"name": "aisle", "type": {"type": "enum", "name": "Aisle", "symbols": ["FOOD", "KITCHEN"]}},
+    ],
+}
+PRODUCTS = [
+    {"item": item, "price": price, "aisle": "FOOD" if item in ("tea", "honey") else "KITCHEN"}
+    for item, price in PRICES.items()
+]
 SETTINGS = {
     "acks": "all",  # a write is acknowledged only when all in-sync replicas have it, so one crash loses nothing
     "heartbeat.interval.ms": "1000",

@@ -1,5 +1,6 @@
 """Holds the demo's running programs, and queries the cluster with an admin client."""
 
+import json
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -16,7 +17,7 @@ from pykbroker.ids import TopicPartition
 from pykbroker.serde.record import Record
 from pykbroker.state.model import Partition
 
-ORDERS = "orders"
+ORDERS, PRODUCTS = "orders", "products"
 P = TypeVar("P", bound=Program)
 _LOOK_INTERVAL = 0.2  # seconds
 _SHUTDOWN_TIMEOUT = 3.0
@@ -36,7 +37,15 @@ class Stage:
         self.run(Service(self.servers, "inventory", ORDERS))
         # Shipping is slow, so that the user can watch it catch up.
         self.run(Service(self.servers, "shipping", ORDERS, effort=0.04))
+        self._write_products()
         self.wait("the first orders", lambda: all(service.total for service in self.services()))
+
+    def _write_products(self) -> None:
+        subject = f"{PRODUCTS}-value"
+        self.create_topic(PRODUCTS, settings={"cleanup.policy": "compact"})
+        self.cluster.ask("/schemas/register", {"name": subject, "content": json.dumps(shop.PRODUCT_SCHEMA)})
+        file = {"name": "products.json", "content": json.dumps(shop.PRODUCTS)}
+        self.cluster.ask("/records/produce_file", {"topic": PRODUCTS, "key": "item", "schema": subject, **file})
 
     def close(self) -> None:
         for program in self.programs.values():

@@ -136,6 +136,22 @@ def test_records_are_written_and_read_at_any_node(nodes):
     assert "does not lead partition 0" in nodes[3].ask("/api/records/save", {"topic": "orders"})[1]["message"]
 
 
+def test_a_topic_is_altered_and_emptied_at_any_node(nodes):
+    def offsets():
+        return nodes[2].call("describe_topic", topic="chores")["offsets"]
+
+    nodes[2].call("topics/create", name="chores", partitions=3, replicas=1, configs={"cleanup.policy": "compact"})
+    nodes[2].call("topics/add_partitions", name="chores", total=4)
+    for number in range(4):
+        nodes[2].call("records/produce", topic="chores", key="k", value="v", partition=number)
+    assert "compact,delete" in nodes[2].ask("/api/topics/empty", {"name": "chores"})[1]["message"]
+    assert offsets() == {number: [0, 1] for number in "0123"}
+    nodes[2].call("topics/configure", name="chores", configs={"cleanup.policy": None})
+    eventually(lambda: not any(node.call("describe_topic", topic="chores")["settings"] for node in nodes.values()))
+    nodes[2].call("topics/empty", name="chores")
+    assert offsets() == {number: [1, 1] for number in "0123"}
+
+
 def raw(node, path):
     with node.connect() as connection:
         connection.request("GET", path, headers=TOKEN)

@@ -4,12 +4,12 @@ scanner   decodes the matching records of a piece of a log; sans-I/O
 reader    reads one partition piece by piece, and knows the outcome of each record's transaction
 found     a record as a search returns it
 search    one bounded step of a search through all partitions, by timestamp
-decoded   decodes the records of a search with the registry's schemas, and filters them by field
+decoded   decodes the records of a search with the registry's schemas, and filters them by text and field
 read      whole topics in order of arrival: records and the waits for records
 sending   encodes batches and sends them to the leaders
 write     produce and fill
-saved_schemas      the schemas of saved and loaded records
-transfer  save, load, copy and clear
+emptying  deletes all records of one topic
+transfer  save, load, copy and clear; saved_schemas moves the schemas of saved records
 
 remote_log reads a partition through Kafka's protocol. remote_partitions gets offsets from separate nodes.
 schemas_topic has the broker calls of the schema registry.

@@ -11,13 +11,12 @@ import trio
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.topics import BROKER_DEFAULT, TIMEOUT, PartitionChoices, ensure_topic, serves_topic
+from pykbroker.admin.topics import BROKER_DEFAULT, PartitionChoices, add_partitions, ensure_topic
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import why_invalid
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
-from pykbroker.protocol.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsTopic
 from pykbroker.record.reader import iterate_records
 from pykbroker.shake.mishaps.arrival_order import ArrivalOrder, log_ends
 from pykbroker.shake.mishaps.delivery import DeliveryMishap
@@ -155,7 +154,7 @@ class MorePartitions(DeliveryMishap):
                 return None
             if self.topic is None:
                 if 0 < len(log_ends(self.kit, name)) < PARTITIONS:
-                    await _grow(self.kit, name)
+                    await add_partitions(self.kit, name, PARTITIONS)
                 self._of_test = name
                 self._reach(None, name)
             return PARTITIONS
@@ -234,17 +233,3 @@ def _uncounted(kit: LocalCluster) -> list[str]:
         name for name in {**at_start, **choices.uncounted} if not at_start.get(name) and name not in choices.counted
     )
     return [name for name in names if name in used or _is_empty(kit, name)]
-
-
-async def _grow(kit: LocalCluster, name: str) -> None:
-    request = CreatePartitionsRequest([CreatePartitionsTopic(name, PARTITIONS, None)], TIMEOUT * 1000)
-    [result] = (await next(iter(kit.nodes.serving())).client.ask(request)).results
-    if result.error_code:
-        raise KafkaError(result.error_code, result.error_message)
-
-    async def is_served() -> bool | None:
-        are_served = (await kit.brokers.call_all(serves_topic, name)).values()
-        images = (node.broker.image.topics.get(name) for node in kit.nodes.serving())
-        return (all(are_served) and all(image and len(image.partitions) == PARTITIONS for image in images)) or None
-
-    _ = await kit.wait(is_served, lambda: f"not all brokers know the new partitions of {name}", TIMEOUT)

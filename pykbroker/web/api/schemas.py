@@ -1,6 +1,6 @@
-"""The endpoints of the Schemas view. They only read, so they never create the topic _schemas."""
+"""The endpoints of the Schemas view. Those that only read never create the topic _schemas."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from itertools import groupby
 from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
@@ -10,6 +10,8 @@ from pykbroker.admin.schemas import registry_of
 from pykbroker.admin.topics import topic_id
 from pykbroker.pending import in_thread
 from pykbroker.schemas.difference import difference, lines_of
+from pykbroker.serde.schema_cache import Reference
+from pykbroker.serde.schema_file import read_schema_file
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.listing import Listing, page_of
 from pykbroker.web.api.topics.subjects import topic_of
@@ -57,7 +59,7 @@ class SchemaVersion(NamedTuple):
 class SubjectDetail(NamedTuple):
     """`versions` is one page of all `total` versions, newest first. An unknown `shown` or `other` is null.
 
-    `topic` is the existing topic that the subject is named after, or null.
+    `topic` is the existing topic that the subject is named after, or null. `is_deleted`: all versions are deleted.
     """
 
     compatibility: str
@@ -66,6 +68,16 @@ class SubjectDetail(NamedTuple):
     shown: SchemaVersion | None
     other: SchemaVersion | None
     topic: str | None
+    is_deleted: bool
+
+
+class Registration(NamedTuple):
+    """`is_new` is false if the subject had the schema already. `warnings` are about the file and changed meanings."""
+
+    id: int
+    version: int
+    is_new: bool
+    warnings: list[str]
 
 
 class LineRun(NamedTuple):
@@ -116,8 +128,8 @@ async def describe_subject(
         if not (versions := list(state.newest_first(name, deleted=True))):
             return None
         listed = [_described(stored) for stored in versions[page]]
-        topic = topic_of(state, versions[0])
-        return SubjectDetail(_level(state, name), len(versions), listed, chosen(version), chosen(other), topic)
+        level, topic, is_deleted = _level(state, name), topic_of(state, versions[0]), state.latest(name) is None
+        return SubjectDetail(level, len(versions), listed, chosen(version), chosen(other), topic, is_deleted)
 
     subject = await _read(cluster, detail)
     if subject and subject.topic and await cluster.brokers.call_any(topic_id, subject.topic) is None:
@@ -147,6 +159,48 @@ async def compare_versions(cluster: Cluster, name: str, old: int, new: int) -> S
         return SchemaDifference([LineRun(sign, [line.text for line in lines]) for sign, lines in runs], check())
 
     return await in_thread(compare)
+
+
+@endpoint("POST", "/api/schemas/register")
+async def register_version(
+    cluster: Cluster,
+    name: str,
+    content: bytes,
+    file_name: str = "",
+    schema_type: str | None = None,
+    references: Sequence[Reference] = (),
+) -> Registration:
+    """Registers a schema file in any encoding under the subject `name`, if its compatibility level allows that.
+
+    `schema_type` is AVRO, JSON or PROTOBUF. If it is null, it is inferred from `file_name` and the content.
+    """
+    registry, path = await registry_of(cluster), _subject_path(name)
+    warnings: list[str] = []
+    file = await in_thread(lambda: read_schema_file(content, warnings.append, file_name, schema_type))
+    previous = await registry.read(lambda state: state.latest(name))
+    stored = await registry.call("POST", f"{path}/versions", file.request(references))
+    is_new = previous is None or stored["version"] > previous.version
+    if previous and is_new:
+        warnings += (await compare_versions(cluster, name, previous.version, stored["version"])).hazards
+    return Registration(stored["id"], stored["version"], is_new, warnings)
+
+
+@endpoint("POST", "/api/schemas/delete")
+async def delete_versions(cluster: Cluster, name: str, version: int | None = None, permanent: bool = False) -> None:
+    """Softly deletes a version of a subject, or all versions for null. Their records stay readable.
+
+    `permanent` removes versions that are softly deleted already, so that their ids may no longer decode records.
+    """
+    registry, path = await registry_of(cluster), _subject_path(name)
+    await registry.call("DELETE", path if version is None else f"{path}/versions/{version}", permanent=permanent)
+
+
+def _subject_path(name: str) -> str:
+    from pykbroker.registry.rest import path_of
+
+    if not name:
+        raise ValueError("The subject has no name. The values of the topic orders use the subject orders-value")
+    return path_of("subjects", name)
 
 
 def _hazard_check(state: "State", before: "Version", after: "Version") -> Callable[[], list[str]]:

@@ -3,7 +3,7 @@
 import { keepToken, post } from "./lib/api.js";
 import { h, show } from "./lib/dom.js";
 import { count } from "./lib/format.js";
-import { button, href, toast } from "./lib/parts.js";
+import { button, copyText, href } from "./lib/parts.js";
 import { getEvents, isProblem } from "./lib/sentences.js";
 
 const TABS = {
@@ -94,11 +94,7 @@ function tokenForm(view) {
     h("button.main", "Open"));
 }
 
-async function copy() {
-  // The clipboard API is unavailable over plain HTTP from another machine.
-  await navigator.clipboard?.writeText(servers);
-  toast(navigator.clipboard ? `Copied ${servers}` : servers);
-}
+const copy = () => copyText(servers, servers);
 
 function find(event) {
   event.preventDefault();

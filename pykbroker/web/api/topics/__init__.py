@@ -2,6 +2,6 @@
 
 listing     lists topics
 describing  describes one topic
-changing    creates and deletes topics
+changing    creates, alters, empties and deletes topics
 subjects    a topic's subjects, and the schemas for a new record
 """

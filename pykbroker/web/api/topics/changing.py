@@ -1,10 +1,12 @@
-"""Creates and deletes topics."""
+"""Creates, alters, empties and deletes topics."""
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.topics import BROKER_DEFAULT, delete_topic, ensure_topic
-from pykbroker.metadata.topic_names import is_internal
+from pykbroker.admin.records.emptying import empty_topic
+from pykbroker.admin.topics import BROKER_DEFAULT, add_partitions, alter_configs, delete_topic, ensure_topic
+from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_internal
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.sampling import Flow
+from pykbroker.web.api.records.producing import existing_target
 
 
 @endpoint("POST", "/api/topics/create")
@@ -27,4 +29,31 @@ async def remove_topic(cluster: Cluster, name: str) -> None:
     if is_internal(name):
         raise ValueError(f"{name} is an internal topic, which cannot be changed here because the brokers need it")
     await delete_topic(cluster, name)
+    await cluster.part(Flow).picture(fresh=True)
+
+
+@endpoint("POST", "/api/topics/empty")
+async def remove_records(cluster: Cluster, name: str) -> None:
+    """Deletes all records of a topic. Its configs, its end offsets and the groups' offsets stay.
+
+    Rejects Kafka's internal topics, and a compacted topic of which a separate node leads a partition.
+    """
+    await empty_topic(cluster, await existing_target(cluster, name))
+    await cluster.part(Flow).picture(fresh=True)
+
+
+@endpoint("POST", "/api/topics/configure")
+async def configure_topic(cluster: Cluster, name: str, configs: dict[str, str | None]) -> None:
+    """Sets the given configs of a topic, and keeps the others. Null restores a default. Rejects internal topics."""
+    await existing_target(cluster, name)
+    await alter_configs(cluster, name, configs)
+
+
+@endpoint("POST", "/api/topics/add_partitions")
+async def grow_topic(cluster: Cluster, name: str, total: int) -> None:
+    """Adds partitions, so that the topic has `total` of them. Rejects Kafka's internal topics and `_schemas`."""
+    if name == SCHEMAS_TOPIC:
+        raise ValueError(f"{name} must keep one partition, because the schema registry needs its records in order")
+    await existing_target(cluster, name)
+    await add_partitions(cluster, name, total)
     await cluster.part(Flow).picture(fresh=True)

@@ -1,5 +1,8 @@
 // Keeps the digits of integers above 2^53, which JavaScript's numbers round.
 
+// Splits JSON into tokens, for code that must keep numbers as they are written.
+export const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"?|[{[]\s*[}\]]|[{}[\],:]|[^\s{}[\],:"]+/g;
+
 // A large integer. Arithmetic uses the nearest number, but it is shown and sent with its exact digits.
 export class Long extends Number {
   constructor(digits) {

@@ -71,7 +71,13 @@ export function dialog(title, content, action, submit) {
       box.close();
     } catch (error) {
       show(problem, error.message);
-      buttons.scrollIntoView({ block: "nearest" }); // the message is above the buttons, and a long form scrolls
+      const control = namedControl(form, error.message);
+      // A long form scrolls, so the message is put where the user has to act.
+      if (control) control.closest("label").after(problem);
+      else buttons.before(problem);
+      control?.closest("details")?.setAttribute("open", "");
+      control?.focus();
+      (control ?? buttons).scrollIntoView({ block: "center" });
     }
     main.ariaDisabled = null;
   }
@@ -79,6 +85,12 @@ export function dialog(title, content, action, submit) {
   const form = h("form", { onsubmit }, h("h2", title), content, problem, buttons);
   const box = modal(title, form);
   return box;
+}
+
+// Returns the first of the form's controls that a message names in backticks, as the broker names its parameters.
+function namedControl(form, message) {
+  const controls = [...message.matchAll(/`(\w+)/g)].map(([, name]) => form.querySelector(`label [name="${name}"]`));
+  return controls.find((control) => control && !control.closest("[hidden]"));
 }
 
 // A modal message that stays until it is closed.
@@ -107,6 +119,28 @@ export function toast(message) {
 export function report(done, warnings) {
   if (warnings.length) notice(`${done}, with warnings`, warnings.map((text) => h("p.amber", text)));
   else toast(`${done}.`);
+}
+
+// The clipboard API is missing over plain HTTP from another machine, and a browser may deny either way of copying.
+export async function copyText(text, what) {
+  const isCopied = await navigator.clipboard?.writeText(text).then(() => true, () => false);
+  if (isCopied || copyByCommand(text)) return toast(`Copied ${what}`);
+  const box = area("text", 8, text);
+  notice(`Copy ${what}`, field("The browser does not let this page copy. Press Ctrl+C or ⌘C.", box));
+  box.select();
+}
+
+function copyByCommand(text) {
+  let isSet = false;
+  function oncopy(event) {
+    event.clipboardData.setData("text/plain", text);
+    event.preventDefault();
+    isSet = true;
+  }
+  document.addEventListener("copy", oncopy);
+  const isDone = document.execCommand("copy");
+  document.removeEventListener("copy", oncopy);
+  return isDone && isSet;
 }
 
 export function download(name, blob) {

@@ -26,7 +26,7 @@ const FIELDS = {
   topic: ["Topic"],
   group: ["Group"],
   client_id: ["Client id"],
-  times: ["Times, per broker", { type: "number", min: 1, placeholder: "until switched off" }],
+  times: ["Times in all", { type: "number", min: 1, placeholder: "until switched off" }],
 };
 const PRESETS = [
   ["Refuse writes", { kind: "fail", api: "Produce", error: "NOT_ENOUGH_REPLICAS" },
@@ -40,7 +40,7 @@ const PRESETS = [
   ["Refuse commits", { kind: "fail", api: "OffsetCommit", error: "COORDINATOR_NOT_AVAILABLE" },
     "Consumers cannot save their position. One that restarts now reads records a second time."],
   ["Drop connections", { kind: "disconnect", api: "*", times: 5 },
-    "The next five requests to each broker lose their connection. Clients connect again and carry on."],
+    "The next five requests lose their connection. Clients connect again and carry on."],
 ];
 
 export default function (view) {

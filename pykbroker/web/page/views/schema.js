@@ -3,6 +3,7 @@
 import { h } from "../lib/dom.js";
 import { count, schemaFormat } from "../lib/format.js";
 import { button, commas, empty, facts, href, pager, subjectLink, table, topicLink, warning } from "../lib/parts.js";
+import { deleteLabel, deleteSchema, registerSchema } from "./schema/manage.js";
 
 const VERSIONS_PER_PAGE = 10;
 const CONTEXT_LINES = 8;
@@ -34,7 +35,9 @@ export default function (view) {
     const { shown, other, total } = subject;
     const missing = shown ? from && !other && from : version;
     const head = [
-      title,
+      h("div.schema-head.tools", title,
+        button("New version", () => registerSchema(view, name, shown), { class: "push main" }),
+        button(deleteLabel(subject), () => deleteSchema(view, name, subject))),
       facts(count(total, "version"), ["compatibility ", h("b", subject.compatibility)],
         subject.topic && ["topic ", topicLink(subject.topic)]),
       h("h2", "Versions"),
@@ -57,6 +60,8 @@ function columns(view, { shown, other }) {
   const compare = (row) => shown && !isShown(row) && button("Compare",
     () => view.set({ version: shown.version, from: isOther(row) ? null : row.version }),
     { "aria-pressed": isOther(row), "aria-label": `Compare version ${row.version} with version ${shown.version}` });
+  const remove = (row) => button(deleteLabel(row), () => deleteSchema(view, view.query.name, row),
+    { "aria-label": `${deleteLabel(row)} version ${row.version}` });
   const reference = ({ name, subject, version }) => [subjectLink(subject, version), h("span.dim", ` as ${name}`)];
   return [
     ["Version", (row) => [show(row), row.is_deleted && h("span.amber", " deleted")]],
@@ -64,6 +69,7 @@ function columns(view, { shown, other }) {
     ["Id", (row) => row.id, "n"],
     ["Format", (row) => schemaFormat(row.format), "hide"],
     ["References", ({ references }) => (references.length ? commas(references.map(reference)) : "–"), "wide"],
+    ["Action", remove],
   ];
 }
 

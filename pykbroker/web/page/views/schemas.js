@@ -2,7 +2,8 @@
 
 import { h } from "../lib/dom.js";
 import { count, number, schemaFormat } from "../lib/format.js";
-import { empty, facts, filter, pager, subjectLink, table } from "../lib/parts.js";
+import { button, empty, facts, filter, pager, subjectLink, table } from "../lib/parts.js";
+import { registerSchema } from "./schema/manage.js";
 
 const COLUMNS = [
   ["Subject", (subject) => subjectLink(subject.name), "wide"],
@@ -22,7 +23,8 @@ export default function (view) {
     view.show(
       h("h1", "Schemas"),
       facts(count(total, "subject"), !isEmpty && ["registry at ", h("code", url)]),
-      h("div.tools", filter(view, "match", "Subject name")),
+      h("div.tools", filter(view, "match", "Subject name"),
+        button("Register a schema", () => registerSchema(view), { class: "push main" })),
       subjects.length > 0 && table("Subjects", COLUMNS, subjects, { key: (subject) => subject.name }),
       !subjects.length && empty(isEmpty ? advice(url) : "No subject fits the filter."),
       pager(view, total));

@@ -7,7 +7,7 @@ import {
 } from "../lib/parts.js";
 import { getEvents, sentences } from "../lib/sentences.js";
 import { Finder } from "./topic/finder.js";
-import { createTopic, deleteTopic, some } from "./topic/manage.js";
+import { addPartitions, createTopic, deleteTopic, editConfigs, emptyTopic, some } from "./topic/manage.js";
 import { produce, produceFile } from "./topic/produce.js";
 import { records } from "./topic/records.js";
 
@@ -41,6 +41,9 @@ export default function (view) {
       h("div.topic-head.tools", title, !topic.is_internal && [
         button("Produce", () => produce(view, topic), { class: "push main" }),
         button("Produce a file", () => produceFile(view, topic)),
+        button("Edit configs", () => editConfigs(view, topic)),
+        button("Add partitions", () => addPartitions(view, topic)),
+        button("Empty", () => emptyTopic(topic, finder)),
         button("Delete", () => deleteTopic(topic))]),
       summary(topic, subjects, finder.page?.rows ?? []),
       told,

@@ -2,9 +2,8 @@
 
 import { h } from "../../lib/dom.js";
 import { schemaFormat } from "../../lib/format.js";
+import { JSON_TOKEN } from "../../lib/long.js";
 
-// JSON is shown token by token, because parsing would round large numbers.
-const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"?|[{[]\s*[}\]]|[{}[\],:]|[^\s{}[\],:"]+/g;
 const CONTROL = /[\0-\x08\x0e-\x1a]/;
 const PREVIEW = 200;
 const MAX_COLOURED_TOKENS = 10_000;
@@ -28,6 +27,15 @@ export function content(field, format, isOpen) {
   return isOpen ? text : text.slice(0, PREVIEW);
 }
 
+// Returns a value as text for the clipboard, and the name of its form. `load` returns all bytes of a value that is cut.
+export async function wholeText(field, format, load) {
+  if (field.avro && format !== "hex" && format !== "text") return [field.avro, "JSON"];
+  const bytes = isCut(field) ? await load() : bytesOf(field.data);
+  const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+  const isUtf8 = new TextEncoder().encode(text).every((byte, at) => byte === bytes[at]);
+  return format !== "hex" && isUtf8 && !CONTROL.test(text) ? [text, "text"] : [hex(bytes), "hex"];
+}
+
 // Names the way in which a key or a value is encoded.
 export function formatOf(field) {
   if (!field?.size) return "–";
@@ -49,7 +57,7 @@ function isJson(text, isPart) {
 }
 
 function json(text, isOpen) {
-  const tokens = (isOpen ? text : text.slice(0, PREVIEW)).match(TOKEN) ?? [];
+  const tokens = (isOpen ? text : text.slice(0, PREVIEW)).match(JSON_TOKEN) ?? [];
   const isWord = (token = ",") => !"{}[],:".includes(token);
   let depth = 0;
   const line = (change) => (isOpen ? `\n${"  ".repeat(Math.min(30, Math.max(0, (depth += change))))}` : "");

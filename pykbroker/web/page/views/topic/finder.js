@@ -64,9 +64,13 @@ export class Finder {
     Object.assign(this, { opened: record, groups: [] });
     this.draw();
     if (!record) return;
-    const [found = record] = await this.#again([record], cut);
+    const found = await this.reload(record, cut);
     if (this.opened === record) this.opened = { ...found, cut };
     this.#view.refresh();
+  }
+
+  async reload(record, cut) {
+    return (await this.#again([record], cut))[0] ?? record;
   }
 
   // Reloads the records from the first to the last of these rows.

@@ -1,4 +1,4 @@
-// The dialogs that create and delete a topic, take its Avro schemas and save its records.
+// The dialogs that create, alter, empty and delete a topic, take its Avro schemas and save its records.
 
 import { post, upload } from "../../lib/api.js";
 import { h, show } from "../../lib/dom.js";
@@ -8,6 +8,7 @@ import { configsOf, numberOf } from "../../lib/typed.js";
 import { Notices } from "./notices.js";
 
 const MAX_SAVE_BYTES = 200e6;
+const DELETING_CONFIGS = ["cleanup.policy", "retention.ms", "retention.bytes"];
 
 export const some = (names, link, most = 5) =>
   names.length > 0 && [commas(names.slice(0, most).map(link)), names.length > most && " and more"];
@@ -33,6 +34,55 @@ export function deleteTopic({ name, records, loss_warning }) {
     await post("topics/delete", { name });
     toast(`Deleted ${name}.`);
     location.hash = href("topics");
+  });
+}
+
+export function emptyTopic({ name, records, cleanup_policy, loss_warning }, finder) {
+  dialog(`Empty ${name}?`, [
+    h("p", `This deletes its ${count(records, "record")} for good. The topic, its configs and the groups' offsets stay.`),
+    cleanup_policy.includes("compact") &&
+      warning("This topic is compacted. Its consumers get no tombstones, so they keep the keys that they have read."),
+    loss_warning && warning(loss_warning),
+  ], "Empty", async () => {
+    await post("topics/empty", { name });
+    toast(`Emptied ${name}.`);
+    finder.restart();
+  });
+}
+
+export function editConfigs(view, { name, configs, loss_warning }) {
+  const lines = configs.filter((config) => config.is_own).map((config) => `${config.name}=${config.value}\n`).join("");
+  const hint = "One a line, such as retention.ms=3600000. Remove a line to restore the default.";
+  const confirmation = h("div", { role: "status" });
+  const content = [field("Configs", area("configs", 8, lines), hint), confirmation];
+  dialog(`Configs of ${name}`, content, "Save", async (form) => {
+    const [old, wanted] = [configsOf(lines), configsOf(form.configs)];
+    // Only the edits are sent, so that another user's changes stay.
+    const changed = Object.keys({ ...old, ...wanted }).filter((key) => old[key] !== wanted[key]);
+    const risky = changed.filter((key) => DELETING_CONFIGS.includes(key));
+    if (risky.length && !form.confirmed) {
+      show(confirmation,
+        warning(`Changing ${risky.join(" and ")} can delete existing records for good. `, loss_warning),
+        h("label", input("confirmed", { type: "checkbox" }), " Allow that"));
+      throw new Error("Nothing is saved yet. Tick the box to confirm.");
+    }
+    const changes = Object.fromEntries(changed.map((key) => [key, wanted[key] ?? null]));
+    await post("topics/configure", { name, configs: changes });
+    toast(`Changed ${count(changed.length, "config")}.`);
+    view.refresh();
+  });
+}
+
+export function addPartitions(view, { name, partitions, cleanup_policy }) {
+  const total = input("total", { type: "number", required: true, min: partitions + 1, value: partitions + 1 });
+  dialog(`Add partitions to ${name}?`, [
+    field("Partitions in all", total, `It has ${count(partitions, "partition")} now.`),
+    warning("This cannot be undone. A key's new records may go to another partition, and be read before its old ones.",
+      cleanup_policy.includes("compact") && " Compaction then never removes its last record in the old partition."),
+  ], "Add", async (form) => {
+    await post("topics/add_partitions", { name, total: numberOf(form.total) });
+    toast(`${name} has ${count(Number(form.total), "partition")} now.`);
+    view.refresh();
   });
 }
 

@@ -63,7 +63,7 @@ export async function produce(view, { name, partitions, loss_warning }) {
     keys.element,
     values.element,
     h("label", input("tombstone", { type: "checkbox", onchange }), " Tombstone"),
-    field("Headers", area("headers", 2), "One a line, such as source=web. Spaces are kept."),
+    field("Headers", area("headers", 2), "One a line, such as source=web, or a JSON object. Spaces are kept."),
     field("Partition", input("partition", { type: "number", min: 0, max: partitions - 1, placeholder: "By the key" })),
   ], "Produce", async ({ key, value = null, headers, partition }) => {
     const record = { key: key || null, value, headers: headersOf(headers), partition: numberOf(partition) };
@@ -109,11 +109,7 @@ export async function produceFile(view, { name, loss_warning }) {
       no_header: Boolean(no_header), column_names: column_names.trim() || null,
       ...values.parameters(), ...(key.trim() && keys.parameters()), ...(!cells.hidden && cellOptions(form)),
     };
-    const { records, warnings } = await post("records/produce_file", body).catch((error) => {
-      const isNamed = (control) => error.message.includes(`\`${control.name}`);
-      cells.open ||= [...cells.querySelectorAll("[name]")].some(isNamed);
-      throw error;
-    });
+    const { records, warnings } = await post("records/produce_file", body);
     report(`Produced ${count(records, "record")}`, warnings.map((text) => `${file.name}: ${text}.`));
     view.refresh();
   });

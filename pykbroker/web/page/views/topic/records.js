@@ -4,9 +4,9 @@ import { queryOf, request } from "../../lib/api.js";
 import { h } from "../../lib/dom.js";
 import { about, bytes, clock, count, number, schemaFormat } from "../../lib/format.js";
 import {
-  button, choice, download, empty, facts, filter, groupLink, subjectLink, table, warning,
+  button, choice, copyText, download, empty, facts, filter, groupLink, subjectLink, table, warning,
 } from "../../lib/parts.js";
-import { content, formatOf, isCut } from "./content.js";
+import { content, formatOf, isCut, wholeText } from "./content.js";
 import { askForSchemas, save, some } from "./manage.js";
 import { resend } from "./resend.js";
 
@@ -120,9 +120,13 @@ function detail(view, { name: topic, loss_warning }, finder, { transaction }) {
     const names = finder.groups.filter((one) => (one.offset > offset) === isPast).map((one) => one.group);
     return names.length > 0 && [words, some(names, groupLink, 20)];
   };
-  async function saveValue() {
-    const answer = await request(`records/value${queryOf({ topic, partition, offset })}`);
-    download(`${topic}-${partition}-${offset}.bin`, await answer.blob());
+  const stored = async () => (await request(`records/value${queryOf({ topic, partition, offset })}`)).blob();
+  const saveValue = async () => download(`${topic}-${partition}-${offset}.bin`, await stored());
+  async function copyValue() {
+    // The broker does not decode a value that is cut.
+    const field = value.problem ? (await finder.reload(finder.opened, MAX_CUT)).value : value;
+    const [text, form] = await wholeText(field, format, async () => new Uint8Array(await (await stored()).arrayBuffer()));
+    await copyText(text, `the value as ${form}`);
   }
   const edit = () => resend(view, finder.opened, finder.schemas.schema, loss_warning);
   const problem = value?.problem ?? (format === "avro" && value && !value.avro && "This value names no schema.");
@@ -141,6 +145,7 @@ function detail(view, { name: topic, loss_warning }, finder, { transaction }) {
       button("Edit and send again", edit, { key: "resend" }),
       record.is_cut && h("span.amber", "This is only the beginning."),
       record.is_cut && record.cut < MAX_CUT && button("Show more", () => finder.open(finder.opened, MAX_CUT)),
+      value && button("Copy value", copyValue, { key: "copy" }),
       value && button("Download value", saveValue),
       problem && [button("Give an Avro schema", () => askForSchemas(finder)), h("span.dim", problem)]),
     key?.problem && h("p.dim", `Key: ${key.problem}`)];

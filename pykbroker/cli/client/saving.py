@@ -29,7 +29,6 @@ from pykbroker.text.escaping import escape_json
 
 
 def save(kafka: Kafka, options: Namespace) -> None:
-    options = Namespace(**{"registry": None, "no_schemas": False} | vars(options))
     name, path, count = options.topic, options.file or f"{options.topic}.kafka", 0
     partitions = topic_facts.chosen(topic_facts.require(kafka, [name]))
     if path != "-" and os.path.isfile(path) and os.path.getsize(path):
@@ -112,7 +111,6 @@ def _warn(warning: str) -> None:
 
 
 def load(kafka: Kafka, options: Namespace) -> None:
-    options = Namespace(**{"registry": None, "no_schemas": False} | vars(options))
     if source.can_be_read_twice(options.file):
         with before_writing(), source.opened(options.file) as file:
             deque(_read(file)[1], maxlen=0)

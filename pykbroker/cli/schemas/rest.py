@@ -36,7 +36,7 @@ class Client:
     def close(self) -> None:
         self._connection.close()
 
-    def call(self, method: str, path: str, body: Any = None, **query: bool | str) -> Any:
+    def call(self, method: str, path: str, body: Any = None, /, **query: bool | str) -> Any:
         """Returns the JSON response. Raises RegistryError if a schema or subject is at fault, and otherwise Failure."""
         flags = urlencode({name: "true" if value is True else value for name, value in query.items() if value})
         target = self._location.path + path + (f"?{flags}" if flags else "")

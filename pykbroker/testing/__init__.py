@@ -8,9 +8,9 @@ link                     connects a method to the brokers: thread_link with loop
 forks, monkey_patching   keep a kit working when the test forks, or uses gevent or eventlet
 containers               Testcontainers' KafkaContainer and RedpandaContainer, configured by container_settings
 running, failure_report  know the running brokers, for shaking and for the report of a failed test
-first_topics             creates the topics of `topics=`
 registry_url             opens the port of the schema registry
 plugin, own_address      the pytest fixtures, and an address that is known before the broker starts
+pytest_project           chooses the project file of the pytest fixtures
 versions                 `pytest --kafka-versions`
 shake/                   `pytest --kafka-shake`: the part of shaking that is specific to pytest
 

@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import Iterable, Mapping
+from os import PathLike
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Self
 
@@ -9,6 +10,7 @@ from pykbroker.admin import client_settings
 from pykbroker.admin.local.options import Options, as_texts, as_topics, with_timing
 from pykbroker.admin.operation import OPERATIONS, AsyncFunction
 from pykbroker.log.descriptors import raise_limit
+from pykbroker.project.location import find_project
 from pykbroker.testing.aio import awaitable
 from pykbroker.testing.api.brokers import AsyncBrokerMethods, BrokerMethods
 from pykbroker.testing.api.faults import AsyncFaultMethods, FaultMethods
@@ -45,6 +47,7 @@ class KafkaBroker(BrokerMethods, TopicMethods, FileMethods, SchemaMethods, WaitM
         port: int = 0,
         host: str = "127.0.0.1",
         process: bool = False,
+        project: str | PathLike[str] | bool | None = False,
     ) -> None:
         """Stores the options. The brokers are not started yet.
 
@@ -57,10 +60,13 @@ class KafkaBroker(BrokerMethods, TopicMethods, FileMethods, SchemaMethods, WaitM
         - `brokers`: the number of brokers.
         - `port`, `host`: the address to listen on. Port 0 selects a free port.
         - `process`: runs the brokers in a child process instead of a thread. Always true under gevent and eventlet.
+        - `project`: the project file to start from. True finds pykbroker.toml, as the pytest fixtures do by default.
+          The other options take precedence over the file.
         """
         self._has_own_process = process
         texts = with_timing(as_texts(settings), kafka_timing)
-        self._options = Options(texts, dict(users or {}), tls, version, brokers, port, host, as_topics(topics))
+        file = find_project(False if project is None else project)
+        self._options = Options(texts, dict(users or {}), tls, version, brokers, port, host, as_topics(topics), file)
 
     def _open(self) -> Link:
         options = options_for_start(self._options)

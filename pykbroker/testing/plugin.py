@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Generator, Mapping, Sequence
+from contextlib import closing
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
 from itertools import pairwise
@@ -34,6 +35,7 @@ _new_key: Callable[[], Any] = pytest.StashKey if _IS_SUPPORTED else object
 _ADDRESS: pytest.StashKey[OwnAddress] = _new_key()
 _EARLIER: pytest.StashKey[set[object]] = _new_key()  # the brokers that were running before the current test
 _SHAKER: pytest.StashKey[Shaker] = _new_key()
+_NOTICES: pytest.StashKey[list[str]] = _new_key()  # the project files that were used, and their warnings
 SHAKE_HELP = "run each passing test that uses a broker again, once for each mishap that Kafka may cause"
 SHAKE_OPTIONS: dict[str, dict[str, Any]] = {
     "--kafka-shake-strict": {"action": "store_true", "help": "turn the warnings of --kafka-shake into failures"},
@@ -49,13 +51,22 @@ SHAKE_OPTIONS: dict[str, dict[str, Any]] = {
     },
     "--kafka-shake-report": {"metavar": "FILE", "help": "write the findings of --kafka-shake to this file, as JSON"},
 }
-VERSIONS_OPTION = "--kafka-versions"
-VERSIONS_ARGUMENTS: dict[str, Any] = {
-    "dest": "pykbroker_kafka_versions",
-    "action": "append",
-    "metavar": "LIST",
-    "help": "run each test that uses the kit on each of these Kafka releases, such as 2.8,3.9-zookeeper,4.4; "
-    f"{VERSIONS_OPTION} does the same, unless your project defines that option",
+VERSIONS_OPTION, PROJECT_OPTION = "--kafka-versions", "--kafka-project"
+_VERSIONS, _PROJECT = "pykbroker_kafka_versions", "pykbroker_project"
+LATE_OPTIONS: dict[str, dict[str, Any]] = {
+    VERSIONS_OPTION: {
+        "dest": _VERSIONS,
+        "action": "append",
+        "metavar": "LIST",
+        "help": "run each test that uses the kit on each of these Kafka releases, such as 2.8,3.9-zookeeper,4.4",
+    },
+    PROJECT_OPTION: {
+        "dest": _PROJECT,
+        "default": True,
+        "metavar": "FILE",
+        "help": "start the kit's fixtures from this file (default: pykbroker.toml in the working directory or above)",
+    },
+    "--kafka-no-project": {"dest": _PROJECT, "default": True, "action": "store_false", "help": "ignore pykbroker.toml"},
 }
 SHAKE_ARGUMENTS = ("shake", "shake_except", "mishap")  # the marker's arguments that KafkaBroker does not get
 MARKER = (
@@ -79,28 +90,32 @@ class _NoAssertRewriting:
 sys.meta_path.insert(0, _NoAssertRewriting)
 
 
-class _VersionsOption:
-    """Adds --kafka-versions after the first conftest.py files, because a project may have an option of that name."""
+class _LateOptions:
+    """Adds the LATE_OPTIONS after the first conftest.py files, because a project may have options of those names."""
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_load_initial_conftests(
         self, early_config: pytest.Config, parser: pytest.Parser, args: list[str]
     ) -> Generator[None, Any, None]:
-        # pytest has taken the value of the unknown option for a path, and would skip the conftest.py of `testpaths`.
-        values = [value for option, value in pairwise(args) if option == VERSIONS_OPTION]
+        # pytest has taken the value of an unknown option for a path, and would skip the conftest.py of `testpaths`.
         paths = early_config.known_args_namespace.file_or_dir
-        paths[:] = [path for path in paths if path not in values or os.path.exists(path)]
+        for option, value in pairwise(args):
+            if value in paths and (
+                option == PROJECT_OPTION or (option == VERSIONS_OPTION and not os.path.exists(value))
+            ):
+                paths.remove(value)
         yield
-        if _has_versions_option(args) and _has_versions_option(parser.parse_known_and_unknown_args(args)[1]):
-            parser.getgroup("pykbroker").addoption(VERSIONS_OPTION, **VERSIONS_ARGUMENTS)
+        for name, arguments in LATE_OPTIONS.items():
+            if _has_option(name, args) and _has_option(name, parser.parse_known_and_unknown_args(args)[1]):
+                parser.getgroup("pykbroker").addoption(name, **arguments)
 
 
-def _has_versions_option(arguments: Sequence[object]) -> bool:
-    return any(str(argument).partition("=")[0] == VERSIONS_OPTION for argument in arguments)
+def _has_option(name: str, arguments: Sequence[object]) -> bool:
+    return any(str(argument).partition("=")[0] == name for argument in arguments)
 
 
 def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
-    pluginmanager.register(_VersionsOption())
+    pluginmanager.register(_LateOptions())
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -109,7 +124,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--kafka-shake", action="store_true", help=SHAKE_HELP)
     for name, arguments in SHAKE_OPTIONS.items():
         group.addoption(name, **arguments)
-    group.addoption("--pykbroker-kafka-versions", **VERSIONS_ARGUMENTS)
+    for name, arguments in LATE_OPTIONS.items():
+        text = f"{arguments['help']}; {name} does the same, unless your project defines that option"
+        group.addoption(f"--pykbroker{name[1:]}", **arguments | {"help": text})
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -133,7 +150,7 @@ def pytest_configure(config: pytest.Config) -> None:
         if not _IS_SUPPORTED:
             raise pytest.UsageError(f"--kafka-shake: {_UNSUPPORTED}")
         _load_shaker(config)
-    if versions := config.getoption(VERSIONS_ARGUMENTS["dest"]):
+    if versions := config.getoption(_VERSIONS):
         if not _IS_SUPPORTED:
             raise pytest.UsageError(f"{VERSIONS_OPTION}: {_UNSUPPORTED}")
         import_module("pykbroker.testing.monkey_patching").import_trio()
@@ -212,6 +229,23 @@ def _values_of(item: pytest.Item) -> dict[str, object]:
     return values
 
 
+def _notices(config: pytest.Config) -> list[str]:
+    """Returns the lines for the summary. A worker of pytest-xdist keeps them in the output that it sends at its end."""
+    output: dict[str, list[str]] | None = getattr(config, "workeroutput", None)
+    return config.stash.setdefault(_NOTICES, []) if output is None else output.setdefault(_PROJECT, [])
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_testnodedown(node: Any) -> None:
+    if lines := getattr(node, "workeroutput", {}).get(_PROJECT):
+        _notices(node.config).extend(lines)
+
+
+def pytest_terminal_summary(terminalreporter: Any) -> None:
+    for line in dict.fromkeys(_notices(terminalreporter.config) if _IS_SUPPORTED else ()):
+        terminalreporter.write_line(line)
+
+
 def kafka_fixture(scope: Scope = "module", **options: Any) -> Callable[..., Any]:
     """Returns a pytest fixture that provides a running KafkaBroker. `options` are the arguments of KafkaBroker.
 
@@ -252,13 +286,13 @@ def pykbroker_kafka_version(request: pytest.FixtureRequest) -> str | None:
 def _broker(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> Generator[KafkaBroker]:
     if not _IS_SUPPORTED:
         pytest.fail(_UNSUPPORTED, pytrace=False)
-    from pykbroker.testing import KafkaBroker
+    from pykbroker.testing.pytest_project import start_broker
 
     chosen = _marked(request, options)
     address = request.config.stash.get(_ADDRESS, None)
     if address is not None and request.fixturename == "kafka":
         chosen.setdefault("port", address.port)
-    with KafkaBroker(**chosen) as broker:
+    with closing(start_broker(request, chosen, request.config.getoption(_PROJECT), _notices(request.config))) as broker:
         yield broker
 
 

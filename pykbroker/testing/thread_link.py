@@ -1,16 +1,18 @@
 """Runs a kit in a thread of the caller's process."""
 
 import atexit
+import logging
 import os
 from functools import partial
 
 from pykbroker.admin.local.assembly import assemble
 from pykbroker.admin.local.nodes import Nodes
 from pykbroker.admin.local.options import Options
+from pykbroker.admin.project import StartState, apply, prepare
+from pykbroker.config.errors import ConfigError
 from pykbroker.diagnostics.events.removed import REMOVED_USES, RemovedUses
 from pykbroker.node.advanceable_clock import AdvanceableClock
 from pykbroker.testing import forks
-from pykbroker.testing.first_topics import create_first_topics
 from pykbroker.testing.link import Operation, P, T
 from pykbroker.testing.loop_thread import LoopThread
 from pykbroker.testing.monkey_patching import patching_library
@@ -19,6 +21,8 @@ from pykbroker.testing.monkey_patching import patching_library
 class ThreadLink:
     def __init__(self, options: Options) -> None:
         """Starts the thread, and returns when the brokers are serving. Raises ConfigError or StartError."""
+        own_settings = options.settings
+        options, state = _start_of(options)
         clock = AdvanceableClock()
         self._thread = thread = LoopThread(clock)
         self._nodes = Nodes(options)
@@ -30,10 +34,14 @@ class ThreadLink:
         try:
             self._kit = assemble(options, self._nodes, clock, thread.nursery)
             thread.run(self._nodes.start, thread.nursery, clock)
-            if options.topics:
-                thread.run(create_first_topics, self._kit)
-        except BaseException:
+            if state:
+                thread.run(apply, self._kit, state)
+        except BaseException as error:
             self.close()
+            source, _, problem = str(error).partition(": ")
+            if source == "KafkaBroker settings" and options.settings != own_settings:
+                others = f"{source}: together with " if own_settings else ""
+                raise ConfigError(f"{others}{options.project}: {problem}") from None
             raise
 
     def call(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
@@ -62,3 +70,12 @@ class ThreadLink:
         finally:
             forks.LOOPS.pop(self._thread, None)
             self._nodes.remove_data()
+
+
+def _start_of(options: Options) -> tuple[Options, StartState | None]:
+    if options.project is not None:
+        from pykbroker.admin.local.project import kit_project
+
+        return kit_project(options.project, options.schemas).start_of(options)
+    warn = logging.getLogger("pykbroker.project").warning
+    return options, prepare(None, options.topics, warn) if options.topics else None

@@ -9,6 +9,7 @@ guard         checks the token, Host, Origin and content type
 kit_routes    the operations of admin/ as POST /api/NAME, and the routes of fresh kits
 kit_records   adds decoded keys and values to the records that operations return
 fresh_kits    kits that clients create and delete
+kit_projects  finds the project file of such a kit
 openapi       the description of the routes
 statuses      the HTTP status of each exception
 partial       marks the responses that leave out separate nodes

@@ -7,7 +7,7 @@ import math
 import re
 import secrets
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, Literal, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 import trio
 
@@ -17,14 +17,18 @@ from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options, as_texts, as_topics, with_timing
 from pykbroker.admin.report import report
 from pykbroker.config.definitions import BROKER, Row
-from pykbroker.config.known_names import KAFKA_TIMING
+from pykbroker.config.known_names import KAFKA_TIMING, KAFKA_VERSION
 from pykbroker.config.values import checked_release, definitions_for
 from pykbroker.node.shared_server import StartError
 from pykbroker.testing.registry_url import schema_registry_url
 from pykbroker.testing.remote.call import Call
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.text.near_names import most_similar
+from pykbroker.web.kit_projects import KitProjects, UsedProject
 from pykbroker.web.messages import HttpError
+
+if TYPE_CHECKING:
+    from pykbroker.project.model import Project
 
 MAX_KITS, MAX_BROKERS = 1000, 9  # an idle kit takes a thread and about 250 kB
 _ALWAYS_ALLOWED_KITS = 32
@@ -56,10 +60,14 @@ MAX_LISTENERS = 8
 
 
 class KitOptions(NamedTuple):
-    """The arguments of KafkaBroker that a caller may choose, and two more.
+    """The arguments of KafkaBroker that a caller may choose, and a few more.
 
     `test` names the test that uses the kit, and must be the same in every run. `partitions` is the count for the
     `topics` that have none, and for automatically created topics.
+
+    `project` is the path of a project file, false for none, or true to search. The search and a relative path begin at
+    `directory`. Only `pykbroker run` and `pykbroker kits` read project files. With `partitions_are_default`, the
+    project's partition counts take precedence over the given ones.
     """
 
     settings: Mapping[str, str] = {}
@@ -72,6 +80,9 @@ class KitOptions(NamedTuple):
     test: str | None = None
     partitions: int | None = None
     kafka_timing: bool = False
+    project: str | bool = True
+    directory: str | None = None
+    partitions_are_default: bool = False
 
 
 class FreshKit(NamedTuple):
@@ -82,6 +93,7 @@ class FreshKit(NamedTuple):
     bootstrap_servers: str
     test: str | None = None
     schema_registry_url: str | None = None
+    project: UsedProject | None = None
 
 
 class KitTestResult(NamedTuple):
@@ -126,6 +138,7 @@ class KitHook:
     def __init__(self, _: object) -> None:
         self.observer: KitObserver | None = None
         self.defaults = KitDefaults()
+        self.projects: KitProjects | None = None  # without it, a caller cannot make the server read a file
         self.has_named_kits = False  # whether one has been created
 
 
@@ -144,7 +157,14 @@ class FreshKits:
     async def make(self, options: KitOptions) -> FreshKit:
         """Starts a new kit. Raises HttpError, ValueError, ConfigError, StartError."""
         defaults = self._hook.defaults.of_unnamed() if options.test is None else self._hook.defaults
-        chosen = _chosen(options, defaults.options)
+        projects, loaded, used = self._hook.projects, None, None
+        if projects is None and isinstance(options.project, str):
+            raise HttpError(403, "project: only `pykbroker run` and `pykbroker kits` read a project file for a kit")
+        if projects and (path := projects.find(options.project, options.directory)):
+            from pykbroker.admin.local.project import kit_project
+
+            loaded = await trio.to_thread.run_sync(kit_project, path, defaults.options.schemas, limiter=self._threads)
+        chosen = _chosen(options, defaults.options, loaded.declared if loaded else None)
         _check_room(len(self._kits) + self._starting)
         self._starting += 1
         try:
@@ -162,7 +182,10 @@ class FreshKits:
         finally:
             self._starting -= 1
         name = secrets.token_hex(6)
-        kit = FreshKit(name, f"/api/kits/{name}", servers, options.test, registry)
+        if projects and loaded:
+            declared = loaded.declared
+            used = UsedProject(str(declared.path), [*declared.topics], loaded.files, projects.unshown(loaded.notices))
+        kit = FreshKit(name, f"/api/kits/{name}", servers, options.test, registry, used)
         self._kits[name] = kit, link
         self._hook.has_named_kits |= options.test is not None
         return kit
@@ -231,10 +254,12 @@ class FreshKits:
                 await trio.to_thread.run_sync(link.close, limiter=self._threads)
 
 
-def _chosen(options: KitOptions, defaults: Options) -> Options:
+def _chosen(options: KitOptions, defaults: Options, project: "Project | None") -> Options:
     """Checks the caller's options, and adds the defaults to them. Raises ValueError or ConfigError."""
     settings, topics = as_texts(options.settings), as_topics(options.topics)
     version = defaults.version if options.version is None else options.version
+    if version is None and project and KAFKA_VERSION not in defaults.settings:
+        version = project.kafka_version
     table = definitions_for(None if version is None else checked_release(version)).broker
     for setting, text in settings.items():
         _check_setting(setting, text, {**BROKER, **table})
@@ -242,11 +267,19 @@ def _chosen(options: KitOptions, defaults: Options) -> Options:
         raise ValueError(f"brokers: a test kit must have 1 to {MAX_BROKERS} brokers")
     if options.test is not None:
         _check_test(options.test)
-    if (partitions := options.partitions) is not None:
+    partitions, declared = options.partitions, set()
+    if project and options.partitions_are_default:
+        partitions = None if "num.partitions" in project.settings else partitions
+        declared = {name for name, topic in project.topics.items() if topic.partitions}
+    if partitions is not None:
         if not 1 <= partitions < 2**31:
             raise ValueError(f"partitions: a topic cannot have {partitions} partitions: give 1 or more")
         settings = {"num.partitions": str(partitions), **settings}
-    topics = {name: number or partitions or defaults.topics.get(name) for name, number in topics.items()}
+    topics = {
+        name: number or partitions or defaults.topics.get(name)
+        for name, number in topics.items()
+        if name not in declared
+    }
     return Options(
         {**defaults.settings, **with_timing(settings, options.kafka_timing)},
         options.users,
@@ -255,6 +288,8 @@ def _chosen(options: KitOptions, defaults: Options) -> Options:
         max(options.brokers, defaults.brokers),
         options.port,
         topics={**defaults.topics, **topics},
+        project=str(project.path) if project else None,
+        schemas=defaults.schemas,
     )
 
 

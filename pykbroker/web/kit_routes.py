@@ -65,5 +65,5 @@ class KitRoutes:
         return await response_with_decoded(result, target)
 
 
-def _as_json(kit: FreshKit) -> dict[str, str]:
-    return {name: value for name, value in kit._asdict().items() if value is not None}
+def _as_json(kit: FreshKit) -> dict[str, object]:
+    return {name: to_json(value) for name, value in kit._asdict().items() if value is not None}

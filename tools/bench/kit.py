@@ -1,12 +1,14 @@
-"""Benchmarks the test kit: a broker's start and close, resource leaks over many brokers, and the pytest fixture."""
+"""Benchmarks the test kit: a broker's start and close, leaks over many brokers, a project file, and the fixture."""
 
 import gc
+import json
 import os
 import subprocess
 import sys
 import tempfile
 import threading
 import time
+from contextlib import chdir
 from pathlib import Path
 from statistics import median
 
@@ -22,7 +24,12 @@ CPU = "kit: CPU time of both, ms"
 MEMORY, THREADS = "1,000 kits: memory blocks left by each", "1,000 kits: threads left"
 DESCRIPTORS, FOLDERS = "1,000 kits: descriptors left", "1,000 kits: data directories left"
 PYTEST = "500 tests: cost of a broker each, s"
+EMPTY, SEARCHED = "empty kit: CPU time of the start, ms", "no project file found: extra CPU time, ms"
+PROJECT, RATIO = "20 topics, 10 schemas, 1,000 records: CPU time, ms", "that project / an empty kit"
+UNCACHED = "that project after an edit: CPU time, ms"
 TARGETS = {
+    RATIO: "≤ 10 times",
+    SEARCHED: "≤ 0.1 ms",
     FIRST: "≤ 10 ms",
     CLOSE: "≤ 3 ms",
     MEMORY: "≤ 1 block",
@@ -78,6 +85,56 @@ def in_a_row(count: int = 1000) -> Figures:
     figures = _lives(count)
     left = {name: max(0, value - before[name]) for name, value in _held().items()}
     return {**figures, **left, MEMORY: left[MEMORY] / count}
+
+
+def write_project(folder: Path) -> Path:
+    """Writes a project with 20 topics. Ten of them have an Avro schema and 100 records."""
+    (folder / "schemas").mkdir()
+    lines = ['schemas = "schemas"']
+    fields = [{"name": "id", "type": "string"}, {"name": "cents", "type": "long"}]
+    rows = "id,cents\n" + "".join(f"c-{row},{row}\n" for row in range(100))
+    for number in range(10):
+        name, schema = f"orders-{number}", {"type": "record", "name": f"Order{number}", "fields": fields}
+        (folder / "schemas" / f"{name}-value.avsc").write_text(json.dumps(schema), encoding="utf-8")
+        (folder / f"{name}.csv").write_text(rows, encoding="utf-8")
+        lines += [f"[topics.{name}]", f'records = "{name}.csv"', 'key = "id"', f'schema = "{name}-value"']
+        lines += [f"[topics.empty-{number}]"]
+    (file := folder / "pykbroker.toml").write_text("\n".join(lines), encoding="utf-8")
+    return file
+
+
+def _start_cpu_ms(*, project: Path | bool) -> float:
+    started = time.process_time()
+    with KafkaBroker(project=project):
+        return (time.process_time() - started) * 1000
+
+
+def from_project(count: int = 100) -> Figures:
+    """Compares starts with a project file, with a search that finds none, and without either. They alternate."""
+    with tempfile.TemporaryDirectory() as folder:
+        for name in (".git", "project", "service/tests"):
+            Path(folder, name).mkdir(parents=True)
+        file = write_project(Path(folder, "project"))
+        with KafkaBroker(project=file) as kafka:
+            counts = [len(kafka.records(topic)) for topic in kafka.topics()]
+        if (len(counts), sum(counts)) != (20, 1000):
+            raise RuntimeError(f"the project's topics have these numbers of records: {counts}")
+        times: dict[Path | bool, list[float]] = {False: [], True: [], file: []}
+        edited = []
+        with chdir(Path(folder, "service/tests")):
+            for _ in range(count // 10):
+                for project, taken in times.items():
+                    taken += [_start_cpu_ms(project=project) for _ in range(10)]
+                file.touch()
+                edited.append(_start_cpu_ms(project=file))
+    empty, searched, full = map(median, times.values())
+    return {
+        EMPTY: empty,
+        SEARCHED: max(0, searched - empty),
+        PROJECT: full,
+        RATIO: full / empty,
+        UNCACHED: median(edited),
+    }
 
 
 def under_pytest(count: int = 500) -> Figures:

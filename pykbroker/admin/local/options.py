@@ -8,7 +8,10 @@ from pykbroker.config.known_names import KAFKA_TIMING
 
 
 class Options(NamedTuple):
-    """The arguments of KafkaBroker. `settings` are strings, and `topics` maps names to partition counts or None."""
+    """The arguments of KafkaBroker. `settings` are strings, and `topics` maps names to partition counts or None.
+
+    `project` is the absolute path of a project file, and `schemas` is a folder that replaces the project's.
+    """
 
     settings: Mapping[str, str] = {}
     users: Mapping[str, str] = {}
@@ -18,6 +21,8 @@ class Options(NamedTuple):
     port: int = 0
     host: str = "127.0.0.1"
     topics: Mapping[str, int | None] = {}
+    project: str | None = None
+    schemas: str | None = None
 
 
 def as_texts(settings: Mapping[str, object] | None) -> dict[str, str]:

@@ -57,7 +57,9 @@ class Kits:
 
     def started(self, link: ThreadLink, options: Options) -> None:
         # The users and the port are left out, because they are often random.
-        chosen = repr((sorted(options.settings.items()), sorted(masked(options.topics)), options.brokers))
+        chosen = repr(
+            (sorted(options.settings.items()), sorted(masked(options.topics)), options.brokers, bool(options.project))
+        )
         with self._lock:
             chosen = chosen if self._started else ""
             kit = _Kit(link, Birth(self._started, chosen, self._ranks[chosen]))

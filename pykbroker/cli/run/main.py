@@ -1,5 +1,6 @@
 """pykbroker run: parses the options, runs the command, and prints the diagnoses if it fails."""
 
+import os
 import re
 import sys
 from argparse import REMAINDER, ArgumentTypeError, Namespace
@@ -44,15 +45,8 @@ def parser() -> Parser:
         help="also set NAME to the bootstrap servers, or to TEXT with {bootstrap}, {host}, {port}, {registry} and "
         "{http} replaced; may be repeated",
     )
-    add(
-        "--topic",
-        metavar="NAME[:PARTITIONS]",
-        action="append_by_name",
-        default=[],
-        dest="topics",
-        type=_topics,
-        help="create this topic first; may be repeated",
-    )
+    serve.add_project_options(result)
+    serve.add_topic_option(result)
     serve.add_schemas_option(result)
     serve.add_set_option(result)
     serve.add_kafka_options(result)
@@ -197,14 +191,26 @@ def _setup(options: Namespace) -> "Setup":
     from pykbroker.cli.own_broker import schema_registration
     from pykbroker.cli.run.once import Setup
     from pykbroker.config.parse import given
+    from pykbroker.project.location import NO_PROJECT, PROJECT_VARIABLE
+    from pykbroker.web.kit_projects import KitProjects
 
     chosen = given(None, {}, options.settings, keeps_old_values=True)  # the kit replaces them, and lists them
     settings = {name: setting.value for name, setting in chosen.items()}
     settings, topics = with_timing(settings, options.kafka_timing), as_topics(dict(options.topics))
     kit = Options(settings, version=options.kafka_version, brokers=options.brokers, port=options.port, topics=topics)
+    projects = KitProjects(options.project)
+    kit = kit._replace(project=projects.find(), schemas=options.schemas)
     # The log would hide the warnings, because it shows only errors by default.
     register = schema_registration(options, lambda warning: _say(f"warning: --schemas: {warning}"))
-    return Setup(kit, dict(options.env), options.http_port, options.registry_port, [register] if register else [])
+    if kit.project:
+        from pykbroker.admin.local.project import kit_project
+
+        print(*projects.unshown(kit_project(kit.project, kit.schemas).notices), sep="\n", file=sys.stderr)
+    # A file that was only found is not passed on, because a module of the command may have a nearer one.
+    is_chosen = options.project is not True or os.environ.get(PROJECT_VARIABLE)
+    environment = {PROJECT_VARIABLE: kit.project or NO_PROJECT} if is_chosen else {}
+    setup = Setup(kit, dict(options.env), options.http_port, options.registry_port, [register] if register else [])
+    return setup._replace(projects=projects, environment=environment)
 
 
 def _report(program: str, outcome: "Outcome") -> None:
@@ -295,13 +301,3 @@ def _selection(read: Callable[[list[str]], list[str]], text: str) -> list[str]:
         return read([text])
     except ValueError as error:
         raise ArgumentTypeError(str(error)) from None
-
-
-def _topics(text: str) -> list[tuple[str, int | None]]:
-    """Parses NAME or NAME:PARTITIONS, or several of them with commas between."""
-    topics = []
-    for entry in text.split(","):
-        if not (match := re.fullmatch(r"\s*([^\s:]+)\s*(?::\s*([0-9]{1,10})\s*)?", entry)):
-            raise ArgumentTypeError(f"{entry!r} is not NAME or NAME:PARTITIONS, such as orders:3")
-        topics.append((match[1], int(match[2]) if match[2] else None))
-    return topics

@@ -24,6 +24,7 @@ from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.text.addresses import split_address
 from pykbroker.web.diagnostics.private_port import open_private_port
 from pykbroker.web.fresh_kits import KitDefaults, KitHook, KitObserver
+from pykbroker.web.kit_projects import KitProjects
 from pykbroker.web.port import PAGE_SITE, REGISTRY_SITE, Page, port_error, serve_forever
 
 _HOST = "127.0.0.1"
@@ -41,7 +42,7 @@ class Setup(NamedTuple):
     """The brokers, ports and variables for one run of a command.
 
     `variables` has the templates of --env. Each of `preparations` runs on the kit's event loop before the command, and
-    on that of each kit which is named after a test.
+    on that of each kit which is named after a test. `environment` has further variables for the command.
     """
 
     kit: Options
@@ -50,6 +51,8 @@ class Setup(NamedTuple):
     registry_port: int = 0
     preparations: Sequence[Callable[[LocalCluster], Awaitable[None]]] = ()
     observer: RunObserver | None = None
+    projects: KitProjects | None = None
+    environment: Mapping[str, str] = {}
 
 
 class Outcome(NamedTuple):
@@ -83,7 +86,7 @@ def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unatte
             report_pid(pid)
             raise_limit()  # for hundreds of kits, and only now, because the command must inherit the original limit
 
-        environ |= variables.fill(setup.variables, addresses)
+        environ |= {**setup.environment, **variables.fill(setup.variables, addresses)}
         started = time.monotonic()
         try:
             outcome = Outcome(*foreground.run(command, environ, on_start, unattended), time.monotonic() - started)
@@ -129,6 +132,7 @@ async def _has_named_kits(kit: LocalCluster) -> bool:
 async def _hook_kits(kit: LocalCluster, setup: Setup) -> None:
     hook = kit.part(KitHook)
     hook.observer, hook.defaults = setup.observer, KitDefaults(setup.kit, setup.preparations)
+    hook.projects = setup.projects
 
 
 @contextmanager

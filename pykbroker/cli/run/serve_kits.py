@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from pykbroker.cli import serve
 from pykbroker.cli.parser import Parser
-from pykbroker.system.exit_codes import BROKEN
+from pykbroker.system.exit_codes import BROKEN, MISUSED
 
 DESCRIPTION = """Serves test kits over HTTP on a free loopback port, until standard input closes."""
 EPILOG = """\
@@ -16,6 +16,7 @@ It deletes all data when it ends. KAFKA_* and PYKBROKER_HTTP_* variables do not 
 
 def parser() -> Parser:
     result = Parser("pykbroker kits", DESCRIPTION, EPILOG)
+    serve.add_project_options(result)
     serve.add_log_level_option(result, "error")
     return result
 
@@ -28,12 +29,24 @@ def main(arguments: list[str]) -> int:
     from pykbroker.log.descriptors import raise_limit
     from pykbroker.node.shared_server import StartError
     from pykbroker.observability import line_writer, log_setup
+    from pykbroker.web.kit_projects import KitProjects
 
     log_setup.configure(options.log_level)
     line_writer.unblock()  # the test process may never read standard error
     raise_limit()
+    projects = KitProjects(options.project)
     try:
-        with serving(Setup(Options())) as (_, addresses, _):
+        if path := projects.find():
+            from pykbroker.admin.local.project import kit_project
+
+            line_writer.say("\n".join(kit_project(path).notices), sys.stderr)
+    except ConfigError as error:
+        line_writer.say(f"pykbroker kits: {error}", sys.stderr)
+        # A package would blame an exit on the program's version, and its tests may ignore a file that was only found.
+        if options.project is not True:
+            return MISUSED
+    try:
+        with serving(Setup(Options(), projects=projects)) as (_, addresses, _):
             line_writer.say(f"pykbroker http: {addresses.http}", sys.stdout)
             _wait_for_end_of_input()
     except (ConfigError, StartError) as error:

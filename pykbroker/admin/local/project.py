@@ -1,0 +1,100 @@
+"""Starts kits from a project file. Every test starts a kit, so the files are read again only after a change."""
+
+import logging
+import os
+from collections.abc import Iterator, Mapping
+from functools import lru_cache
+from typing import Final
+
+from pykbroker.admin.local.options import Options
+from pykbroker.admin.project import StartState, prepare
+from pykbroker.config.known_names import KAFKA_VERSION
+from pykbroker.node.plan import OWN_SETTINGS
+from pykbroker.project.model import Project
+from pykbroker.project.reader import read_project
+from pykbroker.text.escaping import one_line
+
+LOG = logging.getLogger("pykbroker.project")
+_MAX_CACHED: Final = 8
+
+Stamp = tuple[int, ...] | None
+
+
+class KitProject:
+    """A checked project. `files` are all its files and folders, and `notices` are lines for the user."""
+
+    def __init__(self, declared: Project, schemas: str | None, files: list[str]) -> None:
+        self.declared, self.files, self._schemas = declared, files, schemas
+        warnings: list[str] = []
+        self._state = prepare(declared, {}, warnings.append, schemas=schemas)
+        # Kits run side by side, and must not write to the data of `pykbroker serve`.
+        self._settings = {name: text for name, text in declared.settings.items() if name not in OWN_SETTINGS}
+        if ignored := sorted(declared.settings.keys() - self._settings.keys()):
+            warnings.append(f"a test kit has its own addresses and data, so it ignores {', '.join(ignored)}")
+        lines = [str(declared.path), *(f"warning: {warning}" for warning in warnings)]
+        self.notices = [f"pykbroker project: {one_line(line)}" for line in lines]
+        self._with_partitions = lru_cache(_MAX_CACHED)(self._prepare)
+
+    def start_of(self, options: Options) -> tuple[Options, StartState]:
+        """Adds the project to a kit's options, which take precedence. Raises ConfigError."""
+        state, version = self._state_with(options.topics), options.version
+        if version is None and KAFKA_VERSION not in options.settings:
+            version = self.declared.kafka_version
+        # Shaking adds partitions to the listed topics that have no count, which is possible only without records.
+        topics = {name: topic.partitions for name, topic in state.topics.items() if not topic.records}
+        return options._replace(settings={**self._settings, **options.settings}, version=version, topics=topics), state
+
+    def _state_with(self, topics: Mapping[str, int | None]) -> StartState:
+        """Only another partition count for a declared topic needs a new check of the records."""
+        declared = self.declared.topics
+        counts = tuple((name, count) for name, count in topics.items() if count and name in declared)
+        state = self._with_partitions(counts) if counts else self._state
+        others = prepare(None, {name: count for name, count in topics.items() if name not in declared}, self._warn)
+        return state._replace(topics=state.topics | others.topics)
+
+    def _prepare(self, counts: tuple[tuple[str, int], ...]) -> StartState:
+        return prepare(self.declared, dict(counts), self._warn, schemas=self._schemas)
+
+    def _warn(self, warning: str) -> None:
+        if warning not in self._state.warnings:
+            LOG.warning("%s", warning)
+
+
+def kit_project(path: str, schemas: str | None = None) -> KitProject:
+    """Reads and checks a project. The folder `schemas` replaces its own. Raises ConfigError."""
+    # The stamps are taken first, so that a change during the reading counts.
+    own = _stamp(path)
+    others = ((file, _stamp(file)) for file in _named_files(_read(path, own), schemas))
+    return _checked(((path, own), *others), schemas)
+
+
+@lru_cache(_MAX_CACHED)
+def _read(path: str, _: Stamp) -> Project:
+    return read_project(path)
+
+
+@lru_cache(_MAX_CACHED)
+def _checked(stamps: tuple[tuple[str, Stamp], ...], schemas: str | None) -> KitProject:
+    project = KitProject(_read(*stamps[0]), schemas, [file for file, _ in stamps])
+    for index, line in enumerate(project.notices):
+        LOG.log(logging.WARNING if index else logging.INFO, "%s", line)
+    return project
+
+
+def _named_files(project: Project, schemas: str | None) -> Iterator[str]:
+    yield from (str(topic.records.path) for topic in project.topics.values() if topic.records)
+    if root := schemas or project.schemas:
+        path = os.path.abspath(root)
+        # A single schema file may import its neighbours.
+        for folder, folders, names in os.walk(os.path.dirname(path) if os.path.isfile(path) else path):
+            folders[:] = [name for name in folders if not name.startswith(".")]
+            yield folder
+            yield from (os.path.join(folder, name) for name in names)
+
+
+def _stamp(path: str) -> Stamp:
+    try:
+        status = os.stat(path)
+    except OSError:  # the file's reader reports it
+        return None
+    return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns

@@ -20,10 +20,10 @@ from pykbroker.client.offsets import END, Offsets, list_offsets
 from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
 from pykbroker.registry.transfer.frames import Rewriter, Uses
 from pykbroker.serde import saved_topic
+from pykbroker.serde.dumps.reader import likely_tool
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.serde.saved_topic import SavedTopic
-from pykbroker.serde.text import text_lines
 from pykbroker.text import words
 from pykbroker.text.escaping import escape_json
 
@@ -113,10 +113,13 @@ def _warn(warning: str) -> None:
 def load(kafka: Kafka, options: Namespace) -> None:
     if source.can_be_read_twice(options.file):
         with before_writing(), source.opened(options.file) as file:
-            deque(_read(file)[1], maxlen=0)
+            if not likely_tool(file.peek(1)):  # a dump is always checked as a whole
+                deque(_read(file, options, is_check=True)[1], maxlen=0)
     with source.opened(options.file) as file:
         with before_writing():
-            saved, records = _read(file)
+            if sys.stderr.isatty() and not file.seekable() and likely_tool(file.peek(1)):
+                remark("The dump is loaded when it ends, so kcat and consume need -e.")
+            saved, records = _read(file, options)
             name = options.topic or saved.name
             _prepare(kafka, name, saved)
             rewriter = _restore_schemas(kafka, options, name, saved)
@@ -134,9 +137,13 @@ def load(kafka: Kafka, options: Namespace) -> None:
     writer.report(options)
 
 
-def _read(file: source.File) -> tuple[SavedTopic, Iterator[NewRecord]]:
+def _read(file: source.File, options: Namespace, *, is_check: bool = False) -> tuple[SavedTopic, Iterator[NewRecord]]:
+    def warn(warning: str) -> None:
+        if not is_check:
+            _warn(f"{source.name_of(options.file)}: {warning}")
+
     try:
-        return saved_topic.stream(text_lines(file))
+        return saved_topic.stream_file(file, options.topic, warn)
     except saved_topic.NotSavedTopic as error:
         raise ValueError(f"not a saved topic ({error}); `pykbroker produce` reads lines, JSON and CSV") from None
 
@@ -148,6 +155,9 @@ def _prepare(kafka: Kafka, name: str, saved: SavedTopic) -> None:
             saved.settings, partial(topic_changes.config_rejection, kafka, name), remark
         )
         topic_changes.create(kafka, name, saved.partitions, configs)
+        if saved.is_dump:
+            count = words.count(saved.partitions, "partition")
+            remark(f"Created {name} with {count}, which the dump needs. The original topic may have more.")
     elif len(topic.partitions) < saved.partitions:
         raise Failure(
             f"the file has {saved.partitions} partitions, {name} only {len(topic.partitions)}: "

@@ -122,6 +122,8 @@ class TopicMethods(Face):
             settings = saved_topic.accepted_settings(saved.settings, _rejection, warn, target)
         elif saved.is_dump and saved.fits(partitions := self.describe_topic(name).partitions):
             saved = saved._replace(partitions=partitions)
+        elif saved.is_dump:
+            warnings.warn(f"{file}: {name} has too few partitions, so the records are partitioned again", stacklevel=2)
         schemas = [schema.to_json() for schema in saved.schemas]
         return self._call(transfer.load, name, saved.records, saved.partitions, settings, schemas)
 

@@ -1,0 +1,57 @@
+"""load with the real output of kcat -J and consume --json."""
+
+import subprocess
+import sys
+import warnings
+from pathlib import Path
+
+import pytest
+from confluent_kafka import Producer
+
+pytestmark = pytest.mark.own_broker
+
+
+@pytest.fixture(autouse=True)
+def source(kit):
+    kit.create_topic("t", 4)
+    producer = Producer({"bootstrap.servers": kit.bootstrap_servers})
+    producer.produce("t", bytes(range(255, -1, -1)), b"\xc3", 2, headers=[("a", b"\xff\0"), ("a", None), ("ö", b"")])
+    producer.produce("t", None, "größe\u2028", 2)
+    producer.produce("t", b"", None, 0)
+    assert producer.flush(60) == 0
+
+
+def contents(kit, topic):
+    return sorted(record[1:] for record in kit.records(topic))
+
+
+@pytest.mark.program("kcat")
+def test_a_pipe_from_kcat_restores_every_byte(kit, address):
+    dump = subprocess.check_output(["kcat", "-b", address, "-CJeq", "-t", "t"], timeout=60)
+    command = [sys.executable, "-m", "pykbroker", "load", "-", "copy", "-b", address]
+    done = subprocess.run(command, input=dump, capture_output=True, timeout=60, check=True)
+    assert contents(kit, "copy") == contents(kit, "t")
+    assert b"3 partitions" in done.stderr
+
+
+def test_the_command_and_the_kit_restore_consume_json(cli, kit):
+    Path("dump").write_text(cli("consume t -e --json"), encoding="utf-8")
+    kit.create_topic("wide", 9)
+    kit.create_topic("narrow", 1)
+    cli("load dump copy")
+    assert kit.load("dump", "wide") == 3
+    assert contents(kit, "copy") == contents(kit, "wide") == contents(kit, "t")
+    assert "topics alter narrow -p 3" in cli("load dump narrow", 1)
+    with pytest.warns(UserWarning, match="too few partitions"):
+        assert kit.load("dump", "narrow") == 3
+
+
+def test_produce_and_fill_store_envelopes_and_name_load(cli, kit, caplog):
+    Path("dump").write_text(cli("consume t -e --json"), encoding="utf-8")
+    cli("produce produced dump")
+    assert cli.remarks.count("use `pykbroker load`") == 1
+    with warnings.catch_warnings(action="error", category=UserWarning):
+        kit.fill("filled", "dump")
+    assert "use load()" in caplog.text
+    for topic in ("produced", "filled"):
+        assert [record.value for record in kit.records(topic)] == Path("dump").read_bytes().splitlines()

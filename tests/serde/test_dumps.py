@@ -1,0 +1,149 @@
+"""The dumps of kcat, kafka-ui and consume --json. compat_tests/cli/test_dumps.py has the real kcat."""
+
+import json
+
+import pytest
+
+from pykbroker.serde import saved_topic
+from pykbroker.serde.dumps.reader import envelope_warning, tool_of
+from pykbroker.serde.text import in_memory
+
+TIME, ISO = 1673956802437, "2023-01-17T12:00:02.437Z"
+RECORD = (b"v", b"k", [("h", b"1")], 2, TIME)
+PLACE = {"topic": "t", "partition": 2, "offset": 7}
+KCAT = PLACE | {"tstype": "create", "ts": TIME, "broker": 1, "headers": ["h", "1"], "key": "k", "payload": "v"}
+CONSUME = PLACE | {"timestamp": TIME, "key": "k", "value": "v", "headers": [["h", "1"]]}
+EXPORT = {"Offset": 7, "Key": "k", "Partition": 2, "Headers": {"h": "1"}, "Timestamp": ISO}
+API = {"partition": 2, "offset": 7, "timestamp": ISO, "timestampType": "CREATE_TIME", "key": "k", "headers": {"h": "1"}}
+PHASE, DONE = {"type": "PHASE", "phase": {"name": "Polling"}}, {"type": "DONE", "consuming": {}, "cursor": None}
+
+
+def lines(*objects, form="%s\n", indent=None):
+    return "".join(form % json.dumps(fields, indent=indent, ensure_ascii=False) for fields in objects).encode()
+
+
+def read(data, topic="t"):
+    warnings = []
+    _, records = saved_topic.stream_file(in_memory(data), topic, warnings.append)
+    return [record[:5] for record in records], warnings
+
+
+LAYOUTS = {
+    "lines": lines,
+    "list": lambda *objects: lines(objects, form="%s"),
+    "jq": lambda *objects: lines(*objects, indent=2),
+    "jq -s": lambda *objects: lines(objects, indent=2),
+    "joined files": lambda *objects: lines(*objects, form="\ufeff[%s]", indent="\t"),
+    "PowerShell": lambda *objects: lines(*objects, indent=4).decode().replace("\n", "\r\n").encode("utf-16"),
+    "docker -t": lambda *objects: lines(*objects, form="%% Reached end of topic t [0] at offset 0\r\n%s\r\n"),
+}
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_each_tool_gives_the_same_records_in_offset_order(layout):
+    for newer, older in [
+        (KCAT | {"payload": None, "offset": 8}, KCAT),
+        (CONSUME | {"value": None, "offset": 8}, CONSUME),
+        (EXPORT | {"Offset": 8}, EXPORT | {"Value": "v"}),
+        (EXPORT | {"Offset": 8}, EXPORT | {"Content": "v"}),
+        (API | {"offset": 8, "content": None, "valueSize": None}, API | {"content": "v", "valueSize": 1}),
+        (API | {"offset": 8}, API | {"value": "v", "valueSerde": "String", "headersSize": 2}),
+    ]:
+        data = LAYOUTS[layout](newer, older)
+        records, warnings = read(data)
+        assert records == [RECORD, (None, *RECORD[1:])]
+        assert len(warnings) == ("Offset" in older)
+        assert envelope_warning(data, "load").endswith("use load")
+
+
+def test_offsets_order_a_partition_even_if_its_timestamps_fall():
+    records, _ = read(lines(KCAT | {"offset": 9, "ts": 1}, KCAT | {"partition": 0, "ts": 2}, KCAT | {"ts": 3}))
+    assert [record[3:] for record in records] == [(0, 2), (2, 3), (2, 1)]
+
+
+def test_the_event_stream_of_kafka_ui():
+    message = {"type": "MESSAGE", "message": API | {"content": "v"}, "phase": None, "consuming": None}
+    assert read(lines(PHASE, message, DONE, form="data:%s\n\n")) == ([RECORD], [])
+
+
+@pytest.mark.parametrize(("serde", "text"), [("Base64", "/////g=="), ("Hex", "FF FF FF FE"), ("Int32", "-2")])
+def test_a_lossless_serde_is_reversed(serde, text):
+    assert read(lines(API | {"value": text, "valueSerde": serde, "valueSize": 4}))[0][0][0] == b"\xff\xff\xff\xfe"
+
+
+@pytest.mark.parametrize("headers", [b'["a","\xff","a",null]', b'{"a":"\xff","a":null}', b'{"a":["\xff",null]}'])
+def test_each_form_of_kcat_headers_keeps_raw_bytes_and_repeated_names(headers):
+    assert read(lines(KCAT).replace(b'["h", "1"]', headers))[0][0][2] == [("a", b"\xff"), ("a", None)]
+
+
+def test_the_target_chooses_among_several_topics():
+    data = lines(KCAT | {"topic": "u", "payload": {"decoded": 1}}, KCAT)
+    assert read(data) == ([RECORD], ["only t is loaded, not u"])
+    for topic in (None, "other"):
+        with pytest.raises(ValueError, match="several topics"):
+            read(data, topic)
+    with pytest.raises(ValueError, match="does not name its topic"):
+        read(lines(API), None)
+
+
+REJECTED = {
+    "line 2: the payload was decoded": lines(KCAT, KCAT | {"payload": {"id": 1}}),
+    "the key was decoded": lines(KCAT | {"key_schema_id": 1}),
+    "without -s": lines(KCAT | {"payload": None, "payload_error": "bad magic"}),
+    "--no-decode": lines(CONSUME | {"value_schema": 1}),
+    "valueSerde=Base64": lines(API | {"value": "{}", "valueSerde": "SchemaRegistry"}),
+    "is 3, but valueSize is 1": lines(API | {"value": "\ufffd", "valueSize": 1}),
+    "with a zone": lines(EXPORT | {"Timestamp": ISO[:-1]}),
+    "not valid UTF-8": lines(CONSUME).replace(b'"v"', b'"\xf6"'),
+    "not pairs": lines(CONSUME | {"headers": ["h1"]}),
+    "line 15: -1 is not a valid partition": lines(KCAT, KCAT | {"partition": -1}, indent=2),
+    "line 27 is not valid JSON": lines(KCAT, KCAT | {"payload": "x"}, indent=2).replace(b'"x"', b"x"),
+    "line 2 is not a record: '% ERROR": lines(KCAT) + b"% ERROR: all brokers down\n",
+    "line 2 is not a record of a dump": lines(KCAT, {"id": 1}),
+    "only some records": lines(KCAT, API),
+    "has no records": lines(PHASE, DONE),
+}
+DOUBTFUL = {
+    "U+FFFD": lines(KCAT | {"headers": ["h", "\ufffd"]}),
+    "PowerShell": lines(KCAT | {"payload": "ö"}).decode("cp437").encode("utf-16"),
+    "loaded again (2 records, see line 2)": lines(KCAT, KCAT, KCAT),
+    "no timestamp": lines(PLACE | {"key": "k", "payload": "v"}),
+    "headersSize": lines(API | {"headersSize": 4}),
+    "event DONE": lines(PHASE, API),
+    "further page": lines(PHASE, API, DONE | {"cursor": {"id": "a"}}),
+}
+
+
+@pytest.mark.parametrize("message", REJECTED)
+def test_a_dump_without_the_original_records_is_rejected(message):
+    with pytest.raises(ValueError, match=message):
+        read(REJECTED[message])
+
+
+@pytest.mark.parametrize("message", DOUBTFUL)
+def test_a_possible_loss_is_reported(message):
+    [warning] = read(DOUBTFUL[message])[1]
+    assert message in warning
+
+
+@pytest.mark.parametrize("indent", [None, 1])
+def test_a_list_that_is_truncated_after_its_first_record_is_incomplete(indent):
+    data = lines([KCAT, KCAT | {"key": None, "payload": '{"ö":[1]}\0'}], form="%s", indent=indent)
+    for size in range(data.index(b"}") + 1, len(data)):
+        with pytest.raises(ValueError, match="the dump is incomplete"):
+            read(data[:size])
+
+
+@pytest.mark.parametrize(
+    "data",
+    [lines(PLACE | {"key": "aw==", "value": "dg=="}), lines(KCAT | {"error": "x"}), b"a,b\n", b"[1]\n", b"{a\n"],
+    ids=["REST proxy", "dead letter", "CSV", "list", "not JSON"],
+)
+def test_other_files_are_no_dumps(data):
+    assert (tool_of(in_memory(data)), envelope_warning(data, "load")) == (None, None)
+    with pytest.raises(saved_topic.NotSavedTopic):
+        read(data)
+
+
+def test_the_start_of_a_long_record_suffices_for_the_warning():
+    assert "kcat -J" in envelope_warning(lines(KCAT | {"payload": "a" * 9000})[:4096], "load")

@@ -17,6 +17,7 @@ from confluent_kafka.schema_registry import SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroDeserializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 
+from compat_tests.cli.running import on_terminal
 from pykbroker.project.reader import read_project
 from pykbroker.testing import KafkaBroker
 from tests.support.waiting import eventually
@@ -33,7 +34,7 @@ def files():
     return {path: path.read_text() for path in Path("copy").rglob("*") if path.is_file()}
 
 
-def avro(name, **types):
+def avro(name, /, **types):
     fields = [{"name": field, "type": kind} for field, kind in types.items()]
     return json.dumps({"type": "record", "name": name, "fields": fields})
 
@@ -138,8 +139,7 @@ def test_a_stock_deserializer_reads_the_same_values(cli, kit):
     kit.register_schema("shop.Refund", avro("Refund", reason="string"))
     sent = {"orders-value": {"customer": "c-7", "price": {"cents": 1999}}, "shop.Refund": {"reason": "cold"}}
     stored = [kit.produce("orders", value, schema=subject) for subject, value in sent.items()]
-    cli("clone bare --records 9")
-    assert "seem to use" in cli.remarks
+    assert cli.json("clone from-the-topic")["schemas"] == 4
     cli(f"clone copy --topics orders --records 9 --registry {kit.schema_registry_url}")
     assert "people-value" in cli.remarks
     with KafkaBroker(project=FILE) as clone, SchemaRegistryClient({"url": clone.schema_registry_url}) as registry:
@@ -147,6 +147,20 @@ def test_a_stock_deserializer_reads_the_same_values(cli, kit):
         read, context = AvroDeserializer(registry), SerializationContext("orders", MessageField.VALUE)
         assert [read(record.value, context) for record in stored] == list(sent.values())
         assert sorted(registry.get_subjects()) == ["money", "orders-value", "shop.Refund"]
+
+
+def test_records_without_their_schemas_are_listed(cli, kit):
+    kit.produce("orders", b"\0\0\0\0\7tea")
+    cli("clone copy --records 1")
+    assert "consumers may misread them: orders" in FILE.read_text()
+
+
+def test_a_terminal_shows_progress(cli, kit):
+    kit.produce("orders", "tea")
+    with on_terminal(cli.process("clone copy --records 1"), TERM="xterm") as terminal:
+        shown = terminal.until("Cloned 1 topic")
+    assert "of 1 topics" in shown
+    assert "of 1 records" in shown
 
 
 def test_denied_reads_are_listed_and_no_credential_is_written(cli):

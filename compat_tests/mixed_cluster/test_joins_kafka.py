@@ -11,6 +11,7 @@ from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, C
 
 from compat_tests.disk.handover import asking
 from compat_tests.mixed_cluster.real_nodes import DYNAMIC, STATIC, RealNode, real_node
+from pykbroker.cli.main import main
 from pykbroker.protocol.hashes import partition_for_id
 from pykbroker.protocol.messages.alter_partition_reassignments import (
     AlterPartitionReassignmentsRequest,
@@ -19,6 +20,7 @@ from pykbroker.protocol.messages.alter_partition_reassignments import (
 )
 from pykbroker.protocol.messages.describe_cluster import DescribeClusterRequest
 from pykbroker.protocol.messages.describe_quorum import DescribeQuorumRequest, PartitionData, TopicData
+from pykbroker.testing import KafkaBroker
 from tests.support.brokers import PykbrokerProcess, pykbroker
 from tests.support.waiting import eventually
 from tools.oracle.cluster import CLUSTER_ID
@@ -135,6 +137,16 @@ def test_partitions_on_both_brokers_are_written_and_read(pair: Pair, topic: str)
     for partition in (0, 1):
         send(pair, topic, *map(str, range(50)), partition=partition)
         assert read(pair, topic, 50, partition) == list(map(str, range(50)))
+
+
+@pytest.mark.java
+def test_a_clone_of_kafkas_topic_starts(pair: Pair, topic: str, tmp_path: Path) -> None:
+    send(pair, pair.create(topic, THEIRS), "a", "b", "c")
+    options = ["-b", pair.kafka.bootstrap, "--timeout", "60", "--topics", topic, "--records", "2"]
+    assert main(["clone", str(tmp_path), *options]) == 0
+    assert "no known release" not in (tmp_path / "pykbroker.toml").read_text()
+    with KafkaBroker(project=tmp_path) as clone:
+        assert [record.text for record in clone.records(topic)] == ["b", "c"]
 
 
 @pytest.mark.java

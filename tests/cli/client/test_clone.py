@@ -2,17 +2,22 @@
 
 import tomllib
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from pykbroker.cli.client.clone.configs import Described, broker_settings, local_broker, topic_config
 from pykbroker.cli.client.clone.notes import Notes
 from pykbroker.cli.client.clone.release import identify
+from pykbroker.cli.client.clone.schemas import SchemaCopy
+from pykbroker.cli.schemas.rest import Denied
 from pykbroker.project.model import DeclaredTopic, Project
 from pykbroker.project.writer import format_project
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.messages.api_versions import ApiVersion, ApiVersionsResponse, SupportedFeatureKey
 from pykbroker.protocol.releases.release import release_of
+from pykbroker.registry.state import State
+from pykbroker.registry.transfer.calls import in_memory
 
 
 def response(version, **changed):
@@ -65,6 +70,26 @@ def test_broker_settings_that_do_not_apply_are_listed():
     assert broker_settings(described, "3.9", notes) == {"num.partitions": "6"}
     assert all(name in text_of(notes) for name in own)
     assert "hush" not in text_of(notes)
+
+
+def test_denied_and_invalid_schemas_are_listed_and_left_out(tmp_path):
+    call = in_memory(State())
+    for subject, schema in (("good", '"int"'), ("denied", '"long"'), ("invalid", '"float"')):
+        call("POST", f"/subjects/{subject}/versions", {"schema": schema})
+
+    def get(path, **query):
+        if "denied" in path:
+            raise Denied("HTTP 403")
+        body = call("GET", path, **query)
+        return body | {"schema": '"nonsense"'} if path == "/subjects/invalid/versions/1" else body
+
+    notes = Notes()
+    copy = SchemaCopy(SimpleNamespace(get=get), notes)
+    for subject in copy.subjects_of(None):
+        copy.add(subject)
+    assert copy.write(tmp_path / "schemas") == 1
+    denied, invalid = notes.all()
+    assert (denied.kind, "denied" in denied.text, invalid.names) == ("not allowed", True, ["invalid"])
 
 
 @pytest.mark.parametrize("text", ["007", "1.10", "", "a.b", '"]\n[settings]\\', "\x7f\x00é😀", str(2**63)])

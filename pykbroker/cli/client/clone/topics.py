@@ -100,7 +100,7 @@ class TopicCopy:
         # The configs are only in the project file, so that there is one place to edit them.
         spool.save(path, saved_topic.head_line(name, topic.partitions, {}, self.schemas.used_by(name, spool.uses)))
         lifted = configs.lifted_limits(name, spool.config, spool.extent, int(time.time() * 1000), self.notes)
-        self.declared[name] = topic._replace(config=topic.config | lifted, records=RecordsFile(path))
+        self.declared[name] = topic._replace(config=topic.config | lifted, records=RecordsFile(path, name))
         self.record_count += spool.extent.count
 
 

@@ -118,6 +118,11 @@ def test_topic_is_created_filled_and_deleted_through_the_page(page, quiet):
     for deleted in admin.delete_records([TopicPartition("notes", 0, 3)]).values():
         deleted.result(30)
     expect(page.get_by_text("were deleted, 3 in all")).to_be_visible()
+    press(page, "Produce a file")
+    dump = b'{"topic":"t","partition":0,"offset":0,"ts":-1,"key":"\xff","payload":"from kcat"}'
+    page.locator("[name=file]").set_input_files({"name": "a.json", "mimeType": "text/plain", "buffer": dump})
+    submit(page, "Produce")
+    expect(values(page)).to_have_text(["from kcat"])
     press(page, "Delete")
     submit(page, "Delete")
     expect(page.get_by_role("heading", level=1)).to_have_text("Topics")

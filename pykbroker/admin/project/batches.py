@@ -41,6 +41,8 @@ def opened(partitions: int | None, file: RecordsFile, warn: Warn, schemas: Schem
 
     rewriter = Rewriter(saved.schemas, restore(schemas.call, saved.schemas, named, file.topic))
     keeps_partitions = partitions is None or saved.fits(partitions)
+    if saved.is_dump and not keeps_partitions:
+        named(f"the dump needs {saved.partitions} partitions, so its records are partitioned again")
 
     def records() -> Iterator[NewRecord]:
         for record in map(rewriter.rewrite, read_records(file, warn)):

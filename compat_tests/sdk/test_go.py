@@ -96,10 +96,15 @@ def test_a_missing_or_old_program_fails_the_test_with_the_install_command(lifecy
 
 
 def test_a_run_uses_its_own_broker_and_no_result_of_another_run(lifecycle: Project) -> None:
-    """The three starts have the same URL, like the rounds of shaking. The second shows that the cache is in use."""
-    test = "go test -run TestPasses ."
-    output = lifecycle.run("pykbroker", "run", "--", "sh", "-c", f"{test} && {test} && PYKBROKER_RUN_ID=next {test}")
-    assert ["(cached)" in line for line in output.splitlines() if line.startswith("ok")] == [False, True, False]
+    """The starts have the same URL, like the rounds of shaking. The second shows that the cache is in use."""
+    lifecycle.write("pykbroker.toml", "[topics.found]")
+    lifecycle.write("other.toml", "[topics.named]")
+    test = "go test -v -run TestProject ."
+    script = f"{test} && {test} && PYKBROKER_RUN_ID=next {test} && echo '[topics.edited]' >other.toml && {test}"
+    output = lifecycle.run("pykbroker", "run", "--", "sh", "-c", script)
+    assert ["(cached)" in line for line in output.splitlines() if line.startswith("ok")] == [False, True, False, False]
+    assert re.findall("topics: (.*)", output)[-2:] == ["[found] [] [named]", "[found] [] [edited]"]
+    assert f"pykbroker project: {lifecycle.folder / 'other.toml'}" in output
     assert len(lifecycle.started_pids()) == 1
 
 

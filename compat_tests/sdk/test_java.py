@@ -84,6 +84,8 @@ class FakeServer(ThreadingHTTPServer):
         if error := self.errors.get(parts[-1]):
             return error[0], {"message": error[1]}
         if parts == ["kits"]:
+            if "directory" in arguments:  # as in release 0.4
+                return 400, {"message": "kit has no 'directory': it takes settings"}
             self.kits.append(arguments)
             return 201, {"path": f"/api/kits/{len(self.kits) - 1}"}
         if (kit := int(parts[1])) in self.deleted:
@@ -142,8 +144,11 @@ def test_the_page_works(project: Project) -> None:
 def test_kits_work_without_spring_and_share_one_process(project: Project, junit: tuple[str, ...]) -> None:
     parallel = " ".join(f"-Djunit.jupiter.execution.parallel.{setting}" for setting in PARALLEL)
     classes = "KitTest", "ParallelTest", "ConstructorTest", "SharedTest"
+    project.write("pykbroker.toml", '[settings]\n"message.max.bytes" = 50000')
+    project.write("shop/pykbroker.toml", "[topics.declared]\npartitions = 6")
     output = project.run(*junit, *classes, JDK_JAVA_OPTIONS=parallel, PYKBROKER_HTTP_URL=" ")
-    assert count("SUCCESSFUL", output) == 14
+    assert count("SUCCESSFUL", output) == 16
+    assert output.count(f"pykbroker project: {project.folder / 'pykbroker.toml'}") == 1
     assert len(project.started_pids()) == 1
     project.assert_nothing_is_left()
 

@@ -64,6 +64,8 @@ class FakeServer(ThreadingHTTPServer):
         if path == "/api/kits":
             if self.is_old:
                 return 400, {"message": "kit has no 'test': it takes settings, users, tls, version, brokers, port"}
+            if "directory" in arguments:  # as in release 0.4
+                return 400, {"message": "kit has no 'directory': it takes settings"}
             kit = f"/api/kits/{len(self.names)}"
             self.names[kit] = arguments["test"]
             return 201, {"path": kit, "bootstrap_servers": "", "schema_registry_url": ""}
@@ -114,7 +116,9 @@ def test_package_has_the_brokers_version_and_no_dependency(package: Path) -> Non
 
 @pytest.mark.program("ps")
 def test_own_tests_pass_and_leave_nothing(project: Project, package: Path) -> None:
-    assert re.search(r"pass [1-9]", project.run(*NODE_TEST, cwd=package, PYKBROKER_HTTP_URL=" "))
+    output = project.run(*NODE_TEST, cwd=package, PYKBROKER_HTTP_URL=" ")
+    assert re.search(r"pass [1-9]", output)
+    assert output.count("pykbroker project: ") == 1
     project.assert_nothing_is_left()
 
 

@@ -19,6 +19,8 @@ type Kit struct {
 	server   server
 	path     string
 	failures sync.Map // by test name, the message with which a method has failed the test
+
+	projectFiles []string
 }
 
 // CreateTopic creates a topic. Further arguments: partitions, replicas, settings.

@@ -71,6 +71,7 @@ func Start(t testing.TB, options ...Option) *Kit {
 	if err != nil {
 		t.Fatal(err)
 	}
+	kit.dependOnProject()
 	t.Cleanup(func() {
 		t.Helper()
 		kit.reportResult(t)
@@ -99,6 +100,7 @@ func StartShared(options ...Option) (*SharedKit, error) {
 func (k *SharedKit) Use(t testing.TB) {
 	t.Helper()
 	bypassTestCache()
+	k.dependOnProject()
 	t.Cleanup(func() {
 		t.Helper()
 		k.reportResult(t)
@@ -115,7 +117,7 @@ func start(test string, options []Option) (*Kit, error) {
 	if err != nil {
 		return nil, err
 	}
-	args := Args{"test": test}
+	args := Args{"test": test, "directory": initialDirectory}
 	for _, option := range options {
 		option(args)
 	}
@@ -123,12 +125,21 @@ func start(test string, options []Option) (*Kit, error) {
 		Path              string `json:"path"`
 		BootstrapServers  string `json:"bootstrap_servers"`
 		SchemaRegistryURL string `json:"schema_registry_url"`
+		Project           struct{ Files, Notices []string }
 	}
-	if err := server.request(http.MethodPost, "/api/kits", args, &created); err != nil {
-		if rejectsTestName(err) {
+	err = server.request(http.MethodPost, "/api/kits", args, &created)
+	if rejects(err, "directory") { // release 0.4 has no project files
+		delete(args, "directory")
+		err = server.request(http.MethodPost, "/api/kits", args, &created)
+	}
+	if err != nil {
+		if rejects(err, "test") || rejects(err, "project") {
 			return nil, fmt.Errorf("%w\nThe pykbroker at %s is too old. %s", err, server.url, installAdvice)
 		}
 		return nil, err
+	}
+	for _, notice := range created.Project.Notices {
+		fmt.Fprintln(os.Stderr, notice)
 	}
 	return &Kit{
 		BootstrapServers:  created.BootstrapServers,
@@ -136,13 +147,14 @@ func start(test string, options []Option) (*Kit, error) {
 		SchemaRegistryURL: created.SchemaRegistryURL,
 		server:            server,
 		path:              created.Path,
+		projectFiles:      created.Project.Files,
 	}, nil
 }
 
-func rejectsTestName(err error) bool {
+func rejects(err error, argument string) bool {
 	var response *Error
 	return errors.As(err, &response) && response.Status == http.StatusBadRequest &&
-		strings.Contains(response.Message, "has no 'test'")
+		strings.Contains(response.Message, "has no '"+argument+"'")
 }
 
 // nameOf returns a name that is the same in every run, and unique in `go test ./...`.

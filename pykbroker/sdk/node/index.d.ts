@@ -9,6 +9,8 @@ export interface KitOptions {
   version?: string;
   /** Uses Kafka's group timings instead of pykbroker's shorter ones. */
   kafkaTiming?: boolean;
+  /** The project file to start from, or false for none (default: pykbroker.toml in the working directory or above). */
+  project?: string | boolean;
   /** Broker settings, by their names in Kafka. */
   settings?: Readonly<Record<string, string | number | bigint | boolean>>;
 }

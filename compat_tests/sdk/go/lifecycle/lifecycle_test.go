@@ -28,3 +28,9 @@ func TestIsKilled(t *testing.T) {
 	}
 	t.Fatal(syscall.Kill(syscall.Getpid(), syscall.SIGKILL))
 }
+
+func TestProject(t *testing.T) {
+	found, ignored := pykbroker.Start(t), pykbroker.Start(t, pykbroker.NoProject())
+	named := pykbroker.Start(t, pykbroker.Project("other.toml"))
+	t.Log("topics:", found.Topics(t), ignored.Topics(t), named.Topics(t))
+}

@@ -39,6 +39,11 @@ class KitTest {
     }
 
     @Test
+    void hasTheSettingsOfTheProject(Kit kafka) {
+        assertEquals(422, assertThrows(PykbrokerException.class, () -> kafka.produce("orders", new byte[60_000])).status());
+    }
+
+    @Test
     void recordsSurviveUnchanged(Kit kafka) {
         String text = "\"\\/\b\f\n\r\t\0\u00e9\u2028\ud83d\ude00";
         byte[] binary = {-1, 0};
@@ -92,6 +97,18 @@ class KitTest {
         }
     }
 
+    @Nested
+    @Pykbroker(project = "shop/pykbroker.toml", topics = "declared")
+    class WithProject {
+        @Test
+        void startsFromTheFile(Kit kafka) {
+            assertEquals(6, partitions(kafka, "declared"));
+            try (Kit found = Kit.start("found", Map.of("directory", "shop"))) {
+                assertEquals(List.of("declared"), found.topics());
+            }
+        }
+    }
+
     @Retention(RetentionPolicy.RUNTIME)
     @Inherited
     @Pykbroker(topics = "composed", brokers = 3, settings = "num.partitions = 4", version = "3.9", kafkaTiming = true)
@@ -140,7 +157,7 @@ class ParallelTest {
     }
 }
 
-@Pykbroker(bootstrapServersProperty = "class.servers", topics = "orders",
+@Pykbroker(bootstrapServersProperty = "class.servers", topics = "orders", noProject = true,
     brokerPropertiesLocation = "classpath:plain.properties")
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class ConstructorTest {
@@ -150,6 +167,7 @@ class ConstructorTest {
         shared = kafka;
         assertEquals(kafka.bootstrapServers(), System.getProperty("class.servers"));
         assertEquals(7, KitTest.partitions(kafka, "orders"));
+        assertEquals("orders", kafka.produce("orders", new byte[60_000]).topic()); // too large for the project
     }
 
     @RepeatedTest(2)

@@ -7,6 +7,8 @@ const { toProduced, toRecord } = require("./records.js");
 const { INSTALL, findServer, request } = require("./server.js");
 const { userFile } = require("./user-file.js");
 
+const INITIAL_DIRECTORY = process.cwd(); // a test's chdir() must not change the project
+
 const snakeCase = (name) => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
 function toSeconds(timeoutMs) {
@@ -55,15 +57,23 @@ function publicKit(current) {
   };
 }
 
+function requestKit(server, args) {
+  return request(server, "POST", "/api/kits", { directory: INITIAL_DIRECTORY, ...args }).catch((error) => {
+    if (!error.message.includes("has no 'directory'")) throw error;
+    return request(server, "POST", "/api/kits", args); // release 0.4 has no project files
+  });
+}
+
 /** Creates a kit, named after the running file and `names`, so that shaking recognizes it in each run. */
 async function createKit(options, names = []) {
   const test = [userFile(), ...names].join(" > ").toWellFormed();
   const args = toArguments({ test }, options);
   const server = await findServer();
-  const kit = await request(server, "POST", "/api/kits", args).catch((error) => {
-    const isTooOld = error.status === 400 && error.message.includes("has no 'test'");
+  const kit = await requestKit(server, args).catch((error) => {
+    const isTooOld = error.status === 400 && /has no '(test|project)'/.test(error.message);
     throw isTooOld ? new Error(`pykbroker at ${server.url} is too old. ${INSTALL}\n${error.message}`) : error;
   });
+  for (const notice of kit.project?.notices ?? []) process.stderr.write(`${notice}\n`);
   const call = (operation, args) => request(server, "POST", `${kit.path}/${encodeURIComponent(operation)}`, args);
   return {
     bootstrapServers: kit.bootstrap_servers,

@@ -1,6 +1,9 @@
 "use strict";
 
 const assert = require("node:assert/strict");
+const fs = require("node:fs");
+const os = require("node:os");
+const path = require("node:path");
 const { describe, test } = require("node:test");
 const { startKafka, useKafka } = require("..");
 const json = require("../lib/json.js");
@@ -111,6 +114,22 @@ test("startKafka() starts separate kits, which can be closed twice", async () =>
 test("a kit of Kafka 3 accepts a segment size that Kafka 4 rejects", async () => {
   const old = await startKafka({ version: "3.9", kafkaTiming: true });
   await old.createTopic("small", { settings: { "segment.bytes": 1024 } }).finally(() => old.close());
+});
+
+test("a kit starts from the project file that is found or named, unless it is ignored", async (t) => {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), "project-"));
+  t.after(() => fs.rmSync(directory, { recursive: true }));
+  const file = path.join(directory, "pykbroker.toml");
+  fs.writeFileSync(file, "[topics.declared]");
+  const topicsWith = async (options) => {
+    const kafka = await startKafka(options);
+    return kafka.topics().finally(() => kafka.close());
+  };
+  assert.deepEqual(await topicsWith({ directory }), ["declared"]);
+  assert.deepEqual(await topicsWith({ project: path.relative(".", file) }), ["declared"]);
+  assert.deepEqual(await topicsWith({ directory, project: false }), []);
+  fs.writeFileSync(file, "[topics.declared]\npartitons = 2");
+  await assert.rejects(topicsWith({ directory }), /pykbroker.toml.*partitons.*partitions/);
 });
 
 test("a mistake in the options is not blamed on the version", async () => {

@@ -44,6 +44,7 @@ final class EmbeddedBroker {
         this.kit = kit;
         this.options = options;
         topics.addAll(options.topics);
+        topics.addAll(kit.ofProject("topics"));
     }
 
     static Object create(Class<?> type, Kit kit, KitOptions options) {
@@ -111,7 +112,8 @@ final class EmbeddedBroker {
     }
 
     void addTopics(String... names) {
-        addTopics(newTopics(names));
+        List<String> declared = kit.ofProject("topics").stream().filter(kit.topics()::contains).toList();
+        addTopics(newTopics(Stream.of(names).filter(name -> !declared.contains(name)).toArray(String[]::new)));
     }
 
     void addTopics(NewTopic... added) {

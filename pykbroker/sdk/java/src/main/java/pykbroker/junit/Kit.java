@@ -26,14 +26,35 @@ public final class Kit implements AutoCloseable {
     public static Kit start(String test, Map<String, ?> options) {
         Map<String, Object> arguments = new HashMap<>(options);
         arguments.put("test", test);
+        arguments.putIfAbsent("directory", System.getProperty("user.dir"));
         try {
-            return new Kit((Map<?, ?>) Server.get().send("POST", "/api/kits", arguments));
+            var kit = new Kit((Map<?, ?>) create(arguments));
+            kit.ofProject("notices").forEach(System.err::println);
+            return kit;
         } catch (PykbrokerException error) {
-            if (error.status() == 400 && error.getMessage().matches("kit has no '(test|partitions)'.*")) {
+            if (error.status() == 400 && error.getMessage().matches("kit has no '(test|partitions|project)'.*")) {
                 throw new PykbrokerException("The running pykbroker is too old. " + KitsProcess.INSTALL, error);
             }
             throw error;
         }
+    }
+
+    private static Object create(Map<String, Object> arguments) {
+        try {
+            return Server.get().send("POST", "/api/kits", arguments);
+        } catch (PykbrokerException error) {
+            if (!error.getMessage().matches("kit has no '(directory|partitions_are_default)'.*")) {
+                throw error;
+            }
+            arguments.keySet().removeAll(List.of("directory", "partitions_are_default")); // 0.4 has no project files
+            return Server.get().send("POST", "/api/kits", arguments);
+        }
+    }
+
+    /** Returns a list from the description of the kit's project, or an empty list if it has no project. */
+    List<String> ofProject(String field) {
+        return created.get("project") instanceof Map<?, ?> project
+            ? ((List<?>) project.get(field)).stream().map(String.class::cast).toList() : List.of();
     }
 
     /** Returns the brokers' addresses, separated by commas. */

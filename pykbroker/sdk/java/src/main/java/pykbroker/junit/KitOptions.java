@@ -33,6 +33,9 @@ final class KitOptions {
     private final Map<String, String> attributes = new HashMap<>();
     private final String version;
     private final boolean kafkaTiming;
+    private final boolean partitionsAreDefault;
+    private final String project;
+    private final boolean noProject;
     private int port;
 
     /** Reads the annotation of a test that has no Spring context. */
@@ -47,6 +50,12 @@ final class KitOptions {
         adminTimeout = annotation.adminTimeout();
         version = resolve.apply(annotation.version());
         kafkaTiming = annotation.kafkaTiming();
+        partitionsAreDefault = annotation.partitions() == -1;
+        project = resolve.apply(annotation.project());
+        noProject = annotation.noProject();
+        if (noProject && !project.isEmpty()) {
+            throw invalid("project and noProject exclude each other. Give only one of them");
+        }
         int[] counts = IntStream.of(annotation.brokers(), annotation.count(), annotation.value())
             .filter(count -> count != 1).distinct().toArray();
         if (counts.length > 1) {
@@ -81,6 +90,14 @@ final class KitOptions {
         }
         if (kafkaTiming) {
             arguments.put("kafka_timing", true);
+        }
+        if (noProject) {
+            arguments.put("project", false);
+        } else if (!project.isEmpty()) {
+            arguments.put("project", project);
+        }
+        if (partitions != -1 && partitionsAreDefault) {
+            arguments.put("partitions_are_default", true);
         }
         if (partitions != -1 && settings.containsKey("num.partitions")) { // which then applies only to other topics
             Map<String, Integer> counts = new TreeMap<>();

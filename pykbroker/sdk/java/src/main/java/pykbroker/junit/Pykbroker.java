@@ -38,6 +38,12 @@ public @interface Pykbroker {
     /** Uses Kafka's group timings instead of pykbroker's shorter ones. */
     boolean kafkaTiming() default false;
 
+    /** The project file to start from (default: the pykbroker.toml in the working directory or above it). */
+    String project() default "";
+
+    /** Ignores pykbroker.toml. */
+    boolean noProject() default false;
+
     /** The port of each broker. The ports must be consecutive (default: free ports). */
     int[] ports() default {};
 

@@ -1,0 +1,29 @@
+package pykbroker
+
+import (
+	"os"
+	"path/filepath"
+)
+
+// Project starts the kit from this project file, instead of the pykbroker.toml in the package's directory or above it.
+// A relative path begins at the package's directory.
+func Project(path string) Option {
+	return func(args Args) { args["project"] = path }
+}
+
+// NoProject ignores pykbroker.toml.
+func NoProject() Option {
+	return func(args Args) { args["project"] = false }
+}
+
+// dependOnProject makes `go test` run the test again if a file of the project changes, or a project file appears. The
+// cache's key has the module's files that the test process itself looks at, so the results are not needed.
+func (k *Kit) dependOnProject() {
+	_ = os.Getenv("PYKBROKER_PROJECT")
+	for _, file := range k.projectFiles {
+		_, _ = os.Stat(file)
+	}
+	for folder := initialDirectory; folder != filepath.Dir(folder); folder = filepath.Dir(folder) {
+		_, _ = os.Stat(filepath.Join(folder, "pykbroker.toml"))
+	}
+}

@@ -6,6 +6,7 @@ The supervisor of --brokers N shares BeforeReady.
 import logging
 import os
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import TYPE_CHECKING, Protocol, cast
 
 import trio
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from pykbroker.admin.cluster import Cluster
     from pykbroker.admin.local.cluster import LocalCluster
     from pykbroker.admin.local.node import Node
+    from pykbroker.admin.project import StartState
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.diagnostics.event import Event
     from pykbroker.node.loop_clock import LoopClock
@@ -30,14 +32,14 @@ if TYPE_CHECKING:
 
 
 def schema_registration(
-    options: "Namespace", warn: Callable[[str], None] | None = None
+    options: "Namespace", warn: Callable[[str], None]
 ) -> "Callable[[Cluster], Awaitable[None]] | None":
-    """Reads the files of --schemas, and returns the function that registers them, or None. Raises StartError."""
+    """Reads the files of --schemas, and returns the function that registers them, or None. Raises ConfigError."""
     if options.schemas is None:
         return None
-    from pykbroker.cli.schemas.at_start import prepare
+    from pykbroker.admin.project import prepare
 
-    return prepare(options.schemas, warn)
+    return partial(_apply, prepare(None, {}, warn, schemas=options.schemas))
 
 
 def start_step(
@@ -46,21 +48,22 @@ def start_step(
     """Checks the project, --topic and --schemas. Returns the step that applies them, or None. Raises ConfigError."""
     if not (options.topics or options.schemas or (project and (project.topics or project.schemas))):
         return None
-    from pykbroker.admin.project import apply, prepare
-    from pykbroker.admin.project.applying import admit_clients
+    from pykbroker.admin.project import prepare
 
     warn, topics = logging.getLogger("pykbroker.project").warning, dict(options.topics)
     checked_against = config() if project or topics else None
     state = prepare(project, topics, warn, schemas=options.schemas, config=checked_against, origin="--topic")
+    return partial(_apply, state, is_shared=is_shared)
 
-    async def step(cluster: "Cluster") -> None:
-        try:
-            await apply(cluster, state, is_shared=is_shared)
-        except ConfigError as error:
-            raise StartError(str(error)) from error
-        await cluster.brokers.call_all(admit_clients)
 
-    return step
+async def _apply(state: "StartState", cluster: "Cluster", *, is_shared: bool = False) -> None:
+    from pykbroker.admin.project.applying import admit_clients, apply
+
+    try:
+        await apply(cluster, state, is_shared=is_shared)
+    except ConfigError as error:
+        raise StartError(str(error)) from error
+    await cluster.brokers.call_all(admit_clients)
 
 
 class Stoppable(Protocol):

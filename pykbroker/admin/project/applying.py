@@ -68,7 +68,8 @@ async def _with_retries(cluster: Cluster, state: StartState, warn: Warn) -> None
         try:
             return await _complete(cluster, state, warn)
         except (KafkaError, BrokerUnavailable) as error:
-            if trio.current_time() >= deadline or (isinstance(error, KafkaError) and error.code not in _TRANSIENT):
+            is_final = isinstance(error, KafkaError) and error.code not in _TRANSIENT
+            if is_final or trio.current_time() >= deadline or not await cluster.brokers.serving():
                 raise
             if deadline == inf:
                 LOG.info("Waiting up to %g s for other brokers: %s", _RETRY_TIMEOUT, error)

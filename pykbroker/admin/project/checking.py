@@ -87,8 +87,8 @@ def _validate(
             try:
                 checked = check(bytearray(batch.data), topic_partition=TopicPartition(name, batch.partition))
             except KafkaError as error:
-                has_index = isinstance(error, validator.RecordValidationError)
-                index, problem = error.record_errors[0] if has_index else (0, None)
+                errors = error.record_errors if isinstance(error, validator.RecordValidationError) else []
+                index, problem = errors[0] if errors else (0, None)
                 raise rejection(file, chunk.records[batch.indexes[index]], problem or error.message) from None
             if expires and 0 <= checked.max_timestamp < now - config.retention_ms:
                 warn(f"{file.path}: records older than retention.ms may soon be deleted; `now = true` avoids that")

@@ -201,7 +201,7 @@ def _setup(options: Namespace) -> "Setup":
     projects = KitProjects(options.project)
     kit = kit._replace(project=projects.find(), schemas=options.schemas)
     # The log would hide the warnings, because it shows only errors by default.
-    register = schema_registration(options, lambda warning: _say(f"warning: --schemas: {warning}"))
+    register = schema_registration(options, lambda warning: _say(f"warning: {warning}"))
     if kit.project:
         from pykbroker.admin.local.project import kit_project
 

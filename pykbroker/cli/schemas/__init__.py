@@ -1,4 +1,4 @@
-"""What the commands do with schemas. Only `location` and `at_start` depend on the registry being pykbroker's.
+"""What the commands do with schemas. Only `location` depends on the registry being pykbroker's.
 
 location      finds the registry and its credentials
 rest          a blocking client of Confluent's REST API
@@ -6,7 +6,6 @@ sources       parsed schemas from that API, or from the topic _schemas
 saved         the registry of pykbroker save and load
 checking      checks whether the registry would accept schema files
 command       pykbroker schemas
-at_start      pykbroker serve --schemas
 encoding      pykbroker produce --schema
 spool         keeps the records that it has encoded while checking a file
 decoding      pykbroker consume --decode and --where

@@ -219,8 +219,7 @@ def main(arguments: list[str]) -> int:
 
     configure(options.log_level, as_json=options.log_format == "json")
     try:
-        project = _read_project(options)
-        return _run(options, project) if options.brokers is None else _run_cluster(options, project)
+        return _run(options) if options.brokers is None else _run_cluster(options)
     except (ConfigError, StartError) as error:
         say(f"pykbroker: {error}", sys.stderr)
         return MISUSED
@@ -248,12 +247,12 @@ def _kafka_settings(options: Namespace) -> list[str]:
     return [*version, f"{KAFKA_TIMING}=true"] if options.kafka_timing else version
 
 
-def _run(options: Namespace, project: "Project | None") -> int:
+def _run(options: Namespace) -> int:
     """Runs a single node and returns the exit code. Raises ConfigError or StartError."""
     from pykbroker.cli.run_broker import run, secured_by
     from pykbroker.config.sources.environment import cluster_id
 
-    secured = secured_by(options)
+    project, secured = _read_project(options), secured_by(options)
     protocol = "PLAINTEXT" if secured is None else secured.protocol
     config = load_config(options, os.environ, protocol, () if project is None else project.as_settings())
     _refuse_cluster(config)
@@ -343,13 +342,13 @@ def _refuse_cluster(config: "BrokerConfig") -> None:
             )
 
 
-def _run_cluster(options: Namespace, project: "Project | None") -> int:
+def _run_cluster(options: Namespace) -> int:
     """Runs --brokers N and returns the exit code. Raises ConfigError or StartError."""
     from pykbroker.cli.run_supervisor import run
 
     if options.stop_with_stdin:
         _prepare_stdin()
-    return run(options, DEFAULT_PORT, project)
+    return run(options, DEFAULT_PORT, _read_project(options))
 
 
 def load_config(

@@ -100,8 +100,6 @@ def _advice(kind: Kind, name: str, text: str, definitions: Definitions) -> str:
     """Returns the end of the message about an unknown name. It may be empty."""
     if name in PROJECT_KEYS:
         return f"; {MOVE_UP}"
-    if (key := dotted(name).replace(".", "_")) in TOPIC_KEYS and kind == "topic":
-        return f"; write {key} directly in the topic's table"
     if advice := _release_advice(kind, name, text):
         return advice
     wanted, synonyms = dotted(name).removeprefix("kafka."), definitions.topic_synonyms
@@ -109,7 +107,10 @@ def _advice(kind: Kind, name: str, text: str, definitions: Definitions) -> str:
         meant = _nearest(wanted, definitions.broker, {own: names[0] for own, names in synonyms.items() if names})
     else:
         meant = _nearest(wanted, definitions.topic, {other: own for own in synonyms for other in synonyms[own]})
-    return f"; did you mean {spelled((meant,))}?" if meant else ""
+    advice = f"; did you mean {spelled((meant,))}?" if meant else ""
+    if kind == "topic" and (key := wanted.replace(".", "_")) in TOPIC_KEYS:
+        return f"{advice or '.'} The key {key} belongs directly in the topic's table"
+    return advice
 
 
 def _nearest(name: str, known: Mapping[str, Row], synonyms: Mapping[str, str]) -> str | None:

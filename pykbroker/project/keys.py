@@ -63,6 +63,7 @@ PRODUCE_KEYS = {
 }
 RECORDS_KEYS = {
     "now": Key("boolean", "true", "Gives saved or dumped records the current time, so that retention counts from now."),
+    "no_schemas": Key("boolean", "true", "Registers none of a saved topic's schemas, and rewrites no ids."),
     "compression": Key("string", '"zstd"', "Compresses the batches.", ("gzip", "snappy", "lz4", "zstd")),
     **PRODUCE_KEYS,
 }

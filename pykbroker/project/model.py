@@ -15,7 +15,7 @@ class ProjectError(ConfigError):
 class RecordsFile(NamedTuple):
     """A topic's records, with the options of `produce` and `load`. keys.py describes them.
 
-    records.py applies all options except `compression`, which is for the writer."""
+    records.py applies all options except `compression` and `no_schemas`, which are for its caller."""
 
     path: Path
     topic: str  # a dump may have several topics, or name none
@@ -45,6 +45,7 @@ class RecordsFile(NamedTuple):
     unit: tuple[str, ...] = ()
     column: tuple[str, ...] = ()
     now: bool = False
+    no_schemas: bool = False
 
 
 class DeclaredTopic(NamedTuple):

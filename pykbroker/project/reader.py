@@ -17,7 +17,12 @@ from pykbroker.project.model import DeclaredTopic, Project, RecordsFile
 from pykbroker.project.model import ProjectError as ProjectError
 from pykbroker.text.near_names import closest
 
-_RESERVED_TOPICS = {*topic_names.INTERNAL_TOPICS, topic_names.CLUSTER_METADATA_TOPIC, topic_names.SCHEMAS_TOPIC}
+_RESERVED_TOPICS = {
+    *topic_names.INTERNAL_TOPICS,
+    topic_names.CLUSTER_METADATA_TOPIC,
+    topic_names.SCHEMAS_TOPIC,
+    topic_names.PROJECT_TOPIC,
+}
 _CONFIG_HEADER = r"(?m)^[ \t]*\[ *topics *\. *([\w-]+) *\. *config *\]"
 
 
@@ -56,7 +61,7 @@ def _table(table: Any, keys: Mapping[str, Key], place: Place, folder: Path) -> T
         if name not in keys or isinstance(value, dict):
             _reject_misplaced_config(next(document.flattened({name: value}))[0], keys, place)
         if name not in keys:
-            raise _unknown_key(name, keys, place)
+            raise _unknown_key(name, value, keys, place)
     values = {name: _value(value, keys[name], (*place, name), folder) for name, value in table.items()}
     values = {name: value for name, value in values.items() if value is not False and value != ()}
     for name in values:
@@ -141,9 +146,11 @@ def _reject_misplaced_config(name: str, keys: Mapping[str, Key], place: Place) -
         raise Mistake((*place, name), f'it is a broker setting: write "{config}" below [settings]')
 
 
-def _unknown_key(name: str, keys: Mapping[str, Key], place: Place) -> Mistake:
+def _unknown_key(name: str, value: Any, keys: Mapping[str, Key], place: Place) -> Mistake:
     similar = closest(name, keys) or [key for key in keys if key[:4] == name[:4].lower()]
-    if name in PROJECT_KEYS:
+    if keys is TOPIC_KEYS and isinstance(value, dict):
+        advice = f"did you mean config? Or, {_quoting_advice((place[-1], name))}"
+    elif name in PROJECT_KEYS:
         advice = configs.MOVE_UP + (f", or write {similar[0]}" if similar else "")
     elif similar:
         advice = f"did you mean {similar[0]}?"
@@ -166,13 +173,17 @@ def _reject_unquoted_topics(topics: Table, text: str) -> None:
             if is_empty_config and name not in with_config_header:
                 continue
             if parts := _nested_topic(value, (name, key)):
-                advice = f"for a topic with a dot in its name, write [{spelled(('topics', '.'.join(parts)))}]"
+                advice = _quoting_advice(parts)
                 if is_empty_config:
                     advice += "; otherwise remove the empty table"
                 elif parts[1:] == ("config",):
                     own = next(inner for inner in value if _is_topic_key(inner, value[inner]))
                     advice += f"; otherwise move {own} up to [{spelled(('topics', name))}]"
                 raise Mistake(("topics", *parts), advice)
+
+
+def _quoting_advice(parts: Place) -> str:
+    return f"for a topic with a dot in its name, write [{spelled(('topics', '.'.join(parts)))}]"
 
 
 def _nested_topic(table: Any, parts: Place) -> Place | None:
@@ -185,8 +196,8 @@ def _nested_topic(table: Any, parts: Place) -> Place | None:
 
 
 def _is_topic_key(name: str, value: Any) -> bool:
-    # In `compression.type = "gzip"`, compression is a table.
-    return name in TOPIC_KEYS and isinstance(value, dict) == (name == "config")
+    # The options of a records file do not count, because `compression` also begins the names of configs.
+    return name in TOPIC_KEYS and name not in RECORDS_KEYS and isinstance(value, dict) == (name == "config")
 
 
 def _check_topic_names(names: Iterable[str]) -> None:

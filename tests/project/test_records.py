@@ -9,6 +9,7 @@ from pykbroker.serde import saved_topic
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.schema_file import parse_given
 from pykbroker.serde.schema_records import Encoder
+from pykbroker.testing import KafkaBroker
 
 RECORD = NewRecord(b"v", b"k", [], 1, 1000)
 SAVED = saved_topic.head_line("old", 2, {}) + saved_topic.record_line(RECORD) + saved_topic.END_LINE
@@ -73,6 +74,20 @@ def test_a_file_is_read_as_load_reads_it(declare, content, options, timestamp):
 def test_an_error_names_the_file(declare, name, content, options, problem):
     with pytest.raises(ProjectError, match=f"{name}: .*{problem}"):
         list(read_records(declare(name, content, options), print))
+
+
+@pytest.mark.parametrize(("options", "schema_id"), [("", 2), ("no_schemas = true", 1)])
+def test_no_schemas_keeps_an_id_that_is_taken(tmp_path, recwarn, options, schema_id):
+    for kind in ("int", "long"):
+        (tmp_path / kind).mkdir()
+        (tmp_path / kind / f"{kind}.avsc").write_text(f'"{kind}"')
+    (tmp_path / "a.txt").write_text("1")
+    (tmp_path / "a.toml").write_text("schemas = 'int'\n[topics.t]\nrecords = 'a.txt'\nschema = 'int'")
+    (tmp_path / "b.toml").write_text(f"schemas = 'long'\n[topics.t]\nrecords = 't.kafka'\n{options}")
+    with KafkaBroker(project=tmp_path / "a.toml") as source:
+        source.save("t", tmp_path / "t.kafka")
+    with KafkaBroker(project=tmp_path / "b.toml") as target:
+        assert [record.value for record in target.records("t")] == [bytes([0, 0, 0, 0, schema_id, 2])]
 
 
 def test_an_empty_file_is_reported(declare):

@@ -39,7 +39,8 @@ def opened(partitions: int | None, file: RecordsFile, warn: Warn, schemas: Schem
     def named(warning: str) -> None:
         warn(f"{file.path}: {warning}")
 
-    rewriter = Rewriter(saved.schemas, restore(schemas.call, saved.schemas, named, file.topic))
+    carried = () if file.no_schemas else saved.schemas
+    rewriter = Rewriter(carried, restore(schemas.call, carried, named, file.topic))
     keeps_partitions = partitions is None or saved.fits(partitions)
     if saved.is_dump and not keeps_partitions:
         named(f"the dump needs {saved.partitions} partitions, so its records are partitioned again")
@@ -47,7 +48,8 @@ def opened(partitions: int | None, file: RecordsFile, warn: Warn, schemas: Schem
     def records() -> Iterator[NewRecord]:
         for record in map(rewriter.rewrite, read_records(file, warn)):
             yield record if keeps_partitions else record._replace(partition=None)
-        rewriter.report(named)
+        if not file.no_schemas:
+            rewriter.report(named)
 
     return records()
 

@@ -4,9 +4,12 @@ import json
 import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
+from textwrap import TextWrapper
 
 from pykbroker.project.model import Project
 from pykbroker.text.escaping import one_line
+
+_COMMENT = TextWrapper(120, "# ", "#   ", break_long_words=False, break_on_hyphens=False)
 
 
 def format_project(project: Project, comments: Iterable[str] = ()) -> str:
@@ -16,7 +19,7 @@ def format_project(project: Project, comments: Iterable[str] = ()) -> str:
         return None if path is None else path.relative_to(project.path.parent).as_posix()
 
     blocks = [
-        [f"# {one_line(comment)}".rstrip() for comment in comments],
+        [_COMMENT.fill(one_line(comment)) for comment in comments],
         _pairs({"kafka_version": project.kafka_version, "schemas": relative(project.schemas)}),
         ["[settings]", *_configs(project.settings)] if project.settings else [],
     ]

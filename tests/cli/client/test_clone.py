@@ -66,8 +66,10 @@ def test_topic_configs_that_do_not_apply_are_listed_without_unknown_values():
 def test_broker_settings_that_do_not_apply_are_listed():
     own = {"vendor.url": "hush", "log.dirs": "/hush", "default.replication.factor": "3", "compression.type": "brotli"}
     described = {name: Described(value, True) for name, value in (own | {"num.partitions": "6"}).items()}
+    described["listener.name.a.plain.sasl.jaas.config"] = Described("hush", True)
     notes = Notes()
     assert broker_settings(described, "3.9", notes) == {"num.partitions": "6"}
+    assert "security and tuning): listener.name.a." in text_of(notes)
     assert all(name in text_of(notes) for name in own)
     assert "hush" not in text_of(notes)
 

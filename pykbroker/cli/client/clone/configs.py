@@ -12,7 +12,7 @@ from typing import NamedTuple
 from pykbroker.cli.client.clone.notes import Notes
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.errors import ConfigError
-from pykbroker.config.known_names import KAFKA_VERSION, definition_of
+from pykbroker.config.known_names import KAFKA_VERSION, base_name
 from pykbroker.config.topic_config import TopicConfig
 from pykbroker.config.types import INERT, InvalidValue, is_valid, parse_valid
 from pykbroker.config.validate import validate_broker, validate_topic_overrides
@@ -64,8 +64,7 @@ def broker_settings(described: Mapping[str, Described], version: str, notes: Not
     defaults = {name for config, names in synonyms.items() if _NOTICED_CONFIGS.fullmatch(config) for name in names}
     settings = {}
     for name, (value, is_own) in described.items():
-        is_of_listener = name.startswith("listener.name.") and definition_of(name) is not None
-        reason = None if is_of_listener else _why_not_local(name, plain)
+        reason = None if base_name(name) else _why_not_local(name, plain)
         if reason is None and (name in defaults or _NOTICED_SETTINGS.fullmatch(name)):
             if value is not None and _differs(name, value, plain):
                 settings[name] = value

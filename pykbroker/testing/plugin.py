@@ -286,6 +286,7 @@ def pykbroker_kafka_version(request: pytest.FixtureRequest) -> str | None:
 def _broker(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> Generator[KafkaBroker]:
     if not _IS_SUPPORTED:
         pytest.fail(_UNSUPPORTED, pytrace=False)
+    import_module("pykbroker.testing.monkey_patching").import_trio()
     from pykbroker.testing.pytest_project import start_broker
 
     chosen = _marked(request, options)

@@ -7,7 +7,7 @@ import pytest
 
 from pykbroker.config.errors import ConfigError
 from pykbroker.project.location import find_project
-from pykbroker.testing import KafkaBroker
+from pykbroker.testing.kafka_broker import KafkaBroker
 
 
 def start_broker(

@@ -191,7 +191,9 @@ def _record(fields: Any, line: int) -> NewRecord:
     try:
         return _new_record(line, **fields)
     except (TypeError, ValueError):
-        raise ValueError(f"line {line} is not a valid record") from None
+        is_head = isinstance(fields, dict) and fields.get("format") == FORMAT
+        cause = ", but the start of another saved topic. Load each file separately" if is_head else ""
+        raise ValueError(f"line {line} is not a valid record{cause}") from None
 
 
 def _new_record(

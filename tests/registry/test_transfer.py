@@ -12,7 +12,7 @@ from pykbroker.registry.transfer.calls import in_memory
 from pykbroker.registry.transfer.export import export_subjects, export_used
 from pykbroker.registry.transfer.folder import INDEX_NAME, folder_files
 from pykbroker.registry.transfer.frames import Rewriter, Uses
-from pykbroker.registry.transfer.restore import restore
+from pykbroker.registry.transfer.restore import restore, warn_of_renaming
 from pykbroker.serde.decoding import decode
 from pykbroker.serde.framing import VALUE_HEADER, framed
 from pykbroker.serde.record import NewRecord
@@ -171,3 +171,12 @@ def test_a_damaged_folder_names_the_file(cloned, tmp_path):
     (tmp_path / INDEX_NAME).write_text("<<<<<<< HEAD")
     with pytest.raises(files.FileError, match=r"\.lock: it is not JSON"):
         files.read([tmp_path], pytest.fail)
+
+
+@pytest.mark.parametrize(
+    ("subject", "topic", "count"), [("a-value", "b", 1), ("a-shop.Paid", "b", 1), ("a-value", "a", 0), ("Paid", "b", 0)]
+)
+def test_subjects_of_a_renamed_topic_are_reported(subject, topic, count):
+    warnings = []
+    warn_of_renaming([SavedSchema(subject, 1, 1, None, "AVRO", '"int"')], "a", topic, warnings.append)
+    assert [subject in warning for warning in warnings] == [True] * count

@@ -136,3 +136,8 @@ def test_a_rejected_record_is_named_by_its_line(kafka, tmp_path, record, error):
 
 def test_the_source_line_number_is_not_saved():
     assert "line" not in json.loads(saved_topic.record_line(NewRecord(b"a", line=1)))
+
+
+def test_joined_files_are_named_as_the_cause():
+    with pytest.raises(ValueError, match=r"line 4 .* another saved topic"):
+        read(saved([NewRecord(b"a")]) * 2)

@@ -324,6 +324,10 @@ def load(arguments: list[str]) -> int:
     return _run(parser, "saving:load", parser.parse_in_any_order(arguments))
 
 
+def _globs(text: str) -> list[str]:
+    return [values.name(glob.strip()) for glob in text.split(",")]
+
+
 def clone(arguments: list[str]) -> int:
     about = "Writes a project with the release, settings, topics and schemas of any Kafka. It only reads from it."
     parser = _parser("clone", "DIR", about, _CLONE, uses_registry=True, page="project")
@@ -331,10 +335,17 @@ def clone(arguments: list[str]) -> int:
     add("directory", metavar="DIR", help="write pykbroker.toml and the folder `cloned` into this folder")
     add(
         "--topics",
-        type=lambda text: [values.name(glob.strip()) for glob in text.split(",")],
+        type=_globs,
         action="extend",
         metavar="GLOB",
         help="clone only matching topics and their subjects; separate several with commas (default: all)",
+    )
+    add(
+        "--subjects",
+        type=_globs,
+        action="extend",
+        metavar="GLOB",
+        help="with --topics, also clone matching subjects, such as those of RecordNameStrategy",
     )
     add(
         "--records",
@@ -344,7 +355,10 @@ def clone(arguments: list[str]) -> int:
         help="add the last N committed records of each partition (default: none)",
     )
     add("-y", "--yes", action="store_true", help="replace pykbroker.toml and `cloned` without confirmation")
-    return _run(parser, "clone.command:run", parser.parse_in_any_order(arguments))
+    options = parser.parse_in_any_order(arguments)
+    if options.subjects and not options.topics:
+        parser.error("--subjects needs --topics, because all subjects are cloned otherwise")
+    return _run(parser, "clone.command:run", options)
 
 
 def _parser(

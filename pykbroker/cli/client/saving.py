@@ -100,8 +100,9 @@ def _restore_schemas(kafka: Kafka, options: Namespace, name: str, saved: SavedTo
     if options.no_schemas or not saved.schemas:
         return Rewriter((), {})
     from pykbroker.cli.schemas.saved import OptionalRegistry
-    from pykbroker.registry.transfer.restore import restore
+    from pykbroker.registry.transfer.restore import restore, warn_of_renaming
 
+    warn_of_renaming(saved.schemas, saved.name, name, _warn)
     with closing(OptionalRegistry(kafka, options)) as registry:
         return Rewriter(saved.schemas, restore(registry.call, saved.schemas, _warn, name))
 

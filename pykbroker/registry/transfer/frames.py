@@ -126,4 +126,5 @@ class Rewriter:
                 f"left {words.count(count, role)} unchanged whose first bytes look like the schema id {old}, because "
                 "the bytes may be other binary data. That schema has another id in this registry"
             )
-        self._unknown.warn_of_missing((), "To include the schemas, run `pykbroker save` with --registry", warn)
+        advice = "If the source's registry has them, run `pykbroker save` or `pykbroker clone` with --registry"
+        self._unknown.warn_of_missing((), advice, warn)

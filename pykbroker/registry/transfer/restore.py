@@ -41,6 +41,22 @@ def restore(call: Call, schemas: Sequence[SavedSchema], warn: Warn, topic: str) 
     return restorer.restored
 
 
+def topic_of(subject: str) -> str:
+    """Returns the topic after which a subject may be named."""
+    # The last part of a subject's name is "key", "value" or a record's name, which cannot contain a hyphen.
+    return subjects.split(subject)[1].rpartition("-")[0]
+
+
+def warn_of_renaming(schemas: Sequence[SavedSchema], former: str, topic: str, warn: Warn) -> None:
+    """Warns if records go to another topic than the one after which their subjects are named."""
+    named = {schema.subject for schema in schemas if topic_of(schema.subject) == former}
+    if named and topic != former:
+        warn(
+            f"the subjects ({words.names(named)}) are not renamed for {words.name(topic)}. Consumers find schemas by "
+            "id, but connectors and clients with use.latest.version need that topic's own subjects"
+        )
+
+
 class Restorer:
     """Registers schemas one by one, each after its references.
 

@@ -1,6 +1,7 @@
 """The decisions of `pykbroker clone` about sources that a kit cannot imitate."""
 
 import tomllib
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -10,6 +11,7 @@ from pykbroker.cli.client.clone.configs import Described, broker_settings, local
 from pykbroker.cli.client.clone.notes import Notes
 from pykbroker.cli.client.clone.release import identify
 from pykbroker.cli.client.clone.schemas import SchemaCopy
+from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas.rest import Denied
 from pykbroker.project.model import DeclaredTopic, Project
 from pykbroker.project.writer import format_project
@@ -99,3 +101,20 @@ def test_names_values_and_comments_stay_text(text):
     project = Project(Path("pykbroker.toml"), "4.0", None, {}, {text: DeclaredTopic(1, None, {text: text}, None)})
     expected = {"kafka_version": "4.0", "topics": {text: {"partitions": 1, "config": {text: text}}}}
     assert tomllib.loads(format_project(project, [text])) == expected
+
+
+def test_requested_subjects_are_added_to_those_of_the_topics():
+    call = in_memory(State())
+    for subject in ("a-value", "b-value", "shop.Paid"):
+        call("POST", f"/subjects/{subject}/versions", {"schema": '"int"'})
+    source = SimpleNamespace(get=partial(call, "GET"))
+    assert SchemaCopy(source, Notes(), ["shop.*"]).subjects_of(["a"]) == ["a-value", "shop.Paid"]
+    with pytest.raises(Failure, match="matches no subject"):
+        SchemaCopy(source, Notes(), ["shop.*", "shpo.*"])
+
+
+def test_another_global_compatibility_level_is_listed():
+    call, notes = in_memory(State()), Notes()
+    call("PUT", "/config", {"compatibility": "FULL"})
+    SchemaCopy(SimpleNamespace(get=partial(call, "GET")), notes)
+    assert "new subjects from FULL to BACKWARD" in text_of(notes)

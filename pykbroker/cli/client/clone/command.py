@@ -49,7 +49,7 @@ def run(kafka: Kafka, options: Namespace) -> None:
         confirm(options, f"Replace {words.listed([str(target / name) for name in existing])}?")
     try:
         with closing(Source(kafka, options, RESPONSE_TIMEOUT)) as registry:
-            schemas = SchemaCopy(registry, notes)
+            schemas = SchemaCopy(registry, notes, options.subjects or ())
             target.mkdir(parents=True, exist_ok=True)
             with TemporaryDirectory(prefix=".clone-", dir=target) as temporary:
                 draft = Path(temporary).resolve()

@@ -5,6 +5,7 @@ An import never leads out of the folder. Every problem is a FileError that names
 
 import os
 import posixpath
+import re
 import unicodedata
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator
@@ -27,6 +28,7 @@ from pykbroker.serde.schema_type import guess_type
 from pykbroker.serde.text import whole_text
 
 _SUFFIXES = ", ".join(TYPE_OF_SUFFIX)
+_RELATIVE_FILE_URL = re.compile(r"file:(?://)?([^/:][^:]*)")  # not standard, but many validators accept it
 
 
 class FileError(Exception):
@@ -266,6 +268,9 @@ class _Folder:
         targets: dict[str, str] = {}
         for imported in file.imports:
             target = self._resolve(file, imported)
+            if target == name and file.type == JSON:
+                problem = f"it refers to itself as {imported[:200]!r}, but a registry does not know a file's name"
+                raise FileError(file.path, f'{problem}. Start each such $ref with "#"')
             # One reference to an Avro file imports all of its types, and some clients reject a second reference to it.
             if file.type != AVRO or target not in targets.values():
                 targets[imported] = target
@@ -308,6 +313,8 @@ class _Folder:
         if len(declaring) > 1:
             both = f"{declaring[0].name} and {declaring[1].name}"
             raise FileError(file.path, f"it uses {imported[:200]!r}, which both {both} define. Define it once")
+        if not declaring and file.type == JSON and (relative := _RELATIVE_FILE_URL.fullmatch(imported)):
+            return self._resolve(file, relative[1])
         if not declaring:
             advice = "Correct the name, or put the file that defines it into that folder"
             if self._unreadable:

@@ -67,6 +67,13 @@ def test_a_json_schema_ref_resolves_by_path_or_id(tmp_path: Path) -> None:
     assert plan(tmp_path, files)[-1] == ("a", {"../b.json": "b.json", "urn:c": "c.json"})
 
 
+@pytest.mark.parametrize("url", ["file:b.json", "file://b.json", "file://./b.json"])
+def test_a_relative_file_url_is_a_path_unless_it_is_an_id(tmp_path: Path, url: str) -> None:
+    files = {"a.json": json.dumps({"$ref": f"{url}#/$defs/n"}), "b.json": '{"$defs": {"n": {"type": "number"}}}'}
+    assert ("a", {url: "b.json"}) in plan(tmp_path, files)
+    assert ("a", {url: "c.json"}) in plan(tmp_path, {"c.json": json.dumps({"$id": url, "$defs": {"n": {}}})})
+
+
 def test_a_single_file_ignores_the_files_that_it_does_not_need(tmp_path: Path) -> None:
     files = {"a.avsc": record("A", "B"), "b.avsc": record("B"), "c.avsc": "{", "package.json": "[]"}
     assert plan(tmp_path, files, "a.avsc") == [("B", {}), ("a", {"B": "B"})]
@@ -83,6 +90,8 @@ def test_a_single_file_ignores_the_files_that_it_does_not_need(tmp_path: Path) -
         ({"a.avsc": '"int"', "b/a.json": "{}"}, "has the same subject, a"),
         ({"a.proto": proto("A", "../out.proto"), "../out.proto": proto("B")}, "is in no file"),
         ({"a.json": '{"$ref": "../out.json"}', "../out.json": "{}"}, "is in no file"),
+        ({"a.json": '{"$ref": "file://../out.json"}', "../out.json": "{}"}, "is in no file"),
+        ({"a.json": '{"items": {"$ref": "a.json#"}}'}, "refers to itself as 'a.json'"),
         ({f"{n}.proto": proto(f"M{n}", f"{n + 1}.proto") for n in range(MAX_REFERENCE_DEPTH + 1)}, "chain of more"),
     ],
 )

@@ -10,6 +10,7 @@ import trio
 
 from pykbroker.admin.project import apply, batches, prepare
 from pykbroker.admin.project import topics as project_topics
+from pykbroker.config.errors import ConfigError
 from pykbroker.project.reader import read_project
 from pykbroker.testing import KafkaBroker
 
@@ -114,9 +115,24 @@ def test_differences_are_reported_and_missing_topics_are_added(kafka, declared, 
     kafka._call(start, declared())
     kafka._call(start, declared(PROJECT.replace("= 2", "= 3").replace("3600000", "5") + "[topics.bills]", [40]))
     assert "2 partitions instead of 3, retention.ms=3600000 instead of 5" in caplog.text
+    assert "`pykbroker topics alter orders -p 3 -c retention.ms=5`" in caplog.text
     assert "orders.jsonl has changed since it was loaded into orders" in caplog.text
     assert numbers(kafka) == ALL
     assert kafka.topics() == ["bills", "orders"]
+    kafka._call(start, declared(PROJECT.replace("= 2", "= 1")))
+    assert "instead of 1, and is left as it is. To replace it, delete the topic" in caplog.text
+
+
+def test_an_incompatible_edit_names_the_command_that_allows_it(kafka, declared):
+    kafka.register_schema("orders-value", '"string"', schema_type="AVRO")
+    with pytest.raises(ConfigError, match=r"incompatible.*`pykbroker schemas delete orders-value`"):
+        kafka._call(start, declared())
+
+
+def test_a_default_of_too_many_replicas_is_named():
+    settings = {"default.replication.factor": 3}
+    with KafkaBroker(settings=settings) as kafka, pytest.raises(ConfigError, match=r"Lower default\.replication"):
+        kafka._call(apply, prepare(None, {"orders": 1}, pytest.fail))
 
 
 @pytest.mark.parametrize(("crash_at", "warning"), [(1, "has had records already"), (6, "is only partly loaded")])

@@ -1,6 +1,7 @@
 """Registers the schemas of a start: first in memory, to find mistakes, and then in the cluster."""
 
 import logging
+import shlex
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -61,6 +62,10 @@ class Rehearsal:
 def _naming(folder: SchemaFolder, warn: Warn) -> Iterator[Warn]:
     try:
         yield lambda warning: warn(f"{folder.origin}: {warning}")
+    except registration.IncompatibleFile as error:
+        command = f"pykbroker schemas delete {shlex.quote(error.subject)}"
+        advice = f"To drop the earlier versions instead, start once with the old file and run `{command}`"
+        raise ConfigError(one_line(f"{folder.origin}: {str(error).removesuffix('.')}. {advice}")) from None
     except files.FileError as error:
         raise ConfigError(one_line(f"{folder.origin}: {error}")) from None
 

@@ -1,5 +1,6 @@
 """Creates the missing topics in few requests, and reports how the existing ones differ from their declarations."""
 
+import shlex
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 
@@ -54,13 +55,17 @@ async def create_missing(cluster: Cluster, topics: Mapping[str, StartTopic], war
         if name not in survey.existing:
             missing[name] = wanted if topic.replicas else wanted._replace(replicas=default_replicas)
         elif differences := ", ".join(_differences(survey.existing[name], wanted)):
-            warn(f"{topic.origin}: the topic {name} exists with {differences}, and is left as it is")
+            advice = _how_to_change(name, survey.existing[name], wanted)
+            warn(f"{topic.origin}: the topic {name} exists with {differences}, and is left as it is. {advice}")
     created = set(missing)
     for request in _requests(missing, survey.default_partitions):
         for name, code, message in await cluster.brokers.call_any(request_creations, request):
             error = KafkaError(ErrorCode(code), message)
             if code in RETRIABLE or (may_grow and code == ErrorCode.INVALID_REPLICATION_FACTOR):
                 raise KafkaError(error.code, f"cannot create {name!r}: {message}")
+            if code == ErrorCode.INVALID_REPLICATION_FACTOR and not topics[name].replicas:
+                advice = "Lower default.replication.factor, or start more brokers"
+                raise cannot_create(name, topics[name], f"{error} {advice}")
             if code != ErrorCode.TOPIC_ALREADY_EXISTS:
                 raise cannot_create(name, topics[name], error)
             created.remove(name)
@@ -84,6 +89,18 @@ def _differences(existing: Shape, wanted: Shape) -> Iterator[str]:
     for name, value in wanted.config.items():
         if (own := existing.config.get(name)) != value:
             yield f"the default {name} instead of {value}" if own is None else f"{name}={own} instead of {value}"
+
+
+def _how_to_change(name: str, existing: Shape, wanted: Shape) -> str:
+    if 0 < wanted.partitions < existing.partitions or wanted.replicas not in (BROKER_DEFAULT, existing.replicas):
+        return "To replace it, delete the topic and start again"
+    command = ["pykbroker", "topics", "alter", name]
+    if wanted.partitions > existing.partitions:
+        command += ["-p", str(wanted.partitions)]
+    for key, value in wanted.config.items():
+        if existing.config.get(key) != value:
+            command += ["-c", f"{key}={value}"]
+    return f"To change it, run `{shlex.join(command)}`"
 
 
 def _requests(topics: dict[str, Shape], default_partitions: int) -> Iterator[dict[str, Shape]]:

@@ -15,6 +15,14 @@ from pykbroker.serde.schema_cache import Reference
 from pykbroker.text import words
 
 
+class IncompatibleFile(FileError):
+    """A file conflicts with the earlier versions of its subject."""
+
+    def __init__(self, entry: Entry, error: RegistryError) -> None:
+        super().__init__(entry.path, rejection(error))
+        self.subject = entry.subject
+
+
 class Outcome(NamedTuple):
     entry: Entry
     version: Version
@@ -41,6 +49,8 @@ def register(call: Call, entries: list[Entry], warn: Callable[[str], None]) -> I
                 # Before Confluent's release 8, the response to a registration has only the id.
                 version = known or Version.of(call("POST", path_of("subjects", entry.subject), body))
         except RegistryError as error:
+            if error.code == Code.INCOMPATIBLE:
+                raise IncompatibleFile(entry, error) from None
             raise FileError(entry.path, rejection(error)) from None
         versions[entry.subject] = version.version
         yield Outcome(entry, version, is_new=known is None)

@@ -134,7 +134,10 @@ def _run(
     plan: Plan, command_line: CommandLine, options: Namespace, secured: "Secured | None", before_ready: BeforeReady
 ) -> int:
     """Runs the supervisor and returns the exit code. Raises ConfigError or StartError."""
-    config = load(command_line.config, os.environ, command_line.controller(plan))
+    chosen = set(given(command_line.config, os.environ, command_line.settings))
+    # It is the controller that applies this default to CreateTopics.
+    defaults = [f"{name}={plan.defaults()[name]}" for name in {"default.replication.factor"} - chosen]
+    config = load(command_line.config, os.environ, [*defaults, *command_line.controller(plan)])
     if config.release is not None:
         log_release(config.release)
     wanted = cluster_id(os.environ, log_directories(config))
@@ -143,7 +146,6 @@ def _run(
     is_usual = options.data_dir is None and not options.ephemeral
     command = "pykbroker cluster" if is_usual else f"pykbroker cluster --data-dir {shown(plan.directory)}"
     on_ready = partial(_announce, plan=plan, command=command, is_ephemeral=options.ephemeral, secured=secured)
-    chosen = set(given(command_line.config, os.environ, command_line.settings))
     announced = trio.Event()
     supervisor: SupervisorLoop
 

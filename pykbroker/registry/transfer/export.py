@@ -35,16 +35,6 @@ def export_subjects(call: Call, names: Iterable[str], warn: Warn | None = None) 
     return export.result()
 
 
-def export_ids(call: Call, topic: str, keys: Iterable[SchemaKey]) -> list[SavedSchema]:
-    """Returns the schemas with these ids or GUIDs, and their references. Skips unknown ones. Raises RegistryError."""
-    export = _Export(call)
-    for key in keys:
-        for role in KEY, VALUE:
-            if place := export.locate(topic, role, key):
-                export.add(place, _role_of(place[0]))
-    return export.result()
-
-
 def export_used(call: Call, topic: str, uses: Uses, warn: Warn) -> list[SavedSchema]:
     """Returns the schemas of a topic's records. If the registry fails, warns and returns those that it has read."""
     export, problem = _Export(call), None

@@ -32,7 +32,6 @@ class Survey(NamedTuple):
     existing: dict[str, Shape]
     brokers: int
     default_partitions: int
-    default_replicas: int
     may_grow: bool
 
 
@@ -43,8 +42,6 @@ async def create_missing(cluster: Cluster, topics: Mapping[str, StartTopic], war
     """
     survey = await cluster.brokers.call_any(survey_topics, list(topics))
     may_grow = survey.may_grow and cluster.controller is None
-    # With --brokers N, only the brokers have the cluster's default, and the controller would choose one replica.
-    default_replicas = min(survey.default_replicas, survey.brokers) if cluster.is_supervised else BROKER_DEFAULT
     missing: dict[str, Shape] = {}
     for name, topic in topics.items():
         replicas = topic.replicas or BROKER_DEFAULT
@@ -53,7 +50,7 @@ async def create_missing(cluster: Cluster, topics: Mapping[str, StartTopic], war
             warn(f"{topic.origin}: no topic gets more than {words.count(replicas, 'replica')}, one for each broker")
         wanted = Shape(topic.partitions or BROKER_DEFAULT, replicas, dict(topic.config))
         if name not in survey.existing:
-            missing[name] = wanted if topic.replicas else wanted._replace(replicas=default_replicas)
+            missing[name] = wanted
         elif differences := ", ".join(_differences(survey.existing[name], wanted)):
             advice = _how_to_change(name, survey.existing[name], wanted)
             warn(f"{topic.origin}: the topic {name} exists with {differences}, and is left as it is. {advice}")
@@ -127,7 +124,7 @@ async def survey_topics(local: LocalBroker, names: list[str]) -> Survey:
         if (topic := image.topics.get(name)) is not None
     }
     may_grow = "controller" not in config.process_roles or has_other_voters(config)
-    return Survey(existing, len(image.brokers), config.num_partitions, config.default_replication_factor, may_grow)
+    return Survey(existing, len(image.brokers), config.num_partitions, may_grow)
 
 
 @broker_call(timeout=_TIMEOUT)

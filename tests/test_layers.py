@@ -69,7 +69,6 @@ FILE_CYCLES = [
         "share/share_partition_manager.py",
     },
     {"share/share_partition.py", "share/start_offset.py"},
-    {"testing/__init__.py", "testing/plugin.py"},
 ]
 TRIO_PLACES = ("network/", "node/", "web/", "cli/", "testing/", "admin/", "shake/", "image/")
 TRIO_FILES = {"pending.py"}

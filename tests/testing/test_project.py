@@ -3,6 +3,7 @@
 import json
 import os
 import sys
+from contextlib import chdir
 from pathlib import Path
 
 import pytest
@@ -40,14 +41,17 @@ def write_schema(folder, kind):
 
 
 @pytest.fixture
-def file(pytester, monkeypatch):
-    """The project file, in the working directory."""
+def file(tmp_path, monkeypatch):
+    """The project file, in the working directory. pytester would unload the modules that a kit imports lazily."""
+    monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
     monkeypatch.delenv("PYKBROKER_PROJECT", raising=False)
     write_schema(Path("schemas"), "long")
     Path("orders.csv").write_text("id\n1\n")
-    (pytester.mkdir("other") / "pykbroker.toml").write_text("[topics.other]")
-    return pytester.makefile(".toml", pykbroker=PROJECT)
+    Path("other").mkdir()
+    Path("other/pykbroker.toml").write_text("[topics.other]")
+    (path := tmp_path / "pykbroker.toml").write_text(PROJECT)
+    return path
 
 
 @pytest.mark.parametrize("process", [False, pytest.param(True, marks=pytest.mark.slow)])
@@ -182,8 +186,9 @@ def run_pytest(file, pytester, monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
 
     def run(text, *arguments):
-        pytester.makepyfile(f"import pytest\n{text}")
-        return pytester.runpytest_subprocess("-p", "pykbroker.testing.plugin", "-rN", *arguments)
+        file.with_name("test_it.py").write_text(f"import pytest\n{text}")
+        with chdir(file.parent):
+            return pytester.runpytest_subprocess("-p", "pykbroker.testing.plugin", "-rN", *arguments)
 
     return run
 

@@ -1,7 +1,6 @@
 """A project's state is added once, however often its start is repeated or interrupted."""
 
 import json
-import pickle
 from contextlib import suppress
 from itertools import count
 
@@ -38,7 +37,7 @@ def declared(tmp_path, monkeypatch):
     def declare(text=PROJECT, numbers=ALL):
         (tmp_path / "pykbroker.toml").write_text(text)
         (tmp_path / "orders.jsonl").write_text("".join(f'{{"n": {number}}}\n' for number in numbers))
-        return pickle.loads(pickle.dumps(prepare(read_project(tmp_path / "pykbroker.toml"), {}, pytest.fail)))
+        return prepare(read_project(tmp_path / "pykbroker.toml"), {}, pytest.fail)
 
     return declare
 
@@ -60,6 +59,16 @@ async def start(cluster, state, crash_at=None):
 
 def numbers(kafka, topic="orders"):
     return sorted(record.value[5] // 2 for record in kafka.records(topic))  # Avro doubles an int
+
+
+@pytest.mark.usefixtures("declared")
+def test_schemas_are_registered_after_their_file_was_deleted(tmp_path):
+    state = prepare(None, {}, pytest.fail, schemas=str(tmp_path / "schemas"))
+    (tmp_path / "schemas/orders-value.avsc").unlink()
+    with KafkaBroker() as kafka:
+        kafka._call(start, state)
+        kafka.produce("orders", {"n": 3}, schema="orders-value")
+        assert numbers(kafka) == [3]
 
 
 def test_a_load_that_is_interrupted_at_any_write_is_completed(declared, caplog):

@@ -50,16 +50,17 @@ def prepare(
             wanted[name] = wanted.get(name, StartTopic(origin))._replace(origin=origin, partitions=partitions)
     if config is not None:
         _check_topics(wanted, config)
+    if folder is not None:
+        from pykbroker.admin.project.schemas import read_folder
+
+        folder = read_folder(folder, warn_once)
     state = StartState(wanted, folder)
     if project is not None and (project.schemas or any(topic.records for topic in project.topics.values())):
         from pykbroker.admin.project.checking import with_files
 
         state = with_files(state, project, config, warn_once)
     elif folder is not None:
-        from pykbroker.admin.project.schemas import read_folder
-
         # There is no rehearsal, because a file of --schemas may reference a subject of the existing data.
-        read_folder(folder, warn_once)
         state = state._replace(registry_records=None)
     return state._replace(warnings=frozenset(warnings))
 

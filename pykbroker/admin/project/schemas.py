@@ -70,14 +70,14 @@ def _naming(folder: SchemaFolder, warn: Warn) -> Iterator[Warn]:
         raise ConfigError(one_line(f"{folder.origin}: {error}")) from None
 
 
-def read_folder(folder: SchemaFolder, warn: Warn) -> list[files.Entry]:
+def read_folder(folder: SchemaFolder, warn: Warn) -> SchemaFolder:
     with _naming(folder, warn) as named:
-        return files.read([folder.path], named)
+        return folder._replace(entries=files.read([folder.path], named))
 
 
 def add_folder(folder: SchemaFolder, warn: Warn, schemas: Schemas) -> list[registration.Outcome]:
     with _naming(folder, warn) as named:
-        return list(registration.register(schemas.call, read_folder(folder, warn), named))
+        return list(registration.register(schemas.call, list(folder.entries), named))
 
 
 async def register(cluster: Cluster, folder: SchemaFolder, warn: Warn, *, is_seeded: bool = False) -> None:

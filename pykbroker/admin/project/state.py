@@ -1,4 +1,4 @@
-"""The checked topics, schemas and records that a cluster starts with. All types can be pickled."""
+"""The checked topics, schemas and records that a cluster starts with."""
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from pykbroker.project.model import RecordsFile
+    from pykbroker.registry.transfer.files import Entry
     from pykbroker.serde.record import NewRecord
 
 Warn = Callable[[str], None]
@@ -33,8 +34,11 @@ class StartTopic(NamedTuple):
 
 
 class SchemaFolder(NamedTuple):
+    """`entries` are read once, because the command of `pykbroker run` may delete the folder before a kit starts."""
+
     origin: str
     path: Path
+    entries: "Sequence[Entry]" = ()
 
 
 class StartState(NamedTuple):

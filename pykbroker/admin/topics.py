@@ -37,6 +37,13 @@ class _FreshNames:
         self.names = (f"topic-{number}" for number in count(1))
 
 
+class ProjectTopics:
+    """The project file that a kit has started from, by the names of the topics that it declares."""
+
+    def __init__(self, _: Cluster) -> None:
+        self.files: dict[str, str] = {}
+
+
 class PartitionChoices:
     """The partitions and partition counts that a test has given. Shaking changes only what the test has left open.
 
@@ -66,12 +73,18 @@ async def create_topic(
 ) -> str:
     """Creates a topic and returns its name, which is generated if none is given. By default it has one partition.
 
-    Succeeds if an identical topic exists already.
+    Succeeds if an identical topic exists already. A topic of a kit's project must match only the given arguments.
     """
     if name is None:
         taken = set(await topics(cluster))
         name = next(fresh for fresh in cluster.part(_FreshNames).names if fresh not in taken)
     choices = cluster.part(PartitionChoices)
+    if (file := cluster.part(ProjectTopics).files.get(name)) and name in await topics(cluster):
+        declared = await _described(cluster, name)
+        replicas = declared.replicas if replicas == 1 else replicas  # 1 is the default
+        settings = declared.settings | (settings or {})
+        if partitions is None and (replicas, settings) == declared[1:3]:
+            return name
     if partitions is None:
         partitions = await choices.count_for(name, 1)
     else:
@@ -80,6 +93,8 @@ async def create_topic(
         existing = await _described(cluster, name)
         if existing[:3] != (partitions, replicas, settings or {}):
             how = f"partitions={existing.partitions}, replicas={existing.replicas}, settings={existing.settings}"
+            if file:
+                how += f". {file} declares it: give other partitions in the kit's `topics`, or delete the topic first"
             raise KafkaError(ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic {name!r} already exists, with {how}")
     return name
 

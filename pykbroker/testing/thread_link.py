@@ -9,6 +9,7 @@ from pykbroker.admin.local.assembly import assemble
 from pykbroker.admin.local.nodes import Nodes
 from pykbroker.admin.local.options import Options
 from pykbroker.admin.project import StartState, apply, prepare
+from pykbroker.admin.topics import ProjectTopics
 from pykbroker.config.errors import ConfigError
 from pykbroker.diagnostics.events.removed import REMOVED_USES, RemovedUses
 from pykbroker.node.advanceable_clock import AdvanceableClock
@@ -22,7 +23,7 @@ class ThreadLink:
     def __init__(self, options: Options) -> None:
         """Starts the thread, and returns when the brokers are serving. Raises ConfigError or StartError."""
         own_settings = options.settings
-        options, state = _start_of(options)
+        options, state, declared = _start_of(options)
         clock = AdvanceableClock()
         self._thread = thread = LoopThread(clock)
         self._nodes = Nodes(options)
@@ -33,6 +34,7 @@ class ThreadLink:
         atexit.register(self.close)  # otherwise an unclosed kit's data would stay in /dev/shm until a reboot
         try:
             self._kit = assemble(options, self._nodes, clock, thread.nursery)
+            self._kit.part(ProjectTopics).files = declared
             thread.run(self._nodes.start, thread.nursery, clock)
             if state:
                 thread.run(apply, self._kit, state)
@@ -72,10 +74,12 @@ class ThreadLink:
             self._nodes.remove_data()
 
 
-def _start_of(options: Options) -> tuple[Options, StartState | None]:
+def _start_of(options: Options) -> tuple[Options, StartState | None, dict[str, str]]:
+    """Returns the complete options, the first state, and the file of each declared topic."""
     if options.project is not None:
         from pykbroker.admin.local.project import kit_project
 
-        return kit_project(options.project, options.schemas).start_of(options)
+        project = kit_project(options.project, options.schemas)
+        return *project.start_of(options), dict.fromkeys(project.declared.topics, options.project)
     warn = logging.getLogger("pykbroker.project").warning
-    return options, prepare(None, options.topics, warn) if options.topics else None
+    return options, prepare(None, options.topics, warn) if options.topics else None, {}

@@ -77,6 +77,18 @@ def test_explicit_options_win(file):
             kafka.create_topic("small", settings=SMALL)
 
 
+def test_create_topic_accepts_a_declared_topic_unless_an_argument_differs(file):
+    with KafkaBroker(project=file) as kafka:
+        for arguments in ({}, {"partitions": 6}, {"settings": {"cleanup.policy": "compact"}}):
+            assert kafka.create_topic("orders", **arguments) == "orders"
+        for arguments in ({"partitions": 1}, {"replicas": 2}, {"settings": {"retention.ms": 5}}):
+            with pytest.raises(KafkaError, match=r"pykbroker\.toml declares it"):
+                kafka.create_topic("orders", **arguments)
+        assert len(kafka.records("orders")) == 1
+        kafka.delete_topic("orders")
+        assert kafka.describe_topic(kafka.create_topic("orders"))[:3] == (1, 1, {})
+
+
 def test_a_kit_keeps_its_own_address_and_data(file):
     file.write_text('[settings]\nlisteners = "PLAINTEXT://127.0.0.1:1"\n"log.dirs" = "data"\n"node.id" = 7')
     with KafkaBroker(project=file) as kafka:

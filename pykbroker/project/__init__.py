@@ -2,6 +2,7 @@
 
 location   finds the file. Every start imports it, so this package imports nothing else up front
 model      the content of a valid file
+service    the table [service], by which shaking judges
 keys       the table of keys, from which pykbroker.schema.json and the manual's reference are generated too
 document   bytes to TOML tables, with advice for syntax errors
 reader     checks the tables, and builds the model

@@ -76,9 +76,22 @@ TOPIC_KEYS = {
     "records": Key("path", '"orders.csv"', "Loads this file, which may be any that `produce` or `load` reads."),
     **{name: key._replace(needs=key.needs or ("records",)) for name, key in RECORDS_KEYS.items()},
 }
+SERVICE_KEYS = {
+    "groups": Key("list", '["billing"]', "Names the service's consumer groups. All names may be globs."),
+    "writes": Key("list", '["bills"]', "Names the topics that it writes. A service needs `groups`, `writes` or both."),
+    "dead_letters": Key("list", '["*.DLT"]', "Names the topics for the records that it gives up on."),
+    "duplicates": Key(
+        "string",
+        '"allowed"',
+        "Says whether it may handle a record twice (default: forbidden).",
+        ("allowed", "forbidden"),
+    ),
+    "restarts": Key("boolean", "true", "Allows it to stop on an error, because production restarts it."),
+}
 PROJECT_KEYS = {
     "kafka_version": Key("version", '"3.9"', "Makes the broker behave like this Kafka release (default: the latest)."),
     "schemas": Key("path", '"schemas"', "Registers the schema files in this folder."),
     "settings": Key("broker", '{ "num.partitions" = 3 }', "Sets broker settings, by their names in Kafka."),
     "topics": Key("tables", "{ orders = { partitions = 6 } }", "Declares the topics, by name.", keys=TOPIC_KEYS),
+    "service": Key("table", '{ groups = ["billing"] }', "Declares the service that shaking tests.", keys=SERVICE_KEYS),
 }

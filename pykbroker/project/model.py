@@ -6,6 +6,7 @@ from typing import NamedTuple
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.known_names import KAFKA_VERSION
 from pykbroker.config.sources.setting import Setting
+from pykbroker.project.service import Service
 
 
 class ProjectError(ConfigError):
@@ -63,6 +64,7 @@ class Project(NamedTuple):
     schemas: Path | None
     settings: dict[str, str]
     topics: dict[str, DeclaredTopic]
+    service: Service | None = None
 
     def as_settings(self) -> list[Setting]:
         """Returns the settings and the Kafka version, with this file as their source."""

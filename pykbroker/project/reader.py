@@ -2,7 +2,8 @@
 
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -12,9 +13,10 @@ from pykbroker.config.sources.setting import escaped
 from pykbroker.metadata import topic_names
 from pykbroker.project import configs, document
 from pykbroker.project.document import Float, Mistake, Place, Table, spelled
-from pykbroker.project.keys import PROJECT_KEYS, RECORDS_KEYS, ROW_KEYS, TOPIC_KEYS, Key
+from pykbroker.project.keys import PROJECT_KEYS, RECORDS_KEYS, ROW_KEYS, SERVICE_KEYS, TOPIC_KEYS, Key
 from pykbroker.project.model import DeclaredTopic, Project, RecordsFile
 from pykbroker.project.model import ProjectError as ProjectError
+from pykbroker.project.service import Service
 from pykbroker.text.near_names import closest
 
 _RESERVED_TOPICS = {
@@ -29,8 +31,34 @@ _CONFIG_HEADER = r"(?m)^[ \t]*\[ *topics *\. *([\w-]+) *\. *config *\]"
 def read_project(path: str | os.PathLike[str]) -> Project:
     """Reads a project file, and checks that the files that it names exist. Raises ProjectError."""
     file = Path(path).absolute()
-    try:
+    with _naming(file):
         return _project(file)
+
+
+def read_project_service(path: str) -> Service | None:
+    """Reads only the file's [service], for a broker that does not start from the file. Raises ProjectError."""
+    with _naming(file := Path(path)):
+        content = document.parse(document.read_text(file))
+        # The unknown keys stay, so that a misspelt [service] is rejected.
+        own = {name: value for name, value in content.items() if name == "service" or name not in PROJECT_KEYS}
+        values = _table(own, PROJECT_KEYS, (), file.parent)
+        return _service(values["service"]) if values else None
+
+
+def read_service(table: Mapping[str, Any], base: Service | None = None) -> Service:
+    """Checks a declaration that is written in Python. Its keys override those of `base`. Raises ValueError."""
+    merged = {**{name: getattr(base, name) for name in SERVICE_KEYS if base}, **table}
+    values = {str(name): list(each) if isinstance(each, tuple | set) else each for name, each in merged.items()}
+    try:
+        return _service(_table(values, SERVICE_KEYS, ("service",), Path()))
+    except Mistake as mistake:
+        raise ValueError(str(mistake)) from None
+
+
+@contextmanager
+def _naming(file: Path) -> Iterator[None]:
+    try:
+        yield
     except Mistake as mistake:
         raise ProjectError(escaped(f"{file}: {mistake}")) from None
     except RecursionError:
@@ -47,7 +75,14 @@ def _project(path: Path) -> Project:
     settings, broker = configs.read_settings(values.get("settings", {}), version, path.parent)
     _check_topic_names(tables)
     topics = {name: _topic(table, ("topics", name), broker) for name, table in tables.items()}
-    return Project(path, version, values.get("schemas"), settings, topics)
+    service = _service(values["service"]) if "service" in values else None
+    return Project(path, version, values.get("schemas"), settings, topics, service)
+
+
+def _service(values: Table) -> Service:
+    if values.keys().isdisjoint(("groups", "writes")):
+        raise Mistake(("service",), 'needs groups or writes, because mishaps apply only to those; "*" matches any name')
+    return Service(**values)
 
 
 # Any table
@@ -150,7 +185,9 @@ def _unknown_key(name: str, value: Any, keys: Mapping[str, Key], place: Place) -
     similar = closest(name, keys) or [key for key in keys if key[:4] == name[:4].lower()]
     if keys is TOPIC_KEYS and isinstance(value, dict):
         advice = f"did you mean config? Or, {_quoting_advice((place[-1], name))}"
-    elif name in PROJECT_KEYS:
+    elif name in SERVICE_KEYS:
+        advice = "move it below [service]"
+    elif name in PROJECT_KEYS and not PROJECT_KEYS[name].keys:
         advice = configs.MOVE_UP + (f", or write {similar[0]}" if similar else "")
     elif similar:
         advice = f"did you mean {similar[0]}?"

@@ -2,24 +2,29 @@
 
 import json
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
+from pykbroker.project.service import NAME_KEYS, Service
 from pykbroker.shake.target import name_of
 from pykbroker.shake.verdict import Verdict
+from pykbroker.text.escaping import escape_json
 from pykbroker.text.words import count
 
 NOTHING_SHAKEN = "Nothing was shaken, so the exit code is not 0."
 NOTHING_TO_SHAKE = "warning: Nothing was shaken, because no test uses a client, or those that do opt out."
+_INFERRED = "The service was inferred. Remove the tests' own groups and topics, and paste this into pykbroker.toml:"
+_CHECK_NAMES = "They were not shaken, so check the spelling"
 _MAX_NAMED_TESTS = 3
+T = TypeVar("T")
 
 
 class Tally(NamedTuple):
     """A test's verdict, as the reports use it. Its fields are plain values, so pytest-xdist can send them.
 
     A finding has the keys level, mishap, replay (the text that replays it), others, lines and is_repeat. `notes` are
-    warnings about the runs, and not about the program.
+    warnings about the runs, and not about the program. `service` has the fields of a Service, or is empty.
     """
 
     runs: int
@@ -32,6 +37,10 @@ class Tally(NamedTuple):
     reached: int
     notes: list[str]
     is_exempt: bool
+    doubts: list[str]
+    allowed: list[str]
+    service: dict[str, Any]
+    used_names: list[str]
 
 
 def tally_of(verdict: Verdict[Any], notes: Iterable[str] = (), *, test: str | None = None) -> Tally:
@@ -48,7 +57,9 @@ def tally_of(verdict: Verdict[Any], notes: Iterable[str] = (), *, test: str | No
         for each in verdict.findings
     ]
     details = verdict.unstable, verdict.not_reached, verdict.not_shaken, verdict.left_out
-    return Tally(verdict.runs, verdict.word, findings, *details, verdict.reached, list(notes), verdict.is_exempt)
+    service = verdict.service._asdict() if verdict.service else {}
+    judged = verdict.is_exempt, verdict.doubts, verdict.allowed, service, list(verdict.used_names)
+    return Tally(verdict.runs, verdict.word, findings, *details, verdict.reached, list(notes), *judged)
 
 
 def is_nothing_shaken(tallies: Mapping[str, Tally]) -> bool:
@@ -65,28 +76,54 @@ def has_failed_to_shake(tallies: Mapping[str, Tally], *, is_strict: bool) -> boo
 
 
 def summary(tallies: Mapping[str, Tally], *, is_verbose: bool, is_strict: bool = False) -> list[str]:
-    """Returns the warnings, all that was not shaken, more details if `is_verbose`, and then the summary line.
+    """Returns the warnings, doubts and omissions, more details if `is_verbose`, and then the summary line.
 
     The keys are the tests' names. The caller prints the failures.
     """
     lines = warnings_of(tallies)
     if is_verbose:
-        lines += [
-            f"{test}: {line}" for test, tally in tallies.items() for line in (*_details(tally), *_omissions(tally))
-        ]
+        lines += [f"{test}: {line}" for test, tally in tallies.items() for line in (*_details(tally), *_remarks(tally))]
     else:
-        tests_by_line: dict[str, list[str]] = {}
-        for test, tally in tallies.items():
-            for line in _omissions(tally):
-                tests_by_line.setdefault(line, []).append(test)
-        lines += [f"{some_tests(tests)}: {line}" for line, tests in tests_by_line.items()]
+        lines += [f"{some_tests(tests)}: {line}" for line, tests in _tests_by(_remarks, tallies).items()]
+    for key, names in _unused_names(tallies).items():
+        advice = "Check the spelling, unless no record had to go there" if key == "dead_letters" else _CHECK_NAMES
+        lines.append(f"No test used these {key} of [service]: {json.dumps(names, ensure_ascii=False)}. {advice}.")
+    if declaration := _inferred_declaration(tallies):
+        lines += [_INFERRED, "", *map(escape_json, declaration.split("\n")), ""]
     if is_nothing_shaken(tallies):
         lines.append(NOTHING_SHAKEN if has_failed_to_shake(tallies, is_strict=is_strict) else NOTHING_TO_SHAKE)
     return [*lines, _summary_line(list(tallies.values()), is_verbose)]
 
 
+def _tests_by(entries_of: Callable[[Tally], Iterable[T]], tallies: Mapping[str, Tally]) -> dict[T, list[str]]:
+    tests: dict[T, list[str]] = {}
+    for test, tally in tallies.items():
+        for entry in entries_of(tally):
+            tests.setdefault(entry, []).append(test)
+    return tests
+
+
+def _names(tallies: Mapping[str, Tally], *, is_inferred: bool) -> dict[str, list[str]]:
+    """Returns the names in all inferred services, or in all declared ones, by key."""
+    services = [tally.service for tally in tallies.values() if tally.service.get("is_inferred") is is_inferred]
+    return {key: sorted({name for service in services for name in service[key]}) for key in NAME_KEYS}
+
+
+def _unused_names(tallies: Mapping[str, Tally]) -> dict[str, list[str]]:
+    used = {name for tally in tallies.values() if not tally.service.get("is_inferred") for name in tally.used_names}
+    declared = _names(tallies, is_inferred=False)
+    return {key: unused for key, names in declared.items() if (unused := sorted(set(names) - used))}
+
+
+def _inferred_declaration(tallies: Mapping[str, Tally]) -> str | None:
+    groups, writes, dead_letters = map(tuple, _names(tallies, is_inferred=True).values())
+    return Service(groups, writes, dead_letters).as_toml() if groups or writes else None
+
+
 def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
-    unstable = sum(bool(tally.unstable) and tally.verdict != "broke" for tally in tests)
+    unstable = sum(
+        tally.verdict == "unstable" or (bool(tally.unstable) and tally.verdict != "broke") for tally in tests
+    )
     not_reached = sum(len(tally.not_reached) for tally in tests)
     not_shaken = sum(tally.not_shaken is not None for tally in tests)
     counts = [
@@ -103,27 +140,38 @@ def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
         additions.append(count(warnings, "warning"))
     if partly := sum(bool(tally.left_out) and tally.not_shaken is None for tally in tests):
         additions.append(f"{count(partly, 'test')} shaken only in part")
+    if doubts := sum(len(tally.doubts) for tally in tests):
+        additions.append(count(doubts, "doubt"))
+    if allowed := sum(len(tally.allowed) for tally in tests):
+        additions.append(count(allowed, "allowed failure"))
     hint = " (-v lists them)" if not is_verbose and (unstable or not_reached or not_shaken) else ""
     return ", ".join([f"kafka-shake: {', '.join(counts)}{hint}", *additions])
 
 
 def warnings_of(tallies: Mapping[str, Tally]) -> list[str]:
-    """Lists a warning once, even if several tests have it. A repeated cause gets its headline only."""
-    tests_by_warning: dict[tuple[str, ...], list[str]] = {}
-    for test, tally in tallies.items():
-        warnings: list[tuple[str, ...]] = [(note,) for note in tally.notes]
+    """Lists a warning or a doubt once, even if several tests have it. A repeated cause gets its headline only."""
+    doubts = _tests_by(lambda tally: tally.doubts, tallies)
+    return [*_findings(tallies, "warning"), *(f"{', '.join(tests)}: doubt: {line}" for line, tests in doubts.items())]
+
+
+def failures_of(tallies: Mapping[str, Tally]) -> list[str]:
+    return _findings(tallies, "failure")
+
+
+def _findings(tallies: Mapping[str, Tally], level: str) -> list[str]:
+    def texts(tally: Tally) -> Iterable[tuple[str, ...]]:
+        yield from ((note,) for note in tally.notes if level == "warning")
         for finding in tally.findings:
-            if finding["level"] == "warning":
+            if finding["level"] == level:
                 headline, *details = finding["lines"]
                 replay = [f"  The mishap: {finding['replay']}"] if finding["mishap"] else []
                 short = (f"{headline[:-1]}.", *(details[-1:] if finding["others"] else ()))
-                warnings.append(short if finding["is_repeat"] else (headline, *details, *replay))
-        for warning in warnings:
-            tests_by_warning.setdefault(warning, []).append(test)
+                yield short if finding["is_repeat"] else (headline, *details, *replay)
+
     return [
         line
-        for (headline, *details), tests in tests_by_warning.items()
-        for line in (f"{', '.join(tests)}: warning: {headline}", *details)
+        for (headline, *details), tests in _tests_by(texts, tallies).items()
+        for line in (f"{', '.join(tests)}: {level}: {headline}", *details)
     ]
 
 
@@ -137,8 +185,12 @@ def _details(tally: Tally) -> list[str]:
     ]
 
 
-def _omissions(tally: Tally) -> list[str]:
-    return [*([f"not shaken: {tally.not_shaken}"] if tally.not_shaken else []), *tally.left_out]
+def _remarks(tally: Tally) -> list[str]:
+    return [
+        *(f"allowed: {line}" for line in tally.allowed),
+        *([f"not shaken: {tally.not_shaken}"] if tally.not_shaken else []),
+        *tally.left_out,
+    ]
 
 
 def some_tests(tests: list[str]) -> str:
@@ -181,11 +233,14 @@ def write_report(file: Path, tallies: Mapping[str, Tally]) -> None:
                 "not_shaken": tally.not_shaken,
                 "left_out": tally.left_out,
                 "not_reached": tally.not_reached,
+                "doubts": tally.doubts,
+                "allowed": tally.allowed,
             },
         }
         for test, tally in tallies.items()
     ]
-    _write(file, json.dumps({"tests": tests}, indent=2) + "\n")
+    report = {"tests": tests, "inferred": _inferred_declaration(tallies), "unused_names": _unused_names(tallies)}
+    _write(file, json.dumps(report, indent=2) + "\n")
 
 
 def _write(file: Path, text: str) -> None:

@@ -1,4 +1,4 @@
-"""Tells whether a test has used a broker that several tests share."""
+"""Tells whether a test has used a broker that several tests share, and which project a broker has."""
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.exchange import LoggedExchange
@@ -34,3 +34,9 @@ class _Uses(Part):
 async def count_uses(cluster: Cluster) -> int:
     """Returns how many requests and writes there were since the first call, except those of idle clients."""
     return kit_of(cluster).part(_Uses).count
+
+
+@operation(public=False)
+async def project_file(cluster: Cluster) -> str | None:
+    """Returns the path of the project file from which the broker has started."""
+    return kit_of(cluster).options.project

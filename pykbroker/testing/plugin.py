@@ -35,7 +35,7 @@ _new_key: Callable[[], Any] = pytest.StashKey if _IS_SUPPORTED else object
 _ADDRESS: pytest.StashKey[OwnAddress] = _new_key()
 _EARLIER: pytest.StashKey[set[object]] = _new_key()  # the brokers that were running before the current test
 _SHAKER: pytest.StashKey[Shaker] = _new_key()
-_NOTICES: pytest.StashKey[list[str]] = _new_key()  # the project files that were used, and their warnings
+_NOTICES: pytest.StashKey[list[str]] = _new_key()  # the project files, their warnings and the kits' notices
 SHAKE_HELP = "run each passing test that uses a broker again, once for each mishap that Kafka may cause"
 SHAKE_OPTIONS: dict[str, dict[str, Any]] = {
     "--kafka-shake-strict": {"action": "store_true", "help": "turn the warnings of --kafka-shake into failures"},
@@ -48,6 +48,11 @@ SHAKE_OPTIONS: dict[str, dict[str, Any]] = {
         "action": "append",
         "metavar": "NAME",
         "help": "add this mishap, which is off by default, to --kafka-shake; `all` adds them all; may be repeated",
+    },
+    "--kafka-shake-only": {
+        "action": "append",
+        "metavar": "NAME",
+        "help": "try only this mishap with --kafka-shake, even if it is off by default; may be repeated",
     },
     "--kafka-shake-report": {"metavar": "FILE", "help": "write the findings of --kafka-shake to this file, as JSON"},
 }
@@ -68,10 +73,11 @@ LATE_OPTIONS: dict[str, dict[str, Any]] = {
     },
     "--kafka-no-project": {"dest": _PROJECT, "default": True, "action": "store_false", "help": "ignore pykbroker.toml"},
 }
-SHAKE_ARGUMENTS = ("shake", "shake_except", "mishap")  # the marker's arguments that KafkaBroker does not get
+SHAKE_ARGUMENTS = ("shake", "shake_except", "mishap", "service")  # the marker's arguments that KafkaBroker does not get
 MARKER = (
     "kafka(settings=None, users=None, tls=False, topics=None, ...): Passes these arguments to the "
     "pykbroker.testing.KafkaBroker of the `kafka` fixture. Without arguments, it only affects --kafka-versions. "
+    "service={...} overrides keys of [service] in pykbroker.toml. "
     "shake=False and shake_except=[NAME, ...] limit --kafka-shake, and mishap=TEXT replays one mishap."
 )
 
@@ -203,7 +209,7 @@ def _load_shaker(config: pytest.Config) -> None:
         import_module("pykbroker.testing.monkey_patching").import_trio()
         from pykbroker.testing.shake.pytest_hooks import Shaker
 
-        config.stash[_SHAKER] = shaker = Shaker(config)
+        config.stash[_SHAKER] = shaker = Shaker(config, config.getoption(_PROJECT))
         config.pluginmanager.register(shaker, "kafka-shake")
 
 
@@ -235,6 +241,12 @@ def _notices(config: pytest.Config) -> list[str]:
     return config.stash.setdefault(_NOTICES, []) if output is None else output.setdefault(_PROJECT, [])
 
 
+@pytest.hookimpl(trylast=True)
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    if _IS_SUPPORTED and (notices := sys.modules.get("pykbroker.testing.notices")):
+        _notices(session.config).extend(notices.take_all())
+
+
 @pytest.hookimpl(optionalhook=True)
 def pytest_testnodedown(node: Any) -> None:
     if lines := getattr(node, "workeroutput", {}).get(_PROJECT):
@@ -246,13 +258,14 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:
         terminalreporter.write_line(line)
 
 
-def kafka_fixture(scope: Scope = "module", **options: Any) -> Callable[..., Any]:
+def kafka_fixture(scope: Scope = "module", *, autouse: bool = False, **options: Any) -> Callable[..., Any]:
     """Returns a pytest fixture that provides a running KafkaBroker. `options` are the arguments of KafkaBroker.
 
     Assign the result to a variable in a test module or conftest.py. The variable's name is the fixture's name.
+    With `autouse`, the broker also runs for the tests that do not request the fixture.
     """
 
-    @pytest.fixture(scope=scope)
+    @pytest.fixture(scope=scope, autouse=autouse)
     def fixture(request: pytest.FixtureRequest) -> Generator[KafkaBroker]:
         yield from _broker(request, options)
 

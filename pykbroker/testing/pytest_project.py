@@ -20,7 +20,7 @@ def start_broker(
     choice = options.get("project", True)
     is_about_file = True
     try:
-        if path := _find(request.config, of_session if choice is True else choice):
+        if path := find_file(request.config, of_session if choice is True else choice):
             from pykbroker.admin.local.project import kit_project
 
             notices += [line for line in kit_project(path).notices if line not in notices]
@@ -36,7 +36,7 @@ def start_broker(
     pytest.fail(message, pytrace=False)
 
 
-def _find(config: pytest.Config, choice: str | bool | None) -> str | None:
+def find_file(config: pytest.Config, choice: str | bool | None) -> str | None:
     if choice is None:
         return None
     # A test may have changed the working directory.

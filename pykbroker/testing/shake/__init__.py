@@ -10,7 +10,8 @@ elsewhere     notices brokers in other processes
 held_reports  keeps the reports of waiting tests if a worker of pytest-xdist dies
 outcome       puts the findings in the reports that pytest shows
 internals     all that pytest has no public API for
-markers       reads shake=, shake_except= and mishap=
-progress      the progress line on a terminal
+markers       reads shake=, shake_except=, service= and mishap=
+progress      the progress on a terminal or in a log
 survivors     finds the threads that outlive a run
+termination   reports the findings before SIGTERM ends pytest
 """

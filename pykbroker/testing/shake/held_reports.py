@@ -6,6 +6,9 @@ from typing import Any
 
 import pytest
 
+from pykbroker.shake.report import Tally
+
+TALLY = "kafka_shake"  # the attribute of a teardown report that has the test's Tally, as a list
 _CHANNEL = "kafka_shake_held_reports"
 
 
@@ -21,6 +24,10 @@ class HeldReports:
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
         self._copies: dict[tuple[Any, str], list[dict[str, Any]]] = {}  # by worker and node id
+
+    def tallies(self) -> dict[str, Tally]:
+        copies = (each for of_test in list(self._copies.values()) for each in of_test)
+        return {each["nodeid"]: Tally(*each[TALLY]) for each in copies if TALLY in each}
 
     def pytest_configure_node(self, node: Any) -> None:
         channel = node.workerinput[_CHANNEL] = node.gateway.newchannel()

@@ -10,17 +10,14 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial, wraps
 from math import inf
-from pathlib import Path
 from typing import Any, Literal
 
 import pytest
 import trio
 
 from pykbroker.admin import shaken_waits
-from pykbroker.shake.commit_errors import after_crash
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
-from pykbroker.shake.reported_errors import unless_reported, with_reported_error
 from pykbroker.system.alarm import Alarm
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.loop_thread import running_loop
@@ -29,7 +26,7 @@ from pykbroker.text.words import duration
 
 Phase = Literal["setup", "call", "teardown"]
 _SETTLING_SECONDS = 8.0  # the longest time that the waits of a run spend on settle_after_mishap()
-_THREAD_CRASH = re.compile(r'Exception in thread .*(File "[^\n]+", line \d+).*?\n(\w[\w.]*)', re.DOTALL)
+_THREAD_CRASH = re.compile(r'Exception in thread .*File "[^\n]+", line \d+.*?\n(\w[^\n]*)', re.DOTALL)
 
 
 class ItemRun:
@@ -51,7 +48,7 @@ class ItemRun:
         self.warnings: list[str] = []
         self.has_subtests = self.has_fixed_port = False
         self.old_listeners: list[dict[str, str]] = []  # the next brokers that start get these ports
-        self._place: str | None = None
+        self.cause: str | None = None  # the type and the place of the first exception
 
     @property
     def failure(self) -> pytest.TestReport | None:
@@ -67,28 +64,17 @@ class ItemRun:
 
     @property
     def state(self) -> MishapState | None:
-        state, failure = self.brokers.state, self.failure
-        if state is None or failure is None:
-            return state
-        return after_crash(with_reported_error(state, failure.longreprtext), self.error or "")
+        return self.brokers.state
 
     @property
     def damage(self) -> list[Damage]:
-        output = "\n\n".join(text for report in self.reports.values() for _, text in report.sections)
-        return unless_reported((damage for seen in self.brokers.seen for damage in seen.damage), output)
-
-    @property
-    def cause(self) -> str | None:
-        """The type and place of the exception. That of a thread comes first, because the test fails only after it."""
-        crash = next(filter(None, map(_THREAD_CRASH.search, self.warnings)), None)
-        if crash:
-            return f"{crash[2]} at {crash[1]}"
-        return self._place
+        return [damage for seen in self.brokers.seen for damage in seen.damage]
 
     @property
     def error(self) -> str | None:
+        """The exception of a thread comes first, because the test fails only after it."""
         if thread := next(filter(None, map(_THREAD_CRASH.search, self.warnings)), None):
-            return thread.string[thread.start(2) :].splitlines()[0]
+            return thread[1]
         crash = getattr(self.failure.longrepr if self.failure else None, "reprcrash", None)
         return crash.message.splitlines()[0] if crash and crash.message else None
 
@@ -210,19 +196,11 @@ class ItemRun:
         self._phase, self._why_stuck = phase, None
         call = pytest.CallInfo[None].from_call(limited, phase, reraise=(pytest.exit.Exception, KeyboardInterrupt))
         report: pytest.TestReport = item.ihook.pytest_runtest_makereport(item=item, call=call)
-        if report.failed and call.excinfo and self._place is None:
-            if self._is_hanging:
-                self._place = f"a hang at {self._own_line(call.excinfo) or item.nodeid}"
-            elif crash := getattr(report.longrepr, "reprcrash", None):
-                self._place = f"{call.excinfo.typename} at {crash.path}:{crash.lineno}"
+        crash, error = getattr(report.longrepr, "reprcrash", None), call.excinfo
+        # Unrelated bugs end at the same timeout, so its place is no cause.
+        if self.passed and crash and error and not (self._is_hanging or error.errisinstance(TimeoutError)):
+            self.cause = f"{error.typename} at {crash.path}:{crash.lineno}"
         return call, report
-
-    def _own_line(self, error: pytest.ExceptionInfo[BaseException]) -> str | None:
-        """Returns the innermost line of the project, because all hangs end in the same few lines of libraries."""
-        root, kit = str(self.item.config.rootpath), str(Path(__file__).parents[2])
-        places = [f"{entry.path}:{entry.lineno}" for entry in reversed(error.traceback)]
-        own = (each for each in places if each.startswith(root) and not each.startswith(kit))
-        return next((each for each in own if "site-packages" not in each), None)
 
     @property
     def _limit(self) -> float:

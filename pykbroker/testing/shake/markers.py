@@ -1,9 +1,12 @@
-"""Reads the arguments shake=, shake_except= and mishap= of a test's `kafka` markers."""
+"""Reads the arguments shake=, shake_except=, service= and mishap= of a test's `kafka` markers."""
 
-from typing import NamedTuple
+from collections.abc import Mapping
+from typing import Any, NamedTuple
 
 import pytest
 
+from pykbroker.project.reader import read_service
+from pykbroker.project.service import Service
 from pykbroker.shake.mishaps.text import check_selection
 from pykbroker.shake.target import split_broker
 
@@ -12,16 +15,23 @@ class Marked(NamedTuple):
     shake: bool = True
     leave_out: tuple[str, ...] = ()
     mishap: str | None = None
+    service: Mapping[str, Any] = {}
 
 
-def read_markers(item: pytest.Item) -> Marked:
+def read_markers(item: pytest.Item, of_project: Service | None) -> Marked:
     """Returns the arguments. The marker closest to the test wins, but `shake_except` adds up. Raises ValueError."""
     shake, mishap = True, None
     leave_out: list[str] = []
+    service: dict[str, Any] = {}
     for marker in reversed(list(item.iter_markers("kafka"))):
         shake = marker.kwargs.get("shake", shake)
         mishap = marker.kwargs.get("mishap", mishap)
         leave_out += _names(marker.kwargs.get("shake_except") or ())
+        if not isinstance(keys := marker.kwargs.get("service", {}), Mapping):
+            raise ValueError(f'service={keys!r} is invalid: write a dict, such as {{"groups": ["billing"]}}')
+        service |= keys
+    if service:
+        read_service(service, of_project)
     if not isinstance(shake, bool):
         raise ValueError(f"shake={shake!r} is invalid: write shake=False or shake=True")
     if mishap is not None:
@@ -29,7 +39,7 @@ def read_markers(item: pytest.Item) -> Marked:
             raise ValueError(f"mishap={mishap!r} is invalid: write one text, as in the report of --kafka-shake")
         split_broker(mishap)
     check_selection(leave_out)
-    return Marked(shake, tuple(leave_out), mishap)
+    return Marked(shake, tuple(leave_out), mishap, service)
 
 
 def _names(value: object) -> list[str]:

@@ -1,8 +1,12 @@
 """Turns the runs of one test into the three reports that pytest shows for it."""
 
 import json
+from copy import copy
+
+import pytest
 
 from pykbroker.shake import wording
+from pykbroker.shake.table import Ruling, decide
 from pykbroker.shake.target import name_of
 from pykbroker.shake.verdict import Finding, Verdict
 from pykbroker.testing.shake.internals import explain
@@ -14,8 +18,7 @@ def show_failures(verdict: Verdict[ItemRun], first: ItemRun) -> None:
 
     A cause that was explained before has no traceback.
     """
-    failures = verdict.failures
-    lines = [line for each in failures for line in (*each.lines, *_advice(each, verdict.names_to_accept(each)))]
+    failures, lines = verdict.failures, _lines(verdict)
     traced = [(each, failure) for each in failures if not each.same_as and (failure := each.run.failure)]
     call = first.reports["call"]
     call.outcome = "failed"
@@ -32,6 +35,20 @@ def show_failures(verdict: Verdict[ItemRun], first: ItemRun) -> None:
     for finding, failure in others:
         text = "\n".join([failure.longreprtext, *dict.fromkeys(finding.run.warnings)])
         call.sections.append((f"The run under {finding.mishap}", text))
+
+
+def failed_so_far(verdict: Verdict[ItemRun], call: pytest.TestReport) -> pytest.TestReport:
+    """Returns a copy of the report with the findings of a test whose shaking has not ended."""
+    report = copy(call)
+    report.outcome, report.longrepr = "failed", _prefix(verdict.failures[0]) + "\n".join(_lines(verdict))
+    report.sections = [
+        (f"The run under {each.mishap}", each.run.failure.longreprtext) for each in verdict.failures if each.run.failure
+    ]
+    return report
+
+
+def _lines(verdict: Verdict[ItemRun]) -> list[str]:
+    return [line for each in verdict.failures for line in (*each.lines, *_advice(each, verdict.names_to_accept(each)))]
 
 
 def _prefix(finding: Finding[ItemRun]) -> str:
@@ -58,11 +75,15 @@ def show_replay(run: ItemRun, mishap: str, *, is_strict: bool) -> Verdict[ItemRu
             explain(failure, [f"Failed, but not because of the mishap. {state.what}"])
     elif call and call.passed and not verdict.reached:
         call.outcome, call.longrepr = "failed", f"{mishap}: {wording.why_not_reached(state)}"
-    elif call and call.passed and run.damage:
-        lines = wording.damaged(run.damage, state)
-        verdict.findings.append(Finding("failure" if is_strict else "warning", mishap, lines, run, None))
-        if is_strict:
-            call.outcome, call.longrepr = "failed", "\n".join(lines)
+    elif call and call.passed and state:
+        row = decide(run.brokers.service, True, state.facts or ())
+        if row.ruling is Ruling.DOUBT:
+            verdict.doubts.append(wording.doubted(mishap, run, state, row.reason))
+        if run.damage or row.ruling is Ruling.BROKE:
+            lines, is_failure = wording.damaged(run.damage, state), is_strict or row.ruling is Ruling.BROKE
+            verdict.findings.append(Finding("failure" if is_failure else "warning", mishap, lines, run, None))
+            if is_failure:
+                call.outcome, call.longrepr = "failed", "\n".join(lines)
     for phase, report in run.reports.items():
         if report.failed and run.calls[phase].excinfo:
             run.item.ihook.pytest_exception_interact(node=run.item, call=run.calls[phase], report=report)

@@ -1,12 +1,13 @@
-"""The progress line of pytest --kafka-shake on a terminal."""
+"""The progress of pytest --kafka-shake, on a terminal or in a log."""
 
 import os
 import sys
 from collections.abc import Collection, Generator
-from typing import Any
+from typing import Any, TextIO
 
 import pytest
 
+from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.shake.report import Tally
 from pykbroker.system.terminal import enable_ansi_escapes
 from pykbroker.text.escaping import one_line
@@ -14,6 +15,7 @@ from pykbroker.text.words import count
 
 # Makes room below the cursor, replaces the line there without wrapping it, and moves the cursor back.
 _LINE_BELOW = "\x1bD\x1b[A\x1b7\x1b[E\x1b[2K\x1b[?7l{}\x1b[?7h\x1b8"
+_LOG_INTERVAL = 10.0  # seconds
 
 
 class ProgressLine:
@@ -22,15 +24,28 @@ class ProgressLine:
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
         self._is_shown = False
+        self._next_log_at = 0.0
+
+    def show_step(self, text: str) -> None:
+        """Shows the run that starts. Without a terminal, it logs some of the runs to standard error."""
+        # A worker of pytest-xdist shares only standard error with the controller, which draws the line.
+        is_worker = hasattr(self._config, "workerinput")
+        if self._can_draw(sys.stderr if is_worker else sys.stdout):
+            self.show(text)
+        elif text and MACHINE.monotonic() >= self._next_log_at:
+            self._next_log_at = MACHINE.monotonic() + _LOG_INTERVAL
+            if reporter := self._config.pluginmanager.get_plugin("terminalreporter"):
+                reporter.ensure_newline()  # pytest then repeats the test's name before its outcome
+                reporter.flush()
+            print(f"shaking {one_line(text)}", file=sys.stderr, flush=True)
+
+    def _can_draw(self, stream: TextIO) -> bool:
+        is_capturing = self._config.getoption("capture", "no") != "no"
+        return is_capturing and os.environ.get("TERM") != "dumb" and enable_ansi_escapes(stream)
 
     def show(self, text: str) -> None:
         """Replaces the line. An empty `text` erases it."""
-        if (
-            (text or self._is_shown)
-            and enable_ansi_escapes(sys.stdout)
-            and os.environ.get("TERM") != "dumb"
-            and self._config.getoption("capture", "no") != "no"
-        ):
+        if (text or self._is_shown) and self._can_draw(sys.stdout):
             self._is_shown = bool(text)
             print(_LINE_BELOW.format(text and one_line(f"kafka-shake: {text}")), end="", flush=True)
 

@@ -6,16 +6,28 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from pykbroker.config.errors import ConfigError
+from pykbroker.project.reader import read_project_service
+from pykbroker.project.service import Service
 from pykbroker.shake.judge import Judging
-from pykbroker.shake.mishaps.text import read_added, read_left_out
-from pykbroker.shake.report import Tally, has_failed_to_shake, start_report, summary, warnings_of, write_report
+from pykbroker.shake.mishaps.text import read_added, read_left_out, read_only
+from pykbroker.shake.report import (
+    Tally,
+    failures_of,
+    has_failed_to_shake,
+    start_report,
+    summary,
+    warnings_of,
+    write_report,
+)
+from pykbroker.testing.pytest_project import find_file
 from pykbroker.testing.running import WATCHERS
 from pykbroker.testing.shake import internals
-from pykbroker.testing.shake.held_reports import HeldReports
+from pykbroker.testing.shake.held_reports import TALLY, HeldReports
 from pykbroker.testing.shake.markers import Marked, read_markers
 from pykbroker.testing.shake.progress import ProgressLine, WorkerProgress
 from pykbroker.testing.shake.run_brokers import Selection
-from pykbroker.testing.shake.shaken_test import NOT_SHAKEN, TALLY, TIMEOUT, ShakenTest, stop_timer
+from pykbroker.testing.shake.shaken_test import NOT_SHAKEN, TIMEOUT, ShakenTest, stop_timer
 from pykbroker.testing.shake.stage import Stage
 from pykbroker.testing.shake.termination import Termination
 
@@ -29,7 +41,7 @@ _REPEATED = pytest.StashKey[ShakenTest]()  # a test that has failed, and that an
 class Shaker:
     """The pytest plugin for --kafka-shake and for `mishap=`. Raises pytest.UsageError for an invalid option."""
 
-    def __init__(self, config: pytest.Config) -> None:
+    def __init__(self, config: pytest.Config, project: str | bool) -> None:
         self._config = config
         self._is_shaking: bool = config.getoption("kafka_shake")
         self._is_strict: bool = config.getoption("kafka_shake_strict")
@@ -37,24 +49,30 @@ class Shaker:
         self._has_summary = self._is_shaking and self._runs_tests and not hasattr(config, "workerinput")
         self._tallies: dict[str, Tally] = {}
         self._line = ProgressLine(config)
-        selection = Selection(_read(config, "except", read_left_out), _read(config, "also", read_added))
-        self._stage = Stage(Judging(self._is_strict), selection, self._line.show)
+        selection = Selection(
+            _read(config, "except", read_left_out),
+            _read(config, "also", read_added),
+            _read(config, "only", read_only),
+            _service(config, project),
+        )
+        self._stage = Stage(Judging(self._is_strict), selection, self._line.show_step)
         self._report = _report_file(config) if self._has_summary else None
         self._report_error: str | None = None
         self._held: list[ShakenTest] = []  # they have had their first run, and are not logged yet
+        self._held_by_workers = HeldReports(config)
         if self._is_shaking:
             config.add_cleanup(self._stage.elsewhere.listen())
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_xdist_setupnodes(self) -> None:
-        self._config.pluginmanager.register(HeldReports(self._config))
+        self._config.pluginmanager.register(self._held_by_workers)
         if self._is_shaking:
             self._config.pluginmanager.register(WorkerProgress(self._line, self._tallies.values()))
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtestloop(self) -> Generator[None, Any, None]:
         if self._has_summary:
-            termination = Termination()
+            termination = Termination(self._save_findings)
             termination.install()
             self._config.add_cleanup(termination.close)
         self._stage.survivors.install()
@@ -147,7 +165,7 @@ class Shaker:
         if not self._runs_tests:
             return None
         try:
-            marked = read_markers(item)
+            marked = read_markers(item, self._stage.selection.service)
         except ValueError as error:
             item.stash[_INVALID], item.stash[NOT_SHAKEN] = str(error), "its marker is invalid"
             return Marked(shake=False)
@@ -187,12 +205,21 @@ class Shaker:
         if run := self._stage.run:
             run.alarm.cancel()
 
-    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+    def _save_findings(self) -> list[str]:
+        """Writes the report with the unfinished tests, and returns all findings as lines."""
+        held = {test.item.nodeid: tally for test in self._held if (tally := test.tally())}
+        self._write_report(tallies := self._tallies | held | self._held_by_workers.tallies())
+        return [*failures_of(tallies), *warnings_of(tallies)]
+
+    def _write_report(self, tallies: dict[str, Tally]) -> None:
         if self._report:
             try:
-                write_report(self._report, self._tallies)
+                write_report(self._report, tallies)
             except OSError as error:
                 self._report_error = f"--kafka-shake-report: cannot write {self._report}: {error.strerror}"
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        self._write_report(self._tallies)
         if self._has_summary and (self._report_error or has_failed_to_shake(self._tallies, is_strict=self._is_strict)):
             session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
 
@@ -212,6 +239,13 @@ def _read(config: pytest.Config, name: str, read: Callable[[list[str]], list[str
         return read(config.getoption(f"kafka_shake_{name}") or [])
     except ValueError as error:
         raise pytest.UsageError(f"--kafka-shake-{name}: {error}") from None
+
+
+def _service(config: pytest.Config, project: str | bool) -> Service | None:
+    try:
+        return read_project_service(path) if (path := find_file(config, project)) else None
+    except ConfigError as error:
+        raise pytest.UsageError(str(error)) from None
 
 
 def _report_file(config: pytest.Config) -> Path | None:

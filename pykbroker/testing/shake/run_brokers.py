@@ -1,22 +1,37 @@
 """The brokers of one run: prepares each at its start, and reads the outcome from it before it closes."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from threading import Lock
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from pykbroker.project.reader import read_project_service, read_service
+from pykbroker.project.service import Service
 from pykbroker.shake import operations, run
 from pykbroker.shake.judge import Step
 from pykbroker.shake.observation.baseline import Baseline
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.plan import MishapPlan, plan_mishaps
+from pykbroker.shake.service import declare_service
+from pykbroker.shake.use import project_file
 from pykbroker.testing.link import Face, method
 
 
 class Selection(NamedTuple):
+    """The choices of the options and the markers. `service` is from the session's project file."""
+
     leave_out: list[str]
     also: list[str]
+    only: list[str]
+    service: Service | None
+    marked_service: Mapping[str, Any] = {}
+
+    def service_for(self, broker: Face) -> Service | None:
+        """Prefers the declaration in the broker's own project file. The markers override its keys."""
+        path = method(project_file)(broker)
+        declared = (read_project_service(path) if path else None) or self.service
+        return read_service(self.marked_service, declared) if self.marked_service else declared
 
 
 @dataclass
@@ -40,15 +55,19 @@ class RunBrokers:
         self.seen: list[Seen] = []
         self.delay = 0.0  # the longest one that the mishap causes, in seconds
         self.state: MishapState | None = None
+        self.service: Service | None = None  # as declared for the broker that has the mishap
 
     def add(self, broker: Face) -> None:
         with self._lock:
             index = len(self.seen)
             self.seen.append(Seen(broker))
+        method(declare_service)(broker, service := self._selection.service_for(broker))
         if self.step is None:
             method(operations.watch_for_mishaps)(broker)
             return
         mishap = self.step.mishap if index == self.step.broker else None
+        if mishap:
+            self.service = service
         baseline = self._baselines[index] if index < len(self._baselines) else None
         self.delay = max(self.delay, method(run.prepare_shaken_run)(broker, mishap, baseline))
         for each in self._open() if self.delay and len(self.seen) > 1 else ():  # the delay spreads to all brokers
@@ -98,7 +117,8 @@ class RunBrokers:
         seen.is_open, broker = False, seen.broker
         self._settle(seen)
         if self.step is None:
-            seen.plan = method(plan_mishaps)(broker, *self._selection)
+            chosen = self._selection
+            seen.plan = method(plan_mishaps)(broker, chosen.leave_out, chosen.also, only=chosen.only or None)
             if seen.plan.not_shaken:  # its own faults explain any damage, and its brokers may be stopped
                 return
             seen.baseline = method(run.take_baseline)(broker)

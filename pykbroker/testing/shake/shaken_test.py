@@ -7,6 +7,7 @@ test needs that broker. Each of them then gets new instances of the fixtures tha
 import threading
 import warnings
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from math import inf
 
 import pytest
@@ -14,7 +15,7 @@ import pytest
 from pykbroker.shake.judge import Step, drive, judge, stuck_after, time_limit
 from pykbroker.shake.observation.baseline import Baseline
 from pykbroker.shake.plan import NO_CLIENT
-from pykbroker.shake.report import tally_of
+from pykbroker.shake.report import Tally, tally_of
 from pykbroker.shake.target import split_broker
 from pykbroker.shake.verdict import Verdict
 from pykbroker.shake.wording import FAILS_ANYWAY
@@ -23,14 +24,13 @@ from pykbroker.testing.kafka_broker import KafkaBroker
 from pykbroker.testing.link import Face
 from pykbroker.testing.running import RUNNING
 from pykbroker.testing.shake import internals
-from pykbroker.testing.shake.held_reports import send_copies
+from pykbroker.testing.shake.held_reports import TALLY, send_copies
 from pykbroker.testing.shake.item_run import ItemRun
 from pykbroker.testing.shake.markers import Marked
-from pykbroker.testing.shake.outcome import show_failures, show_replay
-from pykbroker.testing.shake.run_brokers import RunBrokers, Selection
+from pykbroker.testing.shake.outcome import failed_so_far, show_failures, show_replay
+from pykbroker.testing.shake.run_brokers import RunBrokers
 from pykbroker.testing.shake.stage import Stage, Uses
 
-TALLY = "kafka_shake"  # the attribute of a teardown report that has the test's Tally, as a list
 TIMEOUT = pytest.StashKey[float]()  # the test's limit from pytest-timeout
 NOT_SHAKEN = pytest.StashKey[str]()  # a reason that is known before the first run has ended
 _STOPPED = "pytest stopped before it was shaken"
@@ -43,7 +43,8 @@ class ShakenTest:
     def __init__(self, item: pytest.Function, marked: Marked, stage: Stage) -> None:
         self.item, self._marked, self._stage = item, marked, stage
         self._template = internals.Template(item)
-        self._selection = Selection([*stage.selection.leave_out, *marked.leave_out], stage.selection.also)
+        leave_out = [*stage.selection.leave_out, *marked.leave_out]
+        self._selection = stage.selection._replace(leave_out=leave_out, marked_service=marked.service)
         self._shown = ItemRun(item, RunBrokers(self._selection, None))  # the run whose reports pytest gets
         self._shared: list[Face] = []  # the brokers of the first run that outlive the test
         self._kept: list[Face] = []  # those of them that no teardown closes
@@ -156,13 +157,22 @@ class ShakenTest:
         if self._verdict:
             setattr(teardown, TALLY, list(tally_of(self._not_shaken(_REPEATED), [])))
 
-    def _reports(self, why_unfinished: str) -> Iterable[pytest.TestReport]:
-        reports = self._shown.reports
-        verdict = self._verdict
+    def tally(self, why_unfinished: str = _STOPPED) -> Tally | None:
+        """Returns the result so far, or None for a test that is not counted."""
+        verdict, reports = self._verdict, self._shown.reports.values()
+        if verdict is None or any(each.skipped and not hasattr(each, "wasxfail") for each in reports):
+            return None
         if self.needs_runs:
-            verdict = Verdict(not_shaken=FAILS_ANYWAY if self.has_failed else why_unfinished)
-        if verdict and not any(each.skipped and not hasattr(each, "wasxfail") for each in reports.values()):
-            setattr(reports["teardown"], TALLY, list(tally_of(verdict, filter(None, [self._note]))))
+            reason = f"{why_unfinished} completely" if verdict.reached else why_unfinished
+            verdict = replace(verdict, not_shaken=FAILS_ANYWAY if self.has_failed else reason)
+        return tally_of(verdict, filter(None, [self._note]))
+
+    def _reports(self, why_unfinished: str) -> Iterable[pytest.TestReport]:
+        reports = dict(self._shown.reports)
+        if tally := self.tally(why_unfinished):
+            setattr(reports["teardown"], TALLY, list(tally))
+        if self.needs_runs and self._verdict and self._verdict.failures:
+            reports["call"] = failed_so_far(self._verdict, reports["call"])
         return reports.values()
 
     def _not_shaken(self, reason: str | None) -> Verdict[ItemRun]:
@@ -179,6 +189,7 @@ class ShakenTest:
 
     def _shake(self, first: ItemRun, limit: float) -> Verdict[ItemRun]:
         def run(step: Step) -> ItemRun:
+            self.hold()
             self._stage.show_progress(f"{self.item.name}: {step.progress}")
             return self._run(step, limit, stuck_after(clean.reports["call"].duration))
 
@@ -188,7 +199,7 @@ class ShakenTest:
             seen = clean.brokers.seen
             self._baselines = [each.baseline for each in seen]
             plans = [each.plan for each in seen if each.plan]
-            verdict = drive(judge(plans, clean, self.item.nodeid, self._stage.judging, self.item.function), run)
+            verdict = drive(judge(plans, clean, self.item.nodeid, self._stage.judging, self._verdict), run)
         else:
             verdict = Verdict(not_shaken=self._why_not_again(clean))
         verdict.runs = 1 + self._more_runs
@@ -232,7 +243,7 @@ class ShakenTest:
         run = ItemRun(self._template.copy(), RunBrokers(self._selection, step, self._baselines), limit, stuck)
         self._more_runs += 1
         run.old_listeners = list(self._listeners) if self._has_same_ports else []
-        threads = set(threading.enumerate())
+        threads, self._stage.survivors.crash = set(threading.enumerate()), None
         # pytest would list the warnings once for each run.
         with warnings.catch_warnings(record=not is_replay) as caught, self._stage.showing(run):
             for broker in self._kept:
@@ -250,6 +261,7 @@ class ShakenTest:
         run.warnings = [f"{warning.category.__name__}: {warning.message}" for warning in caught or ()]
         if not is_replay:
             if not run.passed:
+                run.cause = self._stage.survivors.crash or run.cause  # the test fails only after its thread
                 run.release_frames()
             if not self._kept:  # otherwise the threads may belong to wider fixtures, which are still in use
                 self._note = self._stage.survivors.check(threads, is_port_fixed=run.has_fixed_port) or self._note

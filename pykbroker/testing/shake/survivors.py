@@ -1,6 +1,7 @@
 """Finds the threads that outlive a shaken run. Their clients keep reconnecting, and can disturb later runs."""
 
 import threading
+import traceback
 from collections.abc import Collection
 from weakref import WeakSet
 
@@ -14,6 +15,7 @@ _HARMLESS = ("Trio thread", "Dummy-")  # idle workers of Trio, and threads of C 
 class Survivors:
     def __init__(self) -> None:
         self._threads: WeakSet[threading.Thread] = WeakSet()
+        self.crash: str | None = None  # the type and the place of the first exception in any other thread
         self._report_exception = threading.excepthook
 
     def install(self) -> None:
@@ -25,6 +27,8 @@ class Survivors:
 
     def _on_exception(self, arguments: threading.ExceptHookArgs) -> None:
         if arguments.thread not in self._threads:
+            if self.crash is None and (frames := traceback.extract_tb(arguments.exc_traceback)):
+                self.crash = f"{arguments.exc_type.__name__} at {frames[-1].filename}:{frames[-1].lineno}"
             self._report_exception(arguments)
 
     def check(self, before: Collection[threading.Thread], *, is_port_fixed: bool) -> str | None:

@@ -1,9 +1,11 @@
-"""Lets pytest report the tests that wait to be shaken before SIGTERM ends it."""
+"""Lets pytest report its findings, and the tests that wait to be shaken, before SIGTERM ends it."""
 
 import os
 import signal
 import sys
 import threading
+from collections.abc import Callable
+from contextlib import suppress
 
 GRACE_SECONDS = 10.0  # A test may catch the KeyboardInterrupt, and a teardown may hang.
 
@@ -11,7 +13,10 @@ GRACE_SECONDS = 10.0  # A test may catch the KeyboardInterrupt, and a teardown m
 class Termination:
     """Turns SIGTERM into a KeyboardInterrupt. The signal still ends the process, at close() or after GRACE_SECONDS."""
 
-    def __init__(self) -> None:
+    def __init__(self, save_findings: Callable[[], list[str]]) -> None:
+        """The lines of `save_findings` are printed at the signal, because CI may not wait for pytest's report."""
+        self._save_findings = save_findings
+        self._stderr = os.dup(2)  # pytest redirects the original during a test
         self._is_terminated = False
 
     def install(self) -> None:
@@ -23,6 +28,7 @@ class Termination:
 
     def close(self) -> None:
         self._uninstall()
+        os.close(self._stderr)
         if self._is_terminated:
             sys.stdout.flush()
             signal.raise_signal(signal.SIGTERM)
@@ -38,4 +44,7 @@ class Termination:
         timer = threading.Timer(GRACE_SECONDS, os.kill, [os.getpid(), signal.SIGTERM])
         timer.daemon = True
         timer.start()
+        if lines := self._save_findings():
+            with suppress(BrokenPipeError):  # the signal has also ended the reader, such as `tee`
+                os.write(self._stderr, "\n".join(["", "Findings before SIGTERM:", *lines, ""]).encode(errors="replace"))
         raise KeyboardInterrupt("SIGTERM")

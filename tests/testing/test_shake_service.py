@@ -1,0 +1,120 @@
+"""`pytest --kafka-shake` with a declared service, its progress in a log, and its findings at SIGTERM."""
+
+import json
+import signal
+
+import pytest
+
+from tests.testing.test_plugin import run as run  # the fixture
+from tests.testing.test_shake import MISHAP, NO_ASYNC
+from tests.testing.test_shake_brokers import IMPORTS, verdicts
+from tests.testing.test_shake_suites import SHAKE
+
+pytestmark = pytest.mark.slow
+pytest_plugins = ["pytester"]
+
+MODULE = f"{IMPORTS}\ndel pytestmark\n"
+ONLY = (*SHAKE, "--kafka-shake-only", "write-unconfirmed")
+
+
+def test_the_declaration_applies_to_every_kind_of_broker_under_xdist(run, pytester, monkeypatch):
+    monkeypatch.delenv("PYKBROKER_PROJECT", raising=False)
+    pytester.makefile(".toml", pykbroker='[service]\ngroups = "biling"\nwrites = "bill*"')
+    pytester.makefile(".toml", other='[service]\nwrites = "bills"\nduplicates = "allowed"')
+    module = f"""{MODULE}
+def bill(kafka):
+    kafka.create_topic("bills")
+    write(kafka, retries=3)
+    return len(kafka.records("bills"))
+
+def test_fixture(kafka): bill(kafka)
+
+def test_container():
+    with KafkaContainer() as container: bill(container.broker)
+
+def test_own_project():
+    with KafkaBroker(project="other.toml") as kafka: bill(kafka)
+
+@pytest.mark.kafka(service={{"duplicates": "allowed"}})
+def test_marker():
+    with KafkaBroker() as kafka: assert bill(kafka) == 1
+
+@pytest.mark.kafka(service={{"write": ["bills"]}})
+def test_typo(): pass
+
+@pytest.mark.kafka(mishap="{MISHAP}")
+def test_replay(kafka): bill(kafka)
+"""
+    result = run(module, *ONLY, "-n1")
+    result.assert_outcomes(failed=4, passed=2)
+    found = verdicts(pytester)
+    assert [found[f"test_{name}"] for name in ("fixture", "container", "own_project")] == ["broke", "broke", "passed"]
+    result.stdout.fnmatch_lines(
+        [
+            "*service.write: unknown key; did you mean writes?",
+            f"*::test_marker: allowed: {MISHAP}*",
+            'No test used these groups of ?service?: ?"biling"?. *',
+            "kafka-shake: *, 1 allowed failure",
+        ]
+    )
+    report = json.loads((pytester.path / "shake.json").read_text())
+    assert (report["inferred"], report["unused_names"]) == (None, {"groups": ["biling"]})
+
+
+def test_the_printed_declaration_can_be_pasted(run, pytester):
+    module = f'{MODULE}\n@pytest.mark.kafka(topics=["bills"])\ndef test_bills(kafka): write(kafka, retries=3)'
+    lines = run(module, *ONLY).outlines
+    assert verdicts(pytester) == {"test_bills": "warned"}
+    start = lines.index("[service]")
+    pytester.makefile(".toml", pasted="\n".join(lines[start : lines.index("", start)]))
+    assert "[service]" not in run(module, *ONLY, "--kafka-project=pasted.toml").outlines
+    assert verdicts(pytester) == {"test_bills": "broke"}
+
+
+@pytest.mark.parametrize("workers", ["0", "1"])
+def test_sigterm_keeps_the_findings_of_the_test_in_progress(pytester, workers):
+    pytester.makeconftest("""
+import os, signal, pytest
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_configure_node(node):
+    # A channel keeps the signal in order with the worker's earlier messages.
+    channel = node.workerinput["stop"] = node.gateway.newchannel()
+    channel.setcallback(lambda _: os.kill(os.getpid(), signal.SIGTERM))
+    CHANNELS.append(channel)
+
+def pytest_keyboard_interrupt(excinfo):
+    for channel in CHANNELS: channel.send(None)
+
+CHANNELS = []
+""")
+    pytester.makepyfile(f"""{IMPORTS}
+import os, signal
+
+def test_two(kafka, pytestconfig):
+    assert write(kafka), "no bill"
+    with KafkaBroker(topics=["bills"]) as second:
+        if not write(second):
+            if channel := getattr(pytestconfig, "workerinput", {{}}).get("stop"):
+                channel.send(None)
+                channel.receive()
+            signal.raise_signal(signal.SIGTERM)
+""")
+    result = pytester.runpytest_subprocess(*SHAKE, "-n", workers)
+    assert (result.ret, verdicts(pytester)) == (-signal.SIGTERM, {"test_two": "broke"})
+    result.stderr.fnmatch_lines([f"shaking test_two: 1/2 {MISHAP}", "Findings before SIGTERM:", f"*mishap: {MISHAP}"])
+    result.stdout.fnmatch_lines([f'To replay it: *"{MISHAP}")', "E * no bill", "*before it was shaken completely"])
+
+
+def test_an_autouse_fixture_starts_its_broker(run):
+    module = """
+from pykbroker.testing import kafka_fixture
+from pykbroker.testing.running import RUNNING
+
+before, mine = set(RUNNING), kafka_fixture(autouse=True, topics=["bills"])
+
+def test_without_arguments():
+    [broker] = set(RUNNING) - before
+    assert "bills" in broker.topics()
+"""
+    run(module, *NO_ASYNC).assert_outcomes(passed=1)

@@ -4,6 +4,16 @@ from pathlib import Path
 from typing import NamedTuple
 
 SERVICES = Path(__file__).with_name("services")
+DECLARATIONS = {
+    "test_mails": {"groups": ["mailer"]},
+    "test_automatic_commits": {"groups": ["mailer"]},
+    "test_shipments": {"groups": ["shipping"], "writes": ["shipments"], "duplicates": "allowed", "restarts": True},
+    "test_parcels": {"groups": ["packing"], "writes": ["parcels"], "duplicates": "allowed", "restarts": True},
+    "test_bills": {"groups": ["billing"], "writes": ["bills"]},
+    "test_each_state_once": {"writes": ["accounts"], "restarts": True},
+    "test_states_in_order": {"writes": ["accounts"], "restarts": True},
+    "test_export": {"writes": ["exports"]},
+}
 
 
 class Bug(NamedTuple):

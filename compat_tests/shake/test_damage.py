@@ -12,6 +12,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from pykbroker.shake import run as shaken
+from pykbroker.shake.observation import settling
 from pykbroker.shake.operations import MishapState
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.link import method
@@ -83,6 +84,10 @@ def at_first_bill(kafka):
     kafka.wait_for_records("bills", timeout=SECONDS)
 
 
+def at_eviction(kafka):
+    kafka.wait_until_fired(1, timeout=SECONDS)
+
+
 def when_consumed(kafka):
     kafka.wait_until_consumed("billing", timeout=SECONDS)
 
@@ -124,7 +129,7 @@ def baseline():
 def test_the_correct_service_gets_no_warning(baseline, mishap):
     outcome = observe(Billing(), mishap, baseline, test=when_consumed)
     assert (outcome.state.reached, outcome.damage) == (True, {})
-    assert ("the output is the same" in (outcome.state.excuse or "")) == (mishap == EVICTION)
+    assert ("delivered again" in (outcome.state.excuse or "")) == (mishap == EVICTION)
 
 
 @pytest.mark.parametrize(
@@ -146,6 +151,7 @@ def test_the_correct_service_gets_no_warning(baseline, mishap):
 )
 def test_a_bug_is_found_although_the_test_passes(baseline, monkeypatch, bug, mishap, kind, text, advice):
     monkeypatch.setattr("pykbroker.shake.observation.settling.LOSS_SECONDS", 0.1)
+    monkeypatch.setattr("pykbroker.shake.observation.damage.RETURN_SECONDS", 0)
     if kind == "skipped-input":  # This group never commits again.
         monkeypatch.setattr("pykbroker.shake.observation.settling.MAX_SECONDS", 2)
     test = when_consumed if kind in ("never-written", "committed-unwritten", "written-twice") else at_first_bill
@@ -165,6 +171,46 @@ def test_a_bug_is_found_in_the_clean_run(bug, kind):
         kafka.wait_for_request("OffsetCommit", 3, timeout=SECONDS)
 
     assert list(observe(Billing(**bug), test=test).damage) == [kind]
+
+
+@pytest.mark.parametrize("is_in_fixture", [True, False])
+@pytest.mark.parametrize("deleted", ["topic", "group", "records"])
+def test_a_loss_is_found_or_reported_as_unchecked_after_a_clean_up(baseline, monkeypatch, deleted, is_in_fixture):
+    monkeypatch.setattr(settling, "LOSS_SECONDS", 0)
+    monkeypatch.setattr(settling, "RETRY_SECONDS", 0)
+    with KafkaBroker() as kafka:
+        method(shaken.prepare_shaken_run)(kafka, "write-failed topic=bills", baseline)
+        for order in "abb":
+            kafka.produce("orders", order)
+        with serving(kafka, Billing(checks_reports=False)):
+            when_consumed(kafka)
+        if is_in_fixture:
+            method(shaken.settle_clients)(kafka)
+        {
+            "topic": lambda: kafka.delete_topic("bills"),
+            "group": lambda: kafka.delete_group("billing"),
+            "records": kafka.clear,
+        }[deleted]()
+        [damage] = method(shaken.find_damage)(kafka)
+        assert damage.kind == ("committed-unwritten" if is_in_fixture or deleted == "group" else "not-checked")
+
+
+def test_a_consumer_gets_time_to_return(baseline, monkeypatch):
+    is_awaited, wait_for_return = Event(), settling.wait_for_return
+
+    async def announce(*arguments):
+        is_awaited.set()
+        await wait_for_return(*arguments)
+
+    class Returning(Billing):
+        def serve(self, kafka, stopping):
+            super().serve(kafka, stopping)
+            assert is_awaited.wait(SECONDS)
+            super().serve(kafka, stopping)
+
+    monkeypatch.setattr(settling, "wait_for_return", announce)
+    outcome = observe(Returning(survives_eviction=False), EVICTION, baseline, test=at_eviction)
+    assert list(outcome.damage) == ["written-twice"]
 
 
 def reader(kafka, **settings):
@@ -188,7 +234,7 @@ def test_a_consumer_that_gives_up_before_it_can_learn_of_a_rebalance_is_only_lat
 
 
 def test_a_consumer_that_waits_for_the_initial_rebalance_delay_is_only_late(monkeypatch):
-    monkeypatch.setattr("pykbroker.shake.observation.blame.TIMEOUT_SECONDS", 0)
+    monkeypatch.setattr("pykbroker.shake.observation.facts.TIMEOUT_SECONDS", 0)
     joins = count()  # Each join has two requests, and only the return after the eviction is delayed.
     monkeypatch.setattr("pykbroker.coordinator.group.classic.join.needs_kafkas_delay", lambda *_: next(joins) >= 2)
     with KafkaBroker() as kafka:
@@ -204,7 +250,7 @@ def test_a_consumer_that_waits_for_the_initial_rebalance_delay_is_only_late(monk
 
 @pytest.mark.parametrize(("timeout_seconds", "is_only_late"), [(0.1, True), (600, False)])
 def test_a_pause_is_blamed_only_if_the_consumer_has_not_waited(monkeypatch, timeout_seconds, is_only_late):
-    monkeypatch.setattr("pykbroker.shake.observation.blame.TIMEOUT_SECONDS", timeout_seconds)
+    monkeypatch.setattr("pykbroker.shake.observation.facts.TIMEOUT_SECONDS", timeout_seconds)
     with KafkaBroker() as kafka:
         method(shaken.prepare_shaken_run)(kafka, "delivery-pause seconds=600")
         kafka.produce("orders", "a")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from compat_tests.shake.planted_bugs import IN_PYTHON, SERVICES
+from compat_tests.shake.planted_bugs import DECLARATIONS, IN_PYTHON, SERVICES
 from compat_tests.shake.shaking import IS_COMPLETE, ROUNDS, TIMEOUT, all_but, assert_all_shaken, left_out_for, run
 from compat_tests.shake.test_bug_shapes import CASES
 from pykbroker.shake.mishaps import NAMES
@@ -28,6 +28,7 @@ if IS_COMPLETE:
 else:
     SELECTIONS = {"some": [f"test_services.py::{name}" for name in SOME_TESTS]}
     BUG_SETS = {"some": SOME_BUGS}
+declared_or_not = pytest.mark.parametrize("is_declared", [False, True], ids=["inferred", "declared"])
 TEST_OF_A_BUG = """
 import pytest, test_services, {name}
 from client import Client
@@ -43,7 +44,8 @@ def project(tmp_path: Path) -> Path:
     return shutil.copytree(SERVICES, tmp_path / "services")
 
 
-def write_test(project: Path, name: str, marker: str) -> str:
+def write_test(project: Path, name: str, marker: str, is_declared: bool) -> str:
+    marker += f"\n@pytest.mark.kafka(service={DECLARATIONS[IN_PYTHON[name].test]})" if is_declared else ""
     text = TEST_OF_A_BUG.format(name=name, marker=marker, test=IN_PYTHON[name].test)
     (project / f"test_{name}.py").write_text(text, encoding="utf-8")
     return f"test_{name}.py"
@@ -55,25 +57,34 @@ def blamed(output: str) -> dict[str, str]:
 
 @pytest.mark.parametrize("selection", SELECTIONS.values(), ids=SELECTIONS)
 @pytest.mark.parametrize("_round", ROUNDS)
-def test_the_correct_services_pass(project: Path, selection: list[str], _round: int) -> None:
+@declared_or_not
+def test_the_correct_services_pass(project: Path, selection: list[str], _round: int, is_declared: bool) -> None:
     with (project / "test_services.py").open("a", encoding="utf-8") as file:
         file.write(f"pytestmark = pytest.mark.kafka(shake_except={all_but(SHORT_MISHAPS)})\n")
+        for test, service in DECLARATIONS.items() if is_declared else ():
+            file.write(f"{test} = pytest.mark.kafka(service={service})({test})\n")
     assert_all_shaken(run(project, "pytest", "--kafka-shake", "-v", *selection, expect=0))
 
 
 @pytest.mark.parametrize("names", BUG_SETS.values(), ids=BUG_SETS)
-def test_a_planted_bug_is_found_and_the_pasted_marker_replays_it(project: Path, names: list[str]) -> None:
+@declared_or_not
+def test_a_planted_bug_is_found_and_the_pasted_marker_replays_it(
+    project: Path, names: list[str], is_declared: bool
+) -> None:
     expected, files = {name: IN_PYTHON[name].mishap for name in names}, []
     for name in names:
         (project / f"{name}.py").write_text(IN_PYTHON[name].source, encoding="utf-8")
-        files.append(write_test(project, name, f"@pytest.mark.kafka(shake_except={left_out_for(IN_PYTHON[name])})"))
-    output = run(project, "pytest", "--kafka-shake", "-vv", *files, expect=1)
+        files.append(
+            write_test(project, name, f"@pytest.mark.kafka(shake_except={left_out_for(IN_PYTHON[name])})", is_declared)
+        )
+    also = ["--kafka-shake-also=aborted-input"] if is_declared and "aborted-input" in expected.values() else []
+    output = run(project, "pytest", "--kafka-shake", *also, "-vv", *files, expect=1)
     assert blamed(output) == expected
 
     # Each finding has a replay line, and one "To accept it" line ends a test's findings.
     markers = re.findall(r"^To replay it:  ([^\n]+).*?^To accept it:", output, re.MULTILINE | re.DOTALL)
     for name, marker in zip(names, markers, strict=True):
-        write_test(project, name, marker)
+        write_test(project, name, marker, is_declared)
     assert blamed(run(project, "pytest", "-vv", *files, expect=1)) == expected
 
 

@@ -4,7 +4,9 @@ mishaps/    what a healthy Kafka cluster may do to any client, one module for ea
 plan        the mishaps to try after a clean run
 operations  watch, inject, settle and report
 run         prepares the brokers for one run
-judge       decides which runs are made, and whether a failure is blamed on a mishap
+service     the user's declaration; without one, inference derives it from the history
+table       judges one run; doubt names what the facts cannot tell
+judge       decides which runs are made, and collects their rulings
 verdict     the findings of one test
 wording     the lines that explain one finding
 target      the option broker=N of a mishap's text

@@ -1,16 +1,15 @@
 """Decides which runs a passing test gets, and what is blamed on a mishap. Does no I/O."""
 
+import re
 from collections.abc import Callable, Generator, Hashable, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic, NamedTuple
+from typing import Generic, NamedTuple
 
 from pykbroker.shake import wording
-from pykbroker.shake.function_body import FunctionBody
-from pykbroker.shake.mishaps.feeders import PRODUCER_STOPPED, Doubt, objection_to
-from pykbroker.shake.observation.damage import NEVER_WRITTEN, WRITTEN_TWICE, Damage
-from pykbroker.shake.observation.history import note_use
+from pykbroker.shake.observation.damage import NOT_CHECKED, Damage
 from pykbroker.shake.operations import MishapState
-from pykbroker.shake.plan import ALL_LEFT_OUT, NO_CLIENT, MishapPlan, left_out_lines
+from pykbroker.shake.plan import ALL_LEFT_OUT, NO_CLIENT, MishapPlan
+from pykbroker.shake.table import Fact, Row, Ruling, decide
 from pykbroker.shake.target import name_of, with_broker
 from pykbroker.shake.verdict import Finding, Level, Origin, R, Verdict
 from pykbroker.text.words import count
@@ -18,8 +17,7 @@ from pykbroker.text.words import count
 FAILURES_NEEDED = 3
 # A run hangs if it exceeds MIN_TIME_LIMIT plus this multiple of the clean run's time.
 MIN_TIME_LIMIT, TIME_LIMIT_FACTOR = 30.0, 5
-_NOT_CHECKED = "not-checked"  # the kind of a Damage that only says that the broker could not look for any
-_OF_PRODUCERS = (WRITTEN_TWICE, NEVER_WRITTEN)
+_TIMEOUT = re.compile(r"time[ds]?.?out|deadline|\bhang|time limit|progress", re.IGNORECASE)
 
 
 class Step(NamedTuple):
@@ -55,15 +53,15 @@ def stuck_after(clean_seconds: float) -> float:
 
 
 def judge(
-    plans: Sequence[MishapPlan], clean: R, test: str, judging: Judging, function: Callable[..., Any] | None = None
+    plans: Sequence[MishapPlan], clean: R, test: str, judging: Judging, verdict: Verdict[R] | None = None
 ) -> Generator[Step, R, Verdict[R]]:
     """Yields the runs that a test needs after its clean run has passed, and must be sent the result of each.
 
     A failure is blamed on a mishap only if it occurs three times after the mishap was reached, and the test then
-    passes without the mishap. One failure is enough if its cause has been confirmed before. `function` is the test,
-    if it is written in Python.
+    passes without the mishap. One failure is enough if its cause has been confirmed before. A given `verdict` is
+    filled after each mishap, so that an interrupted caller has the findings so far.
     """
-    return _Trial(clean, test, judging, FunctionBody(function)).steps(plans)
+    return _Trial(clean, test, judging, verdict or Verdict()).steps(plans)
 
 
 def drive(steps: Generator[Step, R, Verdict[R]], run: Callable[[Step], R]) -> Verdict[R]:
@@ -79,39 +77,38 @@ def drive(steps: Generator[Step, R, Verdict[R]], run: Callable[[Step], R]) -> Ve
 
 
 class _Trial(Generic[R]):
-    def __init__(self, clean: R, test: str, judging: Judging, body: FunctionBody) -> None:
-        self._clean, self._test, self._judging, self._body = clean, test, judging, body
-        self._verdict = Verdict[R]()
+    def __init__(self, clean: R, test: str, judging: Judging, verdict: Verdict[R]) -> None:
+        self._clean, self._test, self._judging, self._verdict = clean, test, judging, verdict
         self._warning: Level = "failure" if judging.is_strict else "warning"
         self._usual_damage = {damage.kind for damage in clean.damage}
-        self._reported_damage: dict[tuple[str, str], Origin] = {}  # that of failures, by kind and advice
         self._warnings: dict[Hashable, int] = {}  # the index of the finding for each damage or cause
-        self._doubt: Doubt | None = None  # about the mishap that is being tried
-        self._objections: dict[str, list[str]] = {}
         self._own_causes: dict[Hashable, Origin] = {}
+        self._planned_facts: list[Fact] = []  # what the clean run has shown about the mishap that is being tried
         self._has_random_names = self._accepts_redelivery = False
         self._passes_again: bool | None = None  # the result of the last control run
 
     def steps(self, plans: Sequence[MishapPlan]) -> Generator[Step, R, Verdict[R]]:
         verdict = self._verdict
+        services = [plan.service for plan in plans if plan.service]
+        verdict.service = max(services, key=lambda each: len(each.groups) + len(each.writes), default=None)
+        verdict.used_names = [name for plan in plans for name in plan.used_names or ()]
         self._accepts_redelivery = any(plan.accepts_redelivery for plan in plans)
         if damage := self._damage_of(self._clean):
-            self._add(self._warning, None, wording.damaged(damage, None), self._clean)
+            verdict.findings.append(Finding(self._warning, None, wording.damaged(damage, None), self._clean))
         todo = [
             (broker, named, numbered)
             for broker, plan in enumerate(plans)
             if not plan.not_shaken
             for named, numbered in zip(plan.mishaps, plan.numbered, strict=True)
-            if not self._leaves_out(plan, named)
         ]
         verdict.left_out += _left_out(plans, is_shaken=bool(todo))
         if not todo:
-            verdict.not_shaken = ALL_LEFT_OUT if self._objections else _why_not_shaken(plans)
+            verdict.not_shaken = _why_not_shaken(plans)
             # Only the mishaps that the user has left out have no explanation.
-            is_choice = not (self._objections or verdict.left_out)
-            verdict.is_exempt = is_choice and verdict.not_shaken in (NO_CLIENT, ALL_LEFT_OUT)
+            verdict.is_exempt = not verdict.left_out and verdict.not_shaken in (NO_CLIENT, ALL_LEFT_OUT)
         for number, (broker, named, numbered) in enumerate(todo, 1):
-            self._doubt = (plans[broker].doubts or {}).get(named)
+            feeder = (plans[broker].doubts or {}).get(named)
+            self._planned_facts = [Fact.OWN_CLIENT] if feeder and (feeder.is_likely or feeder.is_sole) else []
             try:
                 yield from self._try(broker, named, numbered, f"{number}/{len(todo)}")
             except Abandoned as error:
@@ -123,22 +120,12 @@ class _Trial(Generic[R]):
                     reason = "because the test fails when it is repeated. Reset the state that it leaves behind"
                     verdict.left_out.append(f"left out {count(untried, 'more mishap')}, {reason}")
                 break
-        verdict.left_out += left_out_lines(self._objections)
         for index, finding in enumerate(verdict.findings):
             if finding.others:
                 verdict.findings[index] = finding._replace(lines=[*finding.lines, wording.also_under(finding.others)])
         if not (verdict.not_shaken or verdict.reached or verdict.unstable):
             verdict.not_shaken = "none of its mishaps was reached"
         return verdict
-
-    def _leaves_out(self, plan: MishapPlan, mishap: str) -> bool:
-        """Returns whether the mishap would hit the test's own producer, and notes that for the report."""
-        doubt, name = (plan.doubts or {}).get(mishap), name_of(mishap)
-        is_own = self._body.feeds_the_program or (name == "write-failed" and self._body.must_check_deliveries)
-        if not (doubt and doubt.is_sole and is_own):
-            return False
-        note_use(self._objections.setdefault(objection_to(doubt.topic), []), name)
-        return True
 
     def _run(self, mishap: str | None, progress: str, broker: int = 0) -> Generator[Step, R, R]:
         self._verdict.runs += 1
@@ -150,105 +137,89 @@ class _Trial(Generic[R]):
         if mishap != numbered and result.state and result.state.is_name_unused and not result.state.reached:
             self._has_random_names, mishap = True, numbered
             result = yield from self._run(mishap, f"{place} {with_broker(mishap, broker)}", broker)
-        text, state = with_broker(mishap, broker), result.state
-        is_redelivery = name_of(text) == "evict-after-commit" and state is not None and state.has_only_redelivered
-        if is_redelivery and self._accepts_redelivery:
-            self._verdict.reached += 1
-        elif (doubt := self._doubt) and doubt.is_likely and self._shows_only_the_producer(result):
-            self._verdict.reached += 1
-            note_use(self._objections.setdefault(objection_to(doubt.topic), []), name_of(text))
-        elif state and state.reached and (result.passed or state.has_reacted_correctly):
-            self._verdict.reached += 1
-            if result.passed:
-                self._report_damage(text, state, result)
-        elif result.passed:
-            self._verdict.not_reached.append(f"{text}: {wording.why_not_reached(state)}")
-        else:
+        text = with_broker(mishap, broker)
+        if result.passed and not (result.state and result.state.reached):
+            self._verdict.not_reached.append(f"{text}: {wording.why_not_reached(result.state)}")
+        elif self._needs_proof(result):
             yield from self._confirm(mishap, broker, result, place)
+        else:
+            self._verdict.reached += 1
+            self._note(text, result)
 
-    def _shows_only_the_producer(self, result: R) -> bool:
-        """Returns whether the producer has duplicated or given up a write, and no assertion has seen a duplicate."""
-        if result.passed:
-            return bool(damage := self._new_damage(result)) and all(each.kind in _OF_PRODUCERS for each in damage)
-        return result.state is not None and PRODUCER_STOPPED in result.state.records
+    def _row(self, result: R, state: MishapState) -> Row:
+        if self._accepts_redelivery and name_of(state.text) == "evict-after-commit" and state.has_only_redelivered:
+            return Row(set(), Ruling.ALLOWED, "evict-before-commit is left out")
+        return decide(self._verdict.service, result.passed, [*(state.facts or ()), *self._planned_facts])
+
+    def _needs_proof(self, result: R) -> bool:
+        if not ((state := result.state) and state.reached):
+            return not result.passed
+        ruling = self._row(result, state).ruling
+        return ruling is Ruling.BROKE or (ruling is Ruling.WARNING and not result.passed)
+
+    def _note(self, text: str, result: R) -> None:
+        """Reports a run that is not blamed on its mishap."""
+        if not ((state := result.state) and state.reached):
+            return
+        row = self._row(result, state)
+        damage = {
+            (each.kind, each.advice): each for each in self._damage_of(result) if each.kind not in self._usual_damage
+        }
+        if row.ruling is Ruling.DOUBT:
+            self._verdict.doubts.append(wording.doubted(text, result, state, row.reason))
+        elif row.ruling is Ruling.ALLOWED:
+            self._verdict.allowed.append(wording.allowed(text, result, state, row.reason))
+        is_accepted = row.ruling is Ruling.ALLOWED and not row.facts
+        if not (is_accepted or self._planned_facts) and (result.passed or row.ruling is Ruling.ALLOWED):
+            new = [each for key, each in damage.items() if key not in self._warnings]
+            self._warn(list(damage), text, wording.damaged(new, state), result)
 
     def _confirm(self, mishap: str, broker: int, result: R, place: str) -> Generator[Step, R, None]:
         """Repeats a run that has failed, and adds a finding or says why the test is unstable."""
-        text, failures, origin = with_broker(mishap, broker), 0, None
-        while (state := result.state) and state.reached and not _is_acceptable(result) and not self._dismissal(result):
+        verdict, text, failures, origin, first = self._verdict, with_broker(mishap, broker), 0, None, result
+        while (state := result.state) and state.reached and self._needs_proof(result):
             failures += 1
             if (origin := self._origin_of(text, result)) or failures == FAILURES_NEEDED:
                 break
             result = yield from self._run(mishap, f"{place} confirming {text}", broker)
-        if _is_acceptable(result):
-            self._unstable(text, f"it failed {failures} of {failures + 1} times")
-            return
-        if reason := self._dismissal(result):
-            self._unstable(text, f"it failed, but {reason}")
+        if not self._needs_proof(result):
+            verdict.reached += 1
+            verdict.unstable.append(f"{text}: it failed {failures} of {failures + 1} times")
+            self._note(text, first if first.passed else result)
             return
         if not (origin and self._passes_again):
             control = yield from self._run(None, f"{place} checking without a mishap")
             self._passes_again = control.passed
             self._usual_damage.update(damage.kind for damage in control.damage)
         if not self._passes_again:
-            self._verdict.unstable.append(f"{text}: it failed, but also when it was repeated without a mishap")
+            verdict.unstable.append(f"{text}: it failed, but also when it was repeated without a mishap")
         elif not (state and state.reached):
-            self._verdict.unstable.append(f"{text}: it failed before the mishap was reached")
-        elif state.is_batch_cut:
-            self._unstable(text, "it failed, but a producer's batch was cut")
-            self._warn(["cut batch"], text, self._failure_lines(text, state, result, is_warning=True), result)
+            verdict.unstable.append(f"{text}: it failed before the mishap was reached")
         else:  # a test that is judged at the same time may have confirmed the cause meanwhile
             self._blame(text, state, result, origin or self._origin_of(text, result))
 
-    def _dismissal(self, result: R) -> str | None:
-        """Returns why the failure says nothing about the program."""
-        if (state := result.state) is None:
-            return None
-        if state.is_only_late:
-            return "the records were only late. Use the kit's waits or a longer timeout"
-        is_spread = state.reached and name_of(state.text) == "more-partitions"
-        if is_spread and self._body.names_a_partition and not result.damage:
-            return "the test names a partition, so it probably expects all records there"
-        return state.dismissal
-
     def _blame(self, text: str, state: MishapState, result: R, origin: Origin | None) -> None:
         self._verdict.reached += 1
+        self._damage_of(result)
+        row, cause = self._row(result, state), _cause_of(result)
         if origin:
             lines = wording.repeated(text, state, origin, self._test)
         else:
-            lines = self._failure_lines(text, state, result, is_warning=bool(state.excuse))
-        if state.excuse:
-            self._warn([_cause_of(result) or text], text, lines, result, origin)
+            lines = wording.confirmed(FAILURES_NEEDED, result, state, row.reason)
+        if row.ruling is Ruling.WARNING:
+            self._warn([row.reason], text, lines, result, origin)
         else:
-            self._add("failure", text, lines, result, origin)
-        first = origin or Origin(self._test, text)
-        for damage in result.damage:
-            self._reported_damage.setdefault((damage.kind, damage.advice), Origin(self._test, text))
-        if (cause := _cause_of(result)) is not None:
-            self._own_causes.setdefault(cause, first)
-            self._judging.causes.setdefault((name_of(text), cause), first)
-
-    def _failure_lines(self, text: str, state: MishapState, result: R, *, is_warning: bool) -> list[str]:
-        """A warning has no traceback, so it names the error."""
-        error = wording.failed_with(result.error) if is_warning else []
-        return [*wording.confirmed(FAILURES_NEEDED, state), *error, *self._doubt_lines(text)]
-
-    def _doubt_lines(self, text: str) -> list[str]:
-        return [wording.doubted(text, self._doubt.topic)] if self._doubt else []
+            self._verdict.findings.append(Finding("failure", text, lines, result, origin))
+        if state.is_batch_cut:
+            self._verdict.unstable.append(f"{text}: it failed, but a producer's batch was cut")
+        elif cause is not None:
+            self._own_causes.setdefault(cause, origin or Origin(self._test, text))
+            self._judging.causes.setdefault((name_of(text), cause), origin or Origin(self._test, text))
 
     def _origin_of(self, text: str, result: R) -> Origin | None:
         """Another test's cause counts only under the same mishap, because tests share helpers that can fail."""
         cause = _cause_of(result)
         return self._own_causes.get(cause) or self._judging.causes.get((name_of(text), cause))
-
-    def _report_damage(self, text: str, state: MishapState, result: R) -> None:
-        damage = {(each.kind, each.advice): each for each in self._new_damage(result)}
-        new = [each for key, each in damage.items() if key not in self._warnings]
-        origins = [self._reported_damage.get((each.kind, each.advice)) for each in new]
-        if origins and all(origins) and (origin := origins[0]):
-            self._warn(list(damage), text, wording.damaged_again(text, new, origin), result, origin)
-        else:
-            self._warn(list(damage), text, [*wording.damaged(new, state), *self._doubt_lines(text)], result)
 
     def _warn(
         self, causes: Sequence[Hashable], text: str, lines: list[str], run: R, origin: Origin | None = None
@@ -257,37 +228,26 @@ class _Trial(Generic[R]):
         findings, new_index = self._verdict.findings, len(self._verdict.findings)
         for index in {self._warnings.setdefault(cause, new_index) for cause in causes}:
             if index == new_index:
-                self._add(self._warning, text, lines, run, origin)
+                findings.append(Finding(self._warning, text, lines, run, origin))
             else:
                 findings[index] = findings[index]._replace(others=(*findings[index].others, text))
-
-    def _new_damage(self, result: R) -> list[Damage]:
-        return [each for each in self._damage_of(result) if each.kind not in self._usual_damage]
 
     def _damage_of(self, result: R) -> list[Damage]:
         """Returns the run's damage. A check that could not be made is noted as left out instead."""
         for each in result.damage:
-            if each.kind == _NOT_CHECKED and (line := f"{each.text} {each.advice}") not in self._verdict.left_out:
+            if each.kind == NOT_CHECKED and (line := f"{each.text} {each.advice}") not in self._verdict.left_out:
                 self._verdict.left_out.append(line)
-        return [each for each in result.damage if each.kind != _NOT_CHECKED]
-
-    def _add(self, level: Level, mishap: str | None, lines: list[str], run: R, origin: Origin | None = None) -> None:
-        self._verdict.findings.append(Finding(level, mishap, lines, run, origin))
-
-    def _unstable(self, text: str, reason: str) -> None:
-        self._verdict.reached += 1
-        self._verdict.unstable.append(f"{text}: {reason}")
-
-
-def _is_acceptable(result: R) -> bool:
-    return result.passed or bool(result.state and result.state.reached and result.state.has_reacted_correctly)
+        return [each for each in result.damage if each.kind != NOT_CHECKED]
 
 
 def _cause_of(result: R) -> Hashable | None:
-    """One assertion can fail because of a duplicate and because of a loss, so the damage is part of the cause."""
-    if result.cause is None or result.state is None or result.state.is_batch_cut:
+    """Returns what two failures must share to be explained only once. One assertion can fail for many reasons."""
+    if (state := result.state) is None:
         return None
-    return result.cause, frozenset(damage.kind for damage in result.damage), bool(result.state.excuse)
+    if not result.cause or _TIMEOUT.search(f"{result.cause} {result.error}"):  # Any problem can end at one timeout.
+        return tuple((each, state.excuse) for each in result.damage if each.kind != NOT_CHECKED) or None
+    kinds = frozenset(damage.kind for damage in result.damage)
+    return result.cause, kinds, Fact.UNFINISHED in (state.facts or ()), state.excuse
 
 
 def _why_not_shaken(plans: Sequence[MishapPlan]) -> str:

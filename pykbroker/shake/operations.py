@@ -1,6 +1,7 @@
 """The operations that inject and report mishaps. They were released as public, and so stay public."""
 
 from functools import partial
+from math import inf
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
@@ -10,17 +11,24 @@ from pykbroker.admin.faults.registry import Fault
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
 from pykbroker.admin.shaken_waits import ShakenWaits
+from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.shake.doubt import Doubt
 from pykbroker.shake.mishaps.mishap import Mishap
 from pykbroker.shake.mishaps.text import kind_of, parse
-from pykbroker.shake.observation import blame
+from pykbroker.shake.observation import damage as checks
 from pykbroker.shake.observation.baseline import Baseline
-from pykbroker.shake.observation.damage import damage_under_mishap, groups_that_left
 from pykbroker.shake.observation.evidence import Evidence
+from pykbroker.shake.observation.facts import Strike, facts_of
 from pykbroker.shake.observation.findings import Findings, findings
-from pykbroker.shake.observation.inspection import NOT_FOLLOWED, gather_evidence
+from pykbroker.shake.observation.inspection import gather_evidence
 from pykbroker.shake.observation.recorder import Recorder
-from pykbroker.shake.observation.settling import note_absences, wait_for_quiet, wait_for_reaction
+from pykbroker.shake.observation.settling import note_absences, wait_for_quiet, wait_for_reaction, wait_for_return
 from pykbroker.shake.plan import kit_of
+from pykbroker.shake.table import Fact, Ruling, decide
+
+_OWN_TIMEOUT = "If the test sleeps or has a timeout of its own, allow for the delay or use the kit's waits."
+_STOPPED = "Let the service continue after this error. If production restarts it, declare restarts = true in [service]."
+_REPEATED = 'Make the work idempotent. If it may be repeated, declare duplicates = "allowed" in [service].'
 
 
 class MishapState(NamedTuple):
@@ -32,7 +40,7 @@ class MishapState(NamedTuple):
     delivered in parts, as if its records had been sent separately. Kafka itself never does that. `excuse` says why a
     failure is only a warning. `has_reacted_correctly`: the program did what it should, even if its test fails.
     `dismissal` says why a failure says nothing about the program. `has_only_redelivered`: the broker saw duplicates and
-    no other damage.
+    no other damage. `facts` are the internal names of what the broker saw, from which these fields are derived.
     """
 
     text: str
@@ -49,17 +57,19 @@ class MishapState(NamedTuple):
     has_reacted_correctly: bool = False
     dismissal: str | None = None
     has_only_redelivered: bool = False
+    facts: list[str] | None = None
 
     @property
     def excuses_a_failure(self) -> bool:
         """Whether a test that fails under this mishap gets at most a warning."""
-        return any((self.has_reacted_correctly, self.excuse, self.dismissal, self.is_only_late, self.is_batch_cut))
+        return any((self.has_reacted_correctly, self.excuse, self.is_only_late, self.is_batch_cut))
 
 
 class ShakenRun:
     def __init__(self, _: Cluster) -> None:
         self.mishap: Mishap | None = None
         self.baseline: Baseline | None = None
+        self.settled_at = 0.0  # when the broker stopped waiting for the clients
 
 
 @operation(deprecated=True)
@@ -93,7 +103,7 @@ async def _copies(shaken: ShakenRun, mishap: Mishap, topic: str) -> list[tuple[i
     if mishap.what is None or not mishap.recorder.has_connections:
         return []
     run = await gather_evidence(mishap.recorder, shaken.baseline)
-    return [(record.partition, record.offset) for record in run.surplus(topic)] if run else []
+    return [(record.partition, record.offset) for record in run.surplus(topic)]
 
 
 @operation(deprecated=True)
@@ -105,27 +115,49 @@ async def mishap_state(cluster: Cluster) -> MishapState:
     return _state(mishap, await gather_evidence(mishap.recorder, shaken.baseline) if mishap.what else None)
 
 
+def examine(mishap: Mishap, run: Evidence) -> tuple[list[checks.Damage], set[Fact]]:
+    """Returns the damage and the facts of a run that has reached its mishap."""
+    recorder, kit = mishap.recorder, mishap.kit
+    has_waited = kit.part(ShakenRun).settled_at >= mishap.reached_at + checks.RETURN_SECONDS
+    damage = checks.damage_under_mishap(run, mishap.evicted_groups, has_waited=has_waited)
+    closed_at = max((recorder.closed_at.get(each.connection, inf) for each in run.input_deliveries), default=inf)
+    times = mishap.seconds, mishap.reached_at, min(recorder.ended_at or MACHINE.monotonic(), closed_at)
+    what = mishap.spec.name, mishap.reached_tick, mishap.evicted_groups, mishap.awaits_retry
+    facts = facts_of(run, Strike(*what, *times, recorder.progress, kit.part(ShakenWaits).is_used), damage)
+    doubts = mishap.DOUBT, Doubt.CUT_BATCH if mishap.is_batch_cut else None
+    return damage, facts | {Fact[doubt.name] for doubt in doubts if doubt}
+
+
 def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
-    """`run` is None if the mishap was not reached, or the records could not be followed."""
+    """`run` is None if the mishap was not reached."""
     what = mishap.what or f"The mishap was not reached, because {mishap.missed}."
-    state = MishapState(mishap.spec.text, mishap.what is not None, mishap.seconds, what, mishap.why, "", [], False)
-    if not state.reached:
-        return state._replace(remedy=mishap.remedy, is_name_unused=mishap.is_name_unused)
-    found = findings(run, groups_that_left(run, mishap.evicted_groups)) if run else Findings([NOT_FOLLOWED], [])
-    damage = damage_under_mishap(run, mishap.evicted_groups) if run else []
-    excuse = blame.excuse(mishap, run, damage) if run else None
-    is_only_late = run is not None and blame.is_only_late(mishap, run, damage, found)
+    state = MishapState(mishap.spec.text, run is not None, mishap.seconds, what, mishap.why, mishap.remedy, [], False)
+    if run is None:
+        return state._replace(is_name_unused=mishap.is_name_unused)
+    damage, facts = examine(mishap, run)
+    found = Findings([run.gap], []) if run.gap else findings(run, checks.groups_that_left(run, mishap.evicted_groups))
     others = [each.text for each in damage if not each.text.startswith(tuple(found.damage))]
+    _, ruling, reason = decide(run.history.declared, False, facts)
+    is_handled = Fact.FINAL_ERROR in facts and not facts & {Fact.LOST, Fact.DROPPED, Fact.UNCHECKED}
     return state._replace(
-        remedy=blame.remedy(mishap, run, damage, is_only_late=is_only_late),
+        remedy=_remedy(mishap, damage, facts),
         records=[*mishap.findings(), *found.damage, *others, *found.unfinished],
-        is_only_late=is_only_late,
+        is_only_late=reason == Doubt.OWN_TIMEOUT,
         is_batch_cut=mishap.is_batch_cut,
-        excuse=mishap.excuse() or excuse,
-        has_reacted_correctly=mishap.has_reacted_correctly(),
-        dismissal=(blame.dismissal(mishap, run, damage) or (None if damage else mishap.dismissal())) if run else None,
-        has_only_redelivered=run is not None and blame.has_only_redelivered(run, damage),
+        excuse=str(reason) if ruling in (Ruling.WARNING, Ruling.DOUBT) else None,
+        has_reacted_correctly=ruling is Ruling.ALLOWED or (is_handled and ruling is Ruling.DOUBT),
+        dismissal=str(reason) if ruling is Ruling.DOUBT else None,
+        has_only_redelivered=Fact.REDELIVERED in facts and all(each.kind == checks.WRITTEN_TWICE for each in damage),
+        facts=sorted(map(str, facts)),
     )
+
+
+def _remedy(mishap: Mishap, damage: list[checks.Damage], facts: set[Fact]) -> str:
+    if damage or Fact.LATE in facts:
+        return damage[0].advice if damage else _OWN_TIMEOUT
+    if Fact.UNFINISHED in facts:
+        return f"{mishap.remedy} {_STOPPED}"
+    return _REPEATED if Fact.REDELIVERED in facts and mishap.spec.name == "evict-before-commit" else mishap.remedy
 
 
 @operation(deprecated=True)
@@ -136,6 +168,8 @@ async def settle_after_mishap(cluster: Cluster) -> None:
     await wait_for_quiet(cluster)
     if (mishap := cluster.part(ShakenRun).mishap) is not None and mishap.what is not None:
         await wait_for_reaction(mishap)
+        if mishap.history.declared:  # Only a declaration promises that the consumer returns.
+            await wait_for_return(mishap, cluster.part(ShakenRun).baseline)
 
 
 @operation(deprecated=True)

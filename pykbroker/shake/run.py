@@ -6,29 +6,19 @@ from pykbroker.admin.groups import describe_groups
 from pykbroker.admin.operation import operation
 from pykbroker.admin.shaken_waits import RECOVERY_SECONDS, ShakenWaits, settling
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.shake.mishaps.write_failed import NO_INPUT
+from pykbroker.shake.observation import damage as checks
 from pykbroker.shake.observation.baseline import Baseline, Stay
 from pykbroker.shake.observation.clean_run import damage_in_clean_run
-from pykbroker.shake.observation.damage import (
-    LEFT_GROUP,
-    NEVER_WRITTEN,
-    UNREPORTED_LOSS,
-    Damage,
-    damage_under_mishap,
-    lost_output,
-    unreported_loss,
-)
+from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.observation.early_commits import early_commits
-from pykbroker.shake.observation.inspection import NOT_FOLLOWED, gather_evidence
-from pykbroker.shake.observation.recorder import Recorder
+from pykbroker.shake.observation.facts import reportable
+from pykbroker.shake.observation.inspection import LastRead, gather_evidence
+from pykbroker.shake.observation.recorder import Declaration, Recorder
 from pykbroker.shake.observation.settling import absent_groups, wait_for_clients
-from pykbroker.shake.operations import (
-    ShakenRun,
-    inject_mishap,
-    use_shaken_waits,
-    watch_for_mishaps,
-)
+from pykbroker.shake.operations import ShakenRun, examine, inject_mishap, use_shaken_waits, watch_for_mishaps
 from pykbroker.shake.plan import kit_of
+from pykbroker.shake.service import service_of
+from pykbroker.shake.table import Fact
 from pykbroker.text import words
 
 # A test's own deadline gives a better message. The usual one is 10 s, and the kit's waits add RECOVERY_SECONDS.
@@ -48,6 +38,7 @@ async def prepare_shaken_run(cluster: Cluster, mishap: str | None, baseline: Bas
     A run without a mishap is recorded and has the longer waits too, so that the two differ only in the mishap.
     """
     cluster.part(ShakenRun).baseline = baseline
+    cluster.part(Declaration).inferred = baseline.service if baseline else None
     if mishap is None:
         await watch_for_mishaps(cluster)
     delay = 0.0 if mishap is None else (await inject_mishap(cluster, mishap)).seconds
@@ -61,6 +52,7 @@ async def settle_clients(cluster: Cluster) -> None:
     shaken = cluster.part(ShakenRun)
     with settling():
         await wait_for_clients(_recorder(cluster), shaken.mishap, shaken.baseline)
+    shaken.settled_at = MACHINE.monotonic()
 
 
 @operation(public=False)
@@ -68,36 +60,31 @@ async def take_baseline(cluster: Cluster) -> Baseline:
     """Returns what this clean run has stored, for prepare_shaken_run() in the later runs."""
     history = (recorder := _recorder(cluster)).history
     run = await gather_evidence(recorder, None)
-    topics = {topic: run.checksums(topic) for topic in history.topics} if run else {}
-    finished = list(filter(run.has_committed_all, run.service_groups)) if run else []
+    topics = {topic: run.checksums(topic) for topic in history.topics} if history.is_complete else {}
+    finished = list(filter(run.has_committed_all, run.service_groups))
     groups = {
         name: Stay(history.absences.get(name), name in history.absent_in_waits, each.commits_at_close, name in finished)
         for name, each in history.attendance.items()
     }
-    return Baseline(topics, groups if recorder.ended_at else {}, run.outputs if run else [])
+    return Baseline(topics, groups if recorder.ended_at else {}, run.outputs, service_of(cluster))
 
 
 @operation(public=False)
 async def find_damage(cluster: Cluster) -> list[Damage]:
-    """Returns what went wrong in this run, whatever the test asserts. It also works after the clients have gone."""
+    """Returns what went wrong in this run, whatever the test asserts, except what is allowed or in doubt."""
     shaken, recorder = cluster.part(ShakenRun), _recorder(cluster)
     if (mishap := shaken.mishap) is None:
         if recorder.has_faults or recorder.has_changed_brokers or recorder.has_advanced_clock:
             return []  # The test expects whatever its own faults cause.
-    elif mishap.what is None or mishap.excuse() not in (None, NO_INPUT):
+    elif mishap.what is None:
         return []
-    if (run := await gather_evidence(recorder, shaken.baseline)) is None:
-        return [Damage("not-checked", NOT_FOLLOWED, "Only the test's own assertions were checked.")]
+    if (run := await gather_evidence(recorder, shaken.baseline)).gap:
+        return [Damage(checks.NOT_CHECKED, run.gap, "Only the test's own assertions were checked.")]
     if mishap is None:
         return damage_in_clean_run(run)
-    if mishap.excuse():
-        return [] if mishap.has_reacted_correctly() else unreported_loss(run)
-    damage = damage_under_mishap(run, mishap.evicted_groups)
-    if not lost_output(run):
-        damage += [*unreported_loss(run), *early_commits(run)]
-    # A program that reports an error may stop, and need not write the record again.
-    allowed = (LEFT_GROUP, NEVER_WRITTEN, UNREPORTED_LOSS) if mishap.has_reacted_correctly() else ()
-    return [each for each in damage if each.kind not in allowed]
+    damage, facts = examine(mishap, run)
+    damage += [] if Fact.LOST in facts else early_commits(run)
+    return reportable(run.history.declared, damage, facts)
 
 
 @operation(public=False)
@@ -106,7 +93,8 @@ async def why_stuck(cluster: Cluster) -> str | None:
     recorder, mishap = _recorder(cluster), cluster.part(ShakenRun).mishap
     over_at = mishap.reached_at + mishap.seconds if mishap and mishap.what else 0.0
     seconds = MACHINE.monotonic() - max(over_at, recorder.active_at)
-    if seconds < IDLE_SECONDS:
+    may_return = mishap and mishap.evicted_groups and MACHINE.monotonic() < mishap.reached_at + checks.RETURN_SECONDS
+    if seconds < IDLE_SECONDS or may_return:
         return None
     idle = f"nothing was written, delivered or committed for {words.duration(seconds)}"
     if not recorder.has_connections:
@@ -126,5 +114,5 @@ async def end_shaken_run(cluster: Cluster) -> None:
         await cluster.part(Faults).get(mishap.id).lift()
     if Recorder in cluster.parts:
         _recorder(cluster).stop()
-    for part in (Recorder, ShakenRun, ShakenWaits):
+    for part in (Recorder, LastRead, ShakenRun, ShakenWaits):
         cluster.parts.pop(part, None)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Generic, Literal, NamedTuple, Protocol, TypeVar
 
+from pykbroker.project.service import Service
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.target import name_of, with_test
@@ -67,7 +68,7 @@ class Finding(NamedTuple, Generic[R]):
 
 @dataclass
 class Verdict(Generic[R]):
-    """`runs` includes the clean run. `unstable` and `not_reached` have one explanation for each mishap.
+    """`runs` includes the clean run. `unstable`, `doubts`, `allowed` and `not_reached` have a line for each mishap.
 
     `reached` counts the mishaps that were reached and judged. `is_exempt` is true if there was nothing to shake,
     because the test opts out, is skipped or uses no client.
@@ -81,6 +82,10 @@ class Verdict(Generic[R]):
     left_out: list[str] = field(default_factory=list)
     reached: int = 0
     is_exempt: bool = False
+    doubts: list[str] = field(default_factory=list)
+    allowed: list[str] = field(default_factory=list)
+    service: Service | None = None
+    used_names: list[str] = field(default_factory=list)
 
     @property
     def failures(self) -> list[Finding[R]]:
@@ -106,4 +111,4 @@ class Verdict(Generic[R]):
             return "not-shaken"
         if self.findings:
             return "warned"
-        return "unstable" if self.unstable else "passed"
+        return "unstable" if self.unstable or self.doubts else "passed"

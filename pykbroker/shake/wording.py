@@ -4,16 +4,12 @@ from collections.abc import Sequence
 
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
-from pykbroker.shake.verdict import Origin
+from pykbroker.shake.verdict import Origin, Result
 from pykbroker.text.words import listed
 
 _MAX_ERROR_LENGTH = 300
 FAILS_ANYWAY = "it does not pass on a healthy Kafka"
 REPLAYED = "Failed under this mishap:"
-_CUT_BATCH = (
-    "records that a producer sent in one batch were delivered separately. Kafka delivers a batch whole, so this is a "
-    "bug only if they can be sent separately. To test that, use the kit's produce() or flush each record"
-)
 
 
 def explanation(headline: str, state: MishapState) -> list[str]:
@@ -21,11 +17,11 @@ def explanation(headline: str, state: MishapState) -> list[str]:
     return _indented(headline, state.what, *state.records, f"{state.why} {state.remedy}")
 
 
-def confirmed(failures: int, state: MishapState) -> list[str]:
-    reason = _CUT_BATCH if state.is_batch_cut else state.excuse
+def confirmed(failures: int, result: Result, state: MishapState, doubt: str) -> list[str]:
+    """A failure with a `doubt` is a warning, which has no traceback, and so names the error."""
     headline = f"Passes on a healthy Kafka, but failed {failures} of {failures} times under this mishap:"
-    excuse = [f"  This may be no bug: {reason[0].lower()}{reason[1:].rstrip('.')}."] if reason else []
-    return [*explanation(headline, state), *excuse]
+    lines = damaged(result.damage, state) if result.passed else explanation(headline, state)
+    return [*lines, f"  Not proven to be a bug: {doubt}.", *_failed_with(result)] if doubt else lines
 
 
 def repeated(mishap: str, state: MishapState, origin: Origin, test: str) -> list[str]:
@@ -42,25 +38,23 @@ def damaged(damage: Sequence[Damage], state: MishapState | None) -> list[str]:
     return _indented("Passes under this mishap, but the broker saw damage:", state.what, *details)
 
 
-def damaged_again(mishap: str, damage: Sequence[Damage], origin: Origin) -> list[str]:
-    headline = f"Passes under {mishap}, but with the same kind of damage as under {origin.mishap}:"
-    return _indented(headline, *(each.text for each in damage))
-
-
 def also_under(mishaps: Sequence[str]) -> str:
     return f"  The same happens under {listed(mishaps)}."
 
 
-def failed_with(error: str | None) -> list[str]:
+def _failed_with(result: Result) -> list[str]:
+    error = None if result.passed else result.error
     return [f"  The failure: {error[:_MAX_ERROR_LENGTH]}{'…' if error[_MAX_ERROR_LENGTH:] else ''}"] if error else []
 
 
-def doubted(mishap: str, topic: str) -> str:
-    exception = " ".join(mishap.split()[:2])  # the name and the topic, which is never quoted in a plan
-    return (
-        f"  The producer of {topic} may belong to the test. If so, write its records with the kit, or leave out "
-        f'"{exception}" with shake_except (run: --shake-except).'
-    )
+def doubted(mishap: str, result: Result, state: MishapState, doubt: str) -> str:
+    headline = f"{mishap}: it {'passed' if result.passed else 'failed'}, but {doubt}."
+    return " ".join([headline, *state.records[:2], *map(str.strip, _failed_with(result))])
+
+
+def allowed(mishap: str, result: Result, state: MishapState, key: str) -> str:
+    what = "it passed, with damage" if result.passed else "it failed, but only after something"
+    return " ".join([f"{mishap}: {what} that the declaration allows ({key}).", *state.records[:2]])
 
 
 def why_not_reached(state: MishapState | None) -> str:

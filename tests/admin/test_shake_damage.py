@@ -14,14 +14,13 @@ from pykbroker.shake.observation.early_commits import early_commits
 from pykbroker.shake.observation.evidence import Evidence, Stored
 from pykbroker.shake.observation.findings import findings
 from pykbroker.shake.observation.history import Attendance, Commit, Delivery, History, Start, Write, note_use
-from pykbroker.shake.reported_errors import unless_reported
 
 ORDERS = TopicPartition("orders", 0)
 CLEAN = "@0 0-3 a c1 b c2 c c3"
 STAYS = Stay(None, False)
 
 
-def evidence(script, clean=None, *, orders="abc", stay=STAYS):
+def evidence(script, clean=None, *, orders="abc", stay=STAYS, service=None):
     """Returns the run of a group that reads `orders`. The steps of `script`:
 
     @1 joins and fetches from offset 1, and 1-3 delivers those offsets. c2 commits offset 2, and t2 does so in a
@@ -29,14 +28,14 @@ def evidence(script, clean=None, *, orders="abc", stay=STAYS):
     and dead:a goes to another topic.
     """
     history, offsets = History(topics=["orders"], written_by_test={"orders"}, attendance={"g": Attendance()}), {}
-    logs = defaultdict(list)
+    history.declared, logs = service, defaultdict(list)
     logs["orders"] = [Record("orders", 0, offset, None, value.encode(), [], 1) for offset, value in enumerate(orders)]
     for step in script.split():
         tick = history.next_tick()
         if step[0] == "@":
             history.starts.append(Start(tick, "g", ORDERS, int(step[1:]), tick))
         elif step[0].isdigit():
-            history.deliveries.append(Delivery(tick, ORDERS, 0, *map(int, step.split("-")), True))
+            history.deliveries.append(Delivery(tick, ORDERS, 0, *map(int, step.split("-")), True, frozenset("g")))
         elif step[0] in "ct" and step[1:].isdigit():
             offsets = {ORDERS: int(step[1:])}
             history.moves.append(Commit(tick, "g", offsets, True, step[0] == "t", None))
@@ -51,7 +50,7 @@ def evidence(script, clean=None, *, orders="abc", stay=STAYS):
             logs[topic] += [] if step[-1] == "!" else [Record(topic, 0, len(logs[topic]), None, value, headers, 1)]
     baseline = None
     if clean:
-        run = evidence(clean, orders=orders)
+        run = evidence(clean, orders=orders, service=service)
         baseline = Baseline({topic: run.checksums(topic) for topic in run.history.topics}, {"g": stay}, run.outputs)
     return Evidence(history, {topic: Stored(1, records) for topic, records in logs.items()}, {"g": offsets}, baseline)
 
@@ -85,8 +84,7 @@ def kinds(damage):
         pytest.param("@0 0-3 w x! y z c3", CLEAN, "", id="sent again with a new id"),
         pytest.param("@0 0-3 a b! dead:b c c3", CLEAN, "", id="sent to a dead-letter topic"),
         pytest.param("@0 0-3 a b! dead:b c c3", None, "", id="sent to a dead-letter topic, in a replay"),
-        pytest.param("a! b", None, "never-written", id="a producer moves on"),
-        pytest.param("a b!", None, "", id="a producer is stopped while it retries"),
+        pytest.param("a! b", None, "unreported-loss", id="a producer moves on"),
         pytest.param("@0 0-3 c1 @3", None, "skipped-input", id="resumed at its old position"),
         pytest.param("@0 0-1 @3", None, "skipped-input", id="reset to the end"),
         pytest.param("@0 0-3 c1 @1 1-3", None, "", id="resumed at the commit"),
@@ -207,22 +205,6 @@ def test_a_commit_that_is_ahead_of_the_output(script, clean, is_early):
 )
 def test_a_refused_record_without_input(script, clean, is_lost):
     assert kinds(unreported_loss(evidence(script, clean))) == ("unreported-loss" if is_lost else "")
-
-
-@pytest.mark.parametrize(
-    ("output", "is_named"),
-    [
-        ("", False),
-        ("delivery failed: Unknown broker error", True),
-        ("ERROR    shop:shop.py:3 lost: UnknownError", True),
-        ("ERROR    asyncio:base_events.py:1 Future exception was never retrieved\nUnknownError", False),
-        ("%3|1.0|MSGFAIL|rdkafka#producer-1| Unknown broker error", False),
-    ],
-)
-def test_only_the_program_itself_can_report_a_refused_record(output, is_named):
-    run = evidence("a!")
-    run.history.writes[0] = run.history.writes[0]._replace(error="UNKNOWN_SERVER_ERROR")
-    assert kinds(unless_reported(unreported_loss(run), output)) == ("" if is_named else "unreported-loss")
 
 
 def test_a_sentence_about_a_commit_names_the_last_record_that_it_covers():

@@ -6,11 +6,12 @@ from typing import NamedTuple
 
 import pytest
 
+from pykbroker.project.service import Service
+from pykbroker.shake.inference import Feeder
 from pykbroker.shake.judge import Judging, drive, judge
-from pykbroker.shake.mishaps.feeders import PRODUCER_STOPPED, Doubt
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
-from pykbroker.shake.plan import ALL_LEFT_OUT, NO_CLIENT, MishapPlan, left_out_lines
+from pykbroker.shake.plan import ALL_LEFT_OUT, NO_CLIENT, MishapPlan
 from pykbroker.shake.report import (
     NOTHING_SHAKEN,
     NOTHING_TO_SHAKE,
@@ -26,6 +27,8 @@ from pykbroker.shake.verdict import Verdict
 PLAN = MishapPlan(["a topic=x", "b topic=x"], None, ["a topic=#1", "b topic=#1"], [])
 IDLE, FAULTY = MishapPlan([], NO_CLIENT, [], []), MishapPlan([], "it injects faults", [], [])
 TWICE = Damage("written-twice", "A record was written twice.", "Deduplicate.")
+FACTS = {"L": ["late"], "C": ["cut_batch"], "E": ["redelivered", "same_output"], "A": ["redelivered"]}
+FACTS |= {letter: ["duplicated", "damaged"] for letter in "DBY"}
 
 
 class Run(NamedTuple):
@@ -42,10 +45,9 @@ def judged(
     """Judges the runs in `script`, one per letter. Returns the verdict and the mishap of each run.
 
     P passes and F fails. In lower case, the run does not reach the mishap; u does not even use its topic. L fails
-    although the records were only late, and C fails after a batch was cut. D passes with damage. E fails with an
-    excuse, and R although the program has reacted correctly. X and Y fail with one cause, Y with damage too. T fails
-    because of the test's own consumer, and A because records were delivered again. S fails after the producer
-    has stopped. B passes with two kinds of damage.
+    although the records were only late, and C fails after a batch was cut. D passes with damage. E fails with a
+    warning. X and Y fail with one cause, Y with damage too. T ends at a timeout, and A fails after records were
+    delivered again. B passes with two kinds of damage.
     """
     letters, mishaps = list(script), []
 
@@ -53,13 +55,10 @@ def judged(
         letter = letters.pop(0)
         mishaps.append(step.mishap and with_broker(step.mishap, step.broker))
         state = MishapState(step.mishap, letter.isupper(), 0, "what", "why", "remedy", [], letter == "u", letter == "L")
-        excuse = "it hit the test's own producer" if letter == "E" else None
-        state = state._replace(is_batch_cut=letter == "C", excuse=excuse, has_reacted_correctly=letter == "R")
-        state = state._replace(
-            dismissal="it is the test's" if letter == "T" else None, has_only_redelivered=letter == "A"
-        )
+        state = state._replace(is_batch_cut=letter == "C", has_only_redelivered=letter == "A", facts=FACTS.get(letter))
+        state = state._replace(excuse="so" if letter == "E" else None)
         damage, cause = (TWICE,) if letter in "DY" else (), "KeyError" if letter in "XYE" else None
-        state = state._replace(records=[PRODUCER_STOPPED] if letter == "S" else [])
+        cause = "ConditionTimeoutException" if letter == "T" else cause
         damage = (TWICE, Damage("left-group", "It left.", "Stay.")) if letter == "B" else damage
         return Run(letter in "PpuDB", state if step.mishap else None, damage, cause)
 
@@ -88,9 +87,6 @@ def test_a_mishap_is_blamed_after_three_failures_and_a_pass_without_it():
     ("script", "reason"),
     [
         ("FPP", "it failed 1 of 2 times"),
-        ("LP", "it failed, but the records were only late"),
-        ("TP", "it failed, but it is the test's"),
-        ("FFLP", "it failed, but the records were only late"),
         ("FFPP", "it failed 2 of 3 times"),
         ("FFpP", "it failed 2 of 3 times"),
         ("fpP", "it failed before the mishap was reached"),
@@ -157,10 +153,10 @@ def test_the_summary_counts_everything_and_lists_it_on_request():
         ("EEEpP", "warned", [("warning", "a topic=x", False)]),
         ("DD", "warned", [("warning", "a topic=x", False)]),
         ("EEEpE", "warned", [("warning", "a topic=x", False)]),
-        ("YYYpD", "broke", [("failure", "a topic=x", False), ("warning", "b topic=x", True)]),
+        ("YYYpD", "broke", [("failure", "a topic=x", False), ("warning", "b topic=x", False)]),
         ("FPD", "warned", [("warning", "b topic=x", False)]),
-        ("RR", "passed", []),
-        ("FRP", "unstable", []),
+        ("TTTpTTTp", "broke", [("failure", "a topic=x", False), ("failure", "b topic=x", False)]),
+        ("FLP", "unstable", []),
         ("pp", "not-shaken", []),
     ],
 )
@@ -192,23 +188,24 @@ def test_the_failures_with_one_cause_are_accepted_together(script, names):
     assert list(map(verdict.names_to_accept, verdict.failures)) == names
 
 
-def doubted(*, is_likely: bool) -> MishapPlan:
-    return PLAN._replace(doubts=dict.fromkeys(PLAN.mishaps, Doubt("x", is_likely)))
+@pytest.mark.parametrize(("script", "feeder"), [("LL", None), ("DF", Feeder("x", is_likely=False, is_sole=True))])
+def test_a_doubt_neither_passes_nor_fails_in_strict_mode(script, feeder):
+    plan = PLAN._replace(doubts=dict.fromkeys(PLAN.mishaps, feeder))
+    verdict, _ = judged(script, plan, judging=Judging(is_strict=True))
+    assert (verdict.word, verdict.findings, len(verdict.doubts)) == ("unstable", [], 2)
 
 
-def test_a_likely_feeder_that_duplicates_or_gives_up_is_no_finding_but_is_named():
-    verdict, _ = judged("DS", doubted(is_likely=True))
-    [line] = verdict.left_out
-    assert verdict.word == "passed"
-    assert line.startswith("a and b were left out, because the producer of x seems to belong to the test.")
-    assert left_out_lines({"so": ["a"]})[0].endswith("add --kafka-shake-also a (run: --shake-also a)")
+@pytest.mark.parametrize(("script", "word"), [("DDDpD", "broke"), ("DPP", "warned")])
+def test_forbidden_damage_breaks_a_passing_test_if_it_repeats(script, word):
+    verdict, _ = judged(script, PLAN._replace(service=Service(writes=("x",))))
+    assert (verdict.word, TWICE.text in verdict.findings[0].text) == (word, True)
 
 
-@pytest.mark.parametrize(("script", "is_likely"), [("YYYpP", True), ("SSSpP", False), ("DP", False)])
-def test_other_findings_say_that_the_producer_may_belong_to_the_test(script, is_likely):
-    [finding] = judged(script, doubted(is_likely=is_likely))[0].findings
-    assert "The producer of x may belong to the test" in finding.text
-    assert 'leave out "a topic=x"' in finding.text
+def test_an_allowed_failure_is_listed_and_does_not_fail_in_strict_mode():
+    plan = PLAN._replace(service=Service(writes=("x",), duplicates="allowed"))
+    verdict, _ = judged("AP", plan, judging=Judging(is_strict=True))
+    [line] = verdict.allowed
+    assert (verdict.findings, 'duplicates = "allowed"' in line) == ([], True)
 
 
 def test_the_json_report_says_why_a_test_is_unstable_or_not_shaken(tmp_path):
@@ -266,7 +263,7 @@ def test_the_json_report_has_the_names_of_the_mishaps(tmp_path):
     [test] = json.loads(file.read_bytes())["tests"]
     texts = [finding.pop("text") for finding in test["findings"]]
     findings = [{"mishap": None, "level": "warning"}, {"mishap": "a", "level": "failure"}]
-    reasons = {"unstable": [], "not_shaken": None, "left_out": [], "not_reached": []}
+    reasons = {"unstable": [], "not_shaken": None, "left_out": [], "not_reached": [], "doubts": [], "allowed": []}
     assert test == {"id": "tést", "verdict": "broke", "findings": findings, "reasons": reasons}
     assert TWICE.text in texts[0]
     assert texts[1].endswith("a topic=x")

@@ -7,5 +7,5 @@ baseline    what the clean run has done, for comparison
 findings    the sentences on what happened to the records
 damage      the checks without assertions under a mishap; clean_run has those of a run without one
 early_commits  the check of both kinds of run for a commit that precedes its output
-blame       the advice for a failed test, and whether its own timeout or count explains the failure
+facts       what the table needs to know about a run
 """

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple, TypeVar
 from zlib import crc32
 
+from pykbroker.project.service import Service
 from pykbroker.serde.record import Record
 
 T = TypeVar("T")
@@ -26,6 +27,7 @@ class Baseline(NamedTuple):
     topics: dict[str, list[int]]
     groups: dict[str, Stay]
     outputs: list[str]
+    service: Service | None = None
 
 
 def checksum(record: Record) -> int:

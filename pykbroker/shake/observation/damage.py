@@ -15,6 +15,8 @@ from pykbroker.text import words
 
 WRITTEN_TWICE, NEVER_WRITTEN, COMMITTED_UNWRITTEN = "written-twice", "never-written", "committed-unwritten"
 LEFT_GROUP, SKIPPED_INPUT, UNREPORTED_LOSS = "left-group", "skipped-input", "unreported-loss"
+AWAY, PARTITION_UNCOMMITTED, NOT_CHECKED = "away", "partition-uncommitted", "not-checked"
+RETURN_SECONDS = 20.0  # the time that a consumer gets to return after a mishap. kafka-go's Reader needs 15 s.
 ABSENT_SECONDS = 3.0  # A consumer that is away for this much longer than in the clean run was not closed by the test.
 AFTER_RETRY = "Enable idempotence in the producer and leave retries to it, or let the consumers accept duplicates."
 AFTER_REDELIVERY = (
@@ -42,10 +44,14 @@ def damage_of(kind: str, texts: Iterable[str], advice: str) -> list[Damage]:
     return [Damage(kind, text, advice)] if text else []
 
 
-def damage_under_mishap(run: Evidence, evicted_groups: Collection[str] = ()) -> list[Damage]:
-    """Returns the damage, with causes before their effects."""
-    consumers = [*_left_group(run, evicted_groups), *_skipped_input(run), *_forgotten_partitions(run)]
-    return [*consumers, *lost_output(run), *_written_twice(run)]
+def damage_under_mishap(
+    run: Evidence, evicted_groups: Collection[str] = (), *, has_waited: bool = True
+) -> list[Damage]:
+    """Returns the damage, with causes before their effects. `has_waited`: consumers had RETURN_SECONDS to return."""
+    if run.gap:
+        return []
+    consumers = [*_left_group(run, evicted_groups, has_waited), *_skipped_input(run), *_forgotten_partitions(run)]
+    return [*consumers, *(lost_output(run) or unreported_loss(run)), *_written_twice(run)]
 
 
 # Output that was written twice
@@ -53,20 +59,23 @@ def damage_under_mishap(run: Evidence, evicted_groups: Collection[str] = ()) -> 
 
 def _written_twice(run: Evidence) -> list[Damage]:
     """Equal records count only with a cause: a failed write that had them, or input that was delivered again."""
-    if run.baseline and run.outputs and run.input_count > run.clean_input_count:
+    declared = run.history.declared
+    if not declared and run.baseline and run.outputs and run.input_count > run.clean_input_count:
         return []  # The input itself has more records, for example because the test's own producer has retried.
     # If the run has output, the test has written the other topics.
     topics = run.outputs or [topic for topic in run.stored if run.history.written[topic]]
+    topics = list(filter(declared.writes_to, run.stored)) if declared else topics
     failed = {(sent.write.partition.topic, sent.content) for sent in run.sent if sent.write.error}
     copies = [records for topic in topics for records in run.copies(topic)]
     if retried := [each for each in copies if (each[0].topic, (each[0].key, each[0].value)) in failed]:
         return damage_of(WRITTEN_TWICE, about_copies(run, retried), AFTER_RETRY)
-    if not run.outputs or any(run.copies(topic) for topic in run.inputs):
+    if not run.outputs or any(run.copies(topic) for topic in run.inputs if topic not in topics):
         return []
     if run.redelivered:
         texts = about_copies(run, copies) if copies else _more_than_clean(run)
         return damage_of(WRITTEN_TWICE, texts, AFTER_REDELIVERY)
-    return damage_of(WRITTEN_TWICE, about_copies(run, copies), AFTER_ABORT) if any(uncommitted_delivered(run)) else []
+    has_read_aborted = any(uncommitted_delivered(run, run.inputs))
+    return damage_of(WRITTEN_TWICE, about_copies(run, copies), AFTER_ABORT) if has_read_aborted else []
 
 
 def _more_than_clean(run: Evidence) -> Iterator[str]:
@@ -81,7 +90,7 @@ def _more_than_clean(run: Evidence) -> Iterator[str]:
 
 
 def lost_output(run: Evidence) -> list[Damage]:
-    refused = _given_up(run)
+    refused = given_up(run)
     first = {sent.write.partition.topic: sent for sent in refused[::-1]}
     committed = {topic: text for topic, sent in first.items() if (text := _commit_of(run, sent))}
     texts = (
@@ -91,41 +100,41 @@ def lost_output(run: Evidence) -> list[Damage]:
     )
     check = "Check each delivery report, and commit input only after its output was written."
     damage = damage_of(COMMITTED_UNWRITTEN, texts, check)
-    if missing := list(_missing_output(run, committed.keys())):
-        advice = "Commit input only after its output was written, and do not commit records that are only buffered."
-        return damage + damage_of(NEVER_WRITTEN, missing, advice)
-    gaps = [] if run.outputs else _overtaken(run, refused)
-    return damage + damage_of(NEVER_WRITTEN, about_refused(gaps), "Let the producer retry, and check delivery reports.")
+    advice = "Commit input only after its output was written, and do not commit records that are only buffered."
+    return damage + damage_of(NEVER_WRITTEN, _missing_output(run, committed.keys()), advice)
 
 
 def unreported_loss(run: Evidence) -> list[Damage]:
-    """Returns the refused records that no uncommitted input would bring back. Only an error report excuses them."""
+    """Returns the refused records that no uncommitted input would bring back."""
     has_input = set(run.outputs) if run.service_groups else set()
-    lost = (sent for sent in _given_up(run) if sent.write.partition.topic not in has_input)
+    lost = (sent for sent in given_up(run) if sent.write.partition.topic not in has_input)
     advice = "Check each delivery report, also that of the last write. Write the record again, or report the error."
     return damage_of(UNREPORTED_LOSS, about_refused(lost), advice)
 
 
-def _given_up(run: Evidence) -> list[Sent]:
+def given_up(run: Evidence) -> list[Sent]:
     """Returns the refused records that no other record has replaced, in their topic or in a dead-letter topic."""
 
-    def is_replaced(topic: str, tick: int) -> bool:
-        if run.baseline:
-            counts = len(run.checksums(topic)), len(run.clean_topics.get(topic, ()))
-            return _is_diverted(run, topic) or (counts[0] >= counts[1] > 0 and not run.missing(topic))
-        earlier = {write.partition.topic for write in run.history.writes if write.tick <= tick}
-        return any(not write.error and write.partition.topic not in earlier for write in run.history.writes)
+    def is_replaced(topic: str) -> bool:
+        is_complete = len(run.checksums(topic)) >= len(run.clean_topics.get(topic, ())) > 0 and not run.missing(topic)
+        return is_complete or _is_diverted(run, topic)
 
-    first = {sent.write.partition.topic: sent.write.tick for sent in run.refused[::-1]}
-    replaced = {topic for topic, tick in first.items() if is_replaced(topic, tick)}
+    replaced = set(filter(is_replaced, {sent.write.partition.topic for sent in run.refused}))
     return [sent for sent in run.refused if sent.write.partition.topic not in replaced]
 
 
+def has_diverted(run: Evidence) -> bool:
+    topics = {sent.write.partition.topic for sent in run.sent if sent.write.error} | {*filter(run.missing, run.outputs)}
+    return any(_is_diverted(run, topic) for topic in topics)
+
+
 def _is_diverted(run: Evidence, topic: str) -> bool:
-    """Returns whether another output has records that it lacks in the clean run, as a dead-letter topic would."""
-    return any(
-        len(set(run.checksums(other))) > len(run.clean_topics.get(other, ())) for other in run.outputs if other != topic
+    """Returns whether a dead-letter topic has more records than in the clean run. Undeclared, any topic may be one."""
+    declared = run.history.declared
+    others = (
+        each for each in +run.history.written if each != topic and (not declared or declared.is_dead_letter(each))
     )
+    return any(len(set(run.checksums(other))) > len(run.clean_topics.get(other, ())) for other in others)
 
 
 def _commit_of(run: Evidence, sent: Sent) -> str | None:
@@ -136,7 +145,7 @@ def _commit_of(run: Evidence, sent: Sent) -> str | None:
     ends = {each.partition: each.end for each in run.history.deliveries if each.tick < sent.write.tick}
     done: dict[str, list[str]] = {}
     for group in run.service_groups:
-        partitions, offsets = run.inputs_of(group), run.offsets.get(group, {})
+        partitions, offsets = [each for each in run.inputs_of(group) if each.topic != topic], run.offsets.get(group, {})
         is_open = any(offset < ends.get(each, 0) for each in partitions for offset in run.uncommitted(group, each))
         committed = sum(len(run.readable[each]) - len(run.uncommitted(group, each)) for each in partitions)
         is_ahead = run.is_one_to_one(topic) and committed > len(run.checksums(topic))
@@ -153,8 +162,9 @@ def _missing_output(run: Evidence, explained: Collection[str]) -> Iterator[str]:
     """A service that was stopped early has not committed its input, so only committed input proves a loss."""
     if not run.service_groups or run.input_count < run.clean_input_count:
         return
+    writers = run.service_groups if run.history.declared else list(run.partitions_by_group)
     for topic in run.outputs:
-        is_final = all(run.has_committed_all(group, but=topic) for group in run.partitions_by_group)
+        is_final = all(run.has_committed_all(group, but=topic) for group in writers)
         if topic not in explained and is_final and (count := run.missing(topic)) and not _is_diverted(run, topic):
             groups, clean = words.names(run.service_groups), words.count(len(run.clean_topics[topic]), "record")
             yield (
@@ -163,29 +173,24 @@ def _missing_output(run: Evidence, explained: Collection[str]) -> Iterator[str]:
             )
 
 
-def _overtaken(run: Evidence, refused: list[Sent]) -> list[Sent]:
-    """Returns the records after which the producer has moved on. It may have been stopped while retrying others."""
-    tried = {sent.content: sent.write.tick for sent in run.sent}
-    written = {write.partition: write.tick for write in run.history.writes if not write.error}
-    return [sent for sent in refused if written.get(sent.write.partition, 0) > tried[sent.content]]
-
-
 # Consumers
 
 
-def _left_group(run: Evidence, evicted_groups: Collection[str]) -> list[Damage]:
+def _left_group(run: Evidence, evicted_groups: Collection[str], has_waited: bool) -> list[Damage]:
+    kind, ending = (LEFT_GROUP, "did not return") if has_waited else (AWAY, "was still away when the test ended")
+
     def texts(group: str) -> Iterator[str]:
         left = [
             run.records_at(each, offsets) for each in run.inputs_of(group) if (offsets := run.uncommitted(group, each))
         ]
         if left:
             yield (
-                f"The consumer of group {words.name(group)} left the group and did not return, without having "
+                f"The consumer of group {words.name(group)} left the group and {ending}, without having "
                 f"committed {' and '.join(left[:2])}{' and more' if left[2:] else ''}."
             )
 
     groups = groups_that_left(run, evicted_groups)
-    return damage_of(LEFT_GROUP, (text for group in groups for text in texts(group)), AFTER_LEAVING)
+    return damage_of(kind, (text for group in groups for text in texts(group)), AFTER_LEAVING)
 
 
 def groups_that_left(run: Evidence, evicted_groups: Collection[str]) -> list[str]:
@@ -234,9 +239,7 @@ def _forgotten_partitions(run: Evidence) -> list[Damage]:
         return clean is not None and clean.has_committed_all and is_done
 
     found = (text for group in filter(has_had_time, run.service_groups) for text in texts(group))
-    return damage_of(
-        "partition-uncommitted", found, "Commit the offsets of every partition that a batch has records of."
-    )
+    return damage_of(PARTITION_UNCOMMITTED, found, "Commit the offsets of every partition that a batch has records of.")
 
 
 def _skipped_input(run: Evidence) -> list[Damage]:
@@ -255,10 +258,10 @@ def _starts_beyond_commit(run: Evidence) -> Iterator[str]:
     for tick, group, partition, offset, since_tick in history.starts:
         is_first = (group, partition) not in first
         began = first.setdefault((group, partition), offset)
-        if is_first or partition.topic not in run.inputs or group in history.kept_positions:
+        if is_first or group not in run.service_groups or partition.topic not in run.inputs:
             continue
         # Members may share a client id, so a start can be the fetch of a member that commits before it rejoins.
-        if (group, partition, offset) in run.told_offsets:
+        if (group, partition, offset) in run.told_offsets or group in history.kept_positions:
             continue
         moves = (move for move in history.moves if move.group == group and move.tick < tick)
         committed = [move.offsets[partition] for move in moves if partition in move.offsets]

@@ -37,7 +37,8 @@ def _late_output(run: Evidence, topic: str) -> str | None:
 
 
 def _sources(run: Evidence, output: str) -> set[TopicPartition]:
-    return {each for each in list(run.deliveries) if each.topic != output and run.delivered(each)}
+    read = (each for each in list(run.deliveries) if not run.history.declared or each.topic in run.inputs)
+    return {each for each in read if each.topic != output and run.delivered(each)}
 
 
 def _commit_of_all(run: Evidence, output: str) -> Commit | None:
@@ -46,7 +47,7 @@ def _commit_of_all(run: Evidence, output: str) -> Commit | None:
     for partition in _sources(run, output):
         last = max(run.readable[partition])
         groups = [group for group, partitions in run.partitions_by_group.items() if partition in partitions]
-        for group in groups or [""]:
+        for group in [group for group in groups if group in run.roles.groups] or [""]:
             moves = (move for move in run.moves(group, partition) if move.offsets[partition] > last)
             # The offsets of a transaction count only together with its output.
             if (move := next(moves, None)) is None or move.is_transactional:

@@ -10,8 +10,9 @@ from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.record.reader import iterate_records
 from pykbroker.serde.record import Record
+from pykbroker.shake.inference import Roles, roles_of
 from pykbroker.shake.observation.baseline import Baseline, Stay, by_current_name, checksum
-from pykbroker.shake.observation.history import Commit, History, Write
+from pykbroker.shake.observation.history import Commit, Delivery, History, Write
 
 Content = tuple[bytes | None, bytes | None]  # key and value
 _MAX_RANGES = 4
@@ -52,15 +53,27 @@ class Evidence:
     offsets: Mapping[str, Mapping[TopicPartition, int]] = field(default_factory=dict)
     baseline: Baseline | None = None
     told_offsets: Collection[tuple[str, TopicPartition, int]] = ()  # see Membership
+    gap: str | None = None  # says why the records cannot be checked
 
     @cached_property
+    def roles(self) -> Roles:
+        return roles_of(self.history)
+
+    @property
     def inputs(self) -> list[str]:
-        return self.history.inputs
+        return self.roles.inputs
 
     @cached_property
     def outputs(self) -> list[str]:
-        """The topics that clients write in response to input. Those that the test writes too are left out."""
-        outputs = [topic for topic in self.history.outputs if topic not in self.history.written_by_test]
+        """The topics that the service writes in response to input, except those for dead letters."""
+        history = self.history
+        if service := history.declared:
+            written = {write.partition.topic: write.tick for write in history.writes[::-1]}
+            began = min((each.tick for each in self.input_deliveries), default=history.tick)
+            outputs = [topic for topic, tick in written.items() if tick > began and service.writes_to(topic)]
+            outputs = [topic for topic in self.roles.outputs if topic in outputs and not service.is_dead_letter(topic)]
+        else:
+            outputs = [topic for topic in self.roles.outputs if topic not in history.written_by_test]
         clean = self.baseline.outputs if self.baseline else []
         return outputs + [topic for topic in clean if topic in self.clean_topics and topic not in self.history.topics]
 
@@ -98,14 +111,21 @@ class Evidence:
         return {offset for _, offset in self.deliveries.get(partition, ())} & self.readable[partition]
 
     @cached_property
+    def input_deliveries(self) -> list[Delivery]:
+        """The deliveries of input, except those to groups that only watch."""
+        deliveries = (each for each in self.history.deliveries if each.partition.topic in self.inputs)
+        return [each for each in deliveries if not each.groups or each.groups.intersection(self.roles.groups)]
+
+    @cached_property
     def redelivered(self) -> int:
-        """The number of deliveries of input beyond the first of each record, to any connection."""
-        return sum(
-            sum(times for (_, offset), times in counts.items() if offset in self.readable[partition])
-            - len(self.delivered(partition))
-            for partition, counts in self.deliveries.items()
-            if partition.topic in self.inputs
+        """The number of deliveries of input to a group of the service, beyond the first of each record."""
+        counts = Counter(
+            (each.partition, offset, each.groups.intersection(self.roles.groups))
+            for each in self.input_deliveries
+            for offset in range(each.start, each.end)
+            if self.gap or offset in self.readable[each.partition]
         )
+        return counts.total() - len(counts)
 
     @cached_property
     def partitions_by_group(self) -> dict[str, list[TopicPartition]]:
@@ -122,8 +142,7 @@ class Evidence:
 
     @cached_property
     def service_groups(self) -> list[str]:
-        """The groups that read input. A group that reads only output usually belongs to the test."""
-        return [group for group in self.partitions_by_group if self.inputs_of(group)]
+        return [group for group in self.partitions_by_group if group in self.roles.groups and self.inputs_of(group)]
 
     def moves(self, group: str, partition: TopicPartition) -> list[Commit]:
         return [move for move in self.history.moves if move.group == group and partition in move.offsets]
@@ -146,11 +165,11 @@ class Evidence:
 
     @cached_property
     def input_count(self) -> int:
-        return sum(len(self.stored[topic].committed) for topic in self.inputs if topic in self.stored)
+        return sum(len(self.checksums(topic)) for topic in self.inputs if topic not in self.outputs)
 
     @cached_property
     def clean_input_count(self) -> int:
-        return sum(len(self.clean_topics.get(topic, ())) for topic in self.inputs)
+        return sum(len(self.clean_topics.get(topic, ())) for topic in self.inputs if topic not in self.outputs)
 
     def is_one_to_one(self, topic: str) -> bool:
         """Returns whether the clean run has written one record to the topic for each input record."""

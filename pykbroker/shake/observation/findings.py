@@ -28,7 +28,7 @@ def findings(run: Evidence, left_groups: Collection[str] = ()) -> Findings:
         about_refused(run.refused),
         _committed_after_loss(run),
         _never_committed(run),
-        uncommitted_delivered(run),
+        uncommitted_delivered(run, run.stored),
         _rejected_commits(run),
         _delivered_again(run),
     )
@@ -125,11 +125,13 @@ def _never_committed(run: Evidence) -> Iterator[str]:
     return _about_uncommitted(run, lost, "and no committed record has the same key and value")
 
 
-def uncommitted_delivered(run: Evidence) -> Iterator[str]:
+def uncommitted_delivered(run: Evidence, topics: Collection[str]) -> Iterator[str]:
     deliveries = (delivery for delivery in run.history.deliveries if not delivery.is_read_committed)
     delivered = {(each.partition, offset) for each in deliveries for offset in range(each.start, each.end)}
     records = (record for topic in run.stored.values() for record in topic.uncommitted)
-    seen = (record for record in records if (partition_of(record), record.offset) in delivered)
+    seen = (
+        record for record in records if (partition_of(record), record.offset) in delivered and record.topic in topics
+    )
     return _about_uncommitted(run, seen, "but delivered to a consumer with isolation.level=read_uncommitted")
 
 

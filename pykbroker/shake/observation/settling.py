@@ -1,6 +1,7 @@
 """Waits until the clients have reacted to a mishap. Otherwise a test could end before a duplicate arrives."""
 
 from contextlib import suppress
+from functools import partial
 from math import inf
 
 import trio
@@ -13,8 +14,8 @@ from pykbroker.admin.waits import wait_until_quiet
 from pykbroker.coordinator.group.classic.adaptive_delay import KAFKAS_DELAY_MS
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.shake.mishaps.mishap import Mishap
+from pykbroker.shake.observation import damage
 from pykbroker.shake.observation.baseline import Baseline
-from pykbroker.shake.observation.damage import lost_output
 from pykbroker.shake.observation.evidence import Evidence
 from pykbroker.shake.observation.inspection import gather_evidence
 from pykbroker.shake.observation.recorder import Recorder
@@ -34,17 +35,37 @@ async def wait_for_clients(recorder: Recorder, mishap: Mishap | None, baseline: 
     """Waits at the end of a test until its clients have gone or settled, and notes which groups have no consumer."""
     recorder.ended_at = ended_at = recorder.ended_at or MACHINE.monotonic()
     await _wait_for_pause(recorder, QUIET_SECONDS, since=ended_at)
-    if recorder.has_connections and mishap is not None and mishap.what is not None:
-        await wait_for_reaction(mishap)
-    if recorder.has_connections and (run := await gather_evidence(recorder, baseline)):
-        await _wait_for_pause(recorder, _pause_that_ends(run))
+    if mishap is not None and mishap.what is not None:
+        if recorder.has_connections:
+            await wait_for_reaction(mishap)
+        await wait_for_return(mishap, baseline)
+    await _wait_for_pause(recorder, _pause_that_ends(await gather_evidence(recorder, baseline)))
+    await gather_evidence(recorder, baseline)  # The clean-up may delete the records next.
     absent = await absent_groups(recorder)
     recorder.history.absences = {group: max(ended_at - since, 0) for group, since in absent.items()}
 
 
+async def wait_for_return(mishap: Mishap, baseline: Baseline | None) -> None:
+    """Waits for the consumers that have left with work to do, if the clean run still had them at this point."""
+
+    async def has_returned(group: str) -> bool | None:
+        return mishap.history.attendance[group].is_present or None
+
+    recorder, declared = mishap.recorder, mishap.history.declared
+    if (declared and declared.restarts) or not (absent := await absent_groups(recorder)):
+        return
+    run = await gather_evidence(recorder, baseline)
+    for group, clean in run.clean_groups.items():
+        is_expected = clean.absent_seconds is None if recorder.ended_at else not clean.is_absent_in_wait
+        if is_expected and group in absent and group in run.service_groups and not run.has_committed_all(group):
+            left = mishap.reached_at + damage.RETURN_SECONDS - MACHINE.monotonic()
+            if await mishap.kit.within(left, partial(has_returned, group)):
+                await _wait_for_group(mishap, group, MACHINE.monotonic() + MAX_SECONDS)
+
+
 def _pause_that_ends(run: Evidence) -> float:
     """Returns how long the clients must be idle. That is longer only if work is visibly unfinished."""
-    if lost_output(run):
+    if not run.gap and damage.lost_output(run):
         return LOSS_SECONDS
     attendance = run.history.attendance
     present = [group for group in run.service_groups if group in attendance and attendance[group].is_present]
@@ -92,7 +113,8 @@ async def absent_groups(recorder: Recorder) -> dict[str, float]:
 
 async def wait_for_reaction(mishap: Mishap) -> None:
     async def has_retried() -> bool | None:
-        return not mishap.awaits_retry or None
+        is_joining = mishap.spec.name == "slow-first-join" and not mishap.history.starts
+        return not (mishap.awaits_retry or is_joining) or None
 
     deadline, tick = mishap.reached_at + MAX_SECONDS, mishap.history.tick
     _ = await mishap.kit.within(mishap.reached_at + mishap.seconds + RETRY_SECONDS - MACHINE.monotonic(), has_retried)

@@ -1,0 +1,135 @@
+"""The table that judges one run under a mishap, by the declaration, the test's result and the broker's facts."""
+
+from collections.abc import Iterable
+from enum import StrEnum, auto
+from typing import NamedTuple
+
+from pykbroker.project.service import Service
+from pykbroker.shake.doubt import Doubt
+
+
+class Fact(StrEnum):
+    """decide() adds the first seven. observation/facts.py finds the others."""
+
+    FAILED = auto()  # the test
+    DECLARED = auto()
+    INFERRED = auto()
+    MAY_REPEAT = auto()  # duplicates = "allowed"
+    MUST_NOT_REPEAT = auto()
+    MAY_STOP = auto()  # restarts = true
+    MUST_NOT_STOP = auto()
+
+    LOST = auto()  # Output is missing, although its input is committed.
+    DROPPED = auto()  # A refused record without input was never written.
+    PENDING = auto()  # A refused record was never written, and its input is not committed.
+    DIVERTED = auto()  # Output is missing, and a dead-letter topic got more. If inferred, any other topic counts.
+    DUPLICATED = auto()  # Output was written twice.
+    REDELIVERED = auto()
+    REORDERED = auto()
+    READ_ABORTED = auto()  # Aborted input was delivered.
+    ABORTED_OUTPUT = auto()  # Aborted output was delivered to another consumer than the service's.
+    SAME_OUTPUT = auto()  # The service has recovered, and no output differs from the clean run's.
+    MISPLACED = auto()  # Input was skipped, or one partition was never committed.
+    DAMAGED = auto()  # Any check of observation/damage.py has found something.
+    UNCHECKED = auto()
+
+    FINAL_ERROR = auto()  # A write has failed in a way that a client library passes on to the program.
+    UNFINISHED = auto()  # The service got an error, and has not finished its work since.
+    CLOSED = auto()  # A group of the service has no consumer at the end, or the service has no group.
+    AWAY = auto()  # A consumer has left by itself, and was still away when the test ended.
+    STOPPED = auto()  # It stayed away for longer than a client library needs to return.
+    LATE = auto()  # The mishap's delay was not made up for when the test ended.
+    AT_CLOSE = auto()
+    CUT_BATCH = auto()
+    OWN_CLIENT = auto()
+    CHANGED_OFFSETS = auto()
+    NO_TRANSACTIONS = auto()
+
+
+class Ruling(StrEnum):
+    """Only BROKE fails a test, and in strict mode WARNING does too."""
+
+    PASSED = auto()
+    ALLOWED = auto()
+    DOUBT = auto()
+    WARNING = auto()
+    BROKE = auto()
+
+
+class Row(NamedTuple):
+    facts: set[Fact]
+    ruling: Ruling
+    reason: str = ""
+
+
+F = Fact
+PASSED, ALLOWED, DOUBT, WARNING, BROKE = Ruling
+BY_DUPLICATES, BY_RESTARTS, BY_DEAD_LETTERS = 'duplicates = "allowed"', "restarts = true", "dead_letters"
+
+# The first row whose facts all hold decides.
+TABLE = (
+    # The mishap may have struck the test, or may be impossible for this service.
+    Row({F.INFERRED, F.OWN_CLIENT, F.FAILED}, DOUBT, Doubt.OWN_CLIENT),
+    Row({F.INFERRED, F.OWN_CLIENT, F.DAMAGED}, DOUBT, Doubt.OWN_CLIENT),
+    Row({F.INFERRED, F.NO_TRANSACTIONS, F.FAILED, F.READ_ABORTED}, WARNING, Doubt.NO_TRANSACTIONS),
+    Row({F.INFERRED, F.NO_TRANSACTIONS, F.FAILED}, DOUBT, Doubt.NO_TRANSACTIONS),
+    Row({F.INFERRED, F.NO_TRANSACTIONS, F.DAMAGED}, DOUBT, Doubt.NO_TRANSACTIONS),
+    Row({F.INFERRED, F.CHANGED_OFFSETS, F.DAMAGED}, DOUBT, Doubt.CHANGED_OFFSETS),
+    # No declaration allows these.
+    Row({F.LOST, F.FAILED}, BROKE),
+    Row({F.LOST, F.DECLARED}, BROKE),
+    Row({F.LOST}, WARNING),
+    Row({F.MISPLACED, F.FAILED}, BROKE),
+    Row({F.READ_ABORTED, F.DUPLICATED, F.DECLARED}, BROKE),
+    Row({F.REORDERED, F.FAILED, F.DECLARED}, BROKE),
+    # The declaration forbids these, whatever the test asserts.
+    Row({F.DUPLICATED, F.MUST_NOT_REPEAT}, BROKE),
+    Row({F.STOPPED, F.MUST_NOT_STOP}, BROKE),
+    # The test may fail by itself.
+    Row({F.FAILED, F.LATE}, DOUBT, Doubt.OWN_TIMEOUT),
+    Row({F.FAILED, F.CHANGED_OFFSETS}, DOUBT, Doubt.CHANGED_OFFSETS),
+    # The service has not finished its work.
+    Row({F.DROPPED, F.MAY_STOP}, DOUBT, Doubt.NO_INPUT),
+    Row({F.UNFINISHED, F.MAY_STOP, F.CLOSED, F.FAILED}, ALLOWED, BY_RESTARTS),
+    Row({F.UNFINISHED, F.MAY_STOP, F.AWAY}, ALLOWED, BY_RESTARTS),
+    Row({F.UNFINISHED, F.MAY_STOP, F.FAILED}, DOUBT, Doubt.STILL_RUNNING),
+    Row({F.FAILED, F.AT_CLOSE}, DOUBT, Doubt.AT_CLOSE),
+    Row({F.UNFINISHED, F.MUST_NOT_STOP, F.FAILED}, BROKE),
+    # The test fails because of something that the declaration allows.
+    Row({F.FAILED, F.DECLARED, F.DIVERTED}, ALLOWED, BY_DEAD_LETTERS),
+    Row({F.FAILED, F.MAY_REPEAT, F.DUPLICATED}, ALLOWED, BY_DUPLICATES),
+    Row({F.FAILED, F.MAY_REPEAT, F.REDELIVERED}, ALLOWED, BY_DUPLICATES),
+    # Only a declaration could say whether this reaction to a failed write is right.
+    Row({F.INFERRED, F.FINAL_ERROR, F.UNCHECKED, F.FAILED}, DOUBT, Doubt.NOT_CHECKED),
+    Row({F.INFERRED, F.FINAL_ERROR, F.DROPPED}, DOUBT, Doubt.NO_INPUT),
+    Row({F.INFERRED, F.FINAL_ERROR, F.DIVERTED}, DOUBT, Doubt.DEAD_LETTER),
+    Row({F.INFERRED, F.FINAL_ERROR, F.UNFINISHED}, DOUBT, Doubt.RESTART),
+    Row({F.INFERRED, F.FINAL_ERROR, F.FAILED}, DOUBT, Doubt.DUPLICATES),
+    Row({F.INFERRED, F.PENDING, F.FAILED}, DOUBT, Doubt.RESTART),
+    # Any other failure
+    Row({F.FAILED, F.DECLARED, F.ABORTED_OUTPUT}, DOUBT, Doubt.ABORTED_OUTPUT),
+    Row({F.FAILED, F.INFERRED, F.REDELIVERED, F.SAME_OUTPUT}, WARNING, Doubt.DUPLICATES),
+    Row({F.FAILED}, BROKE),
+    # The test has passed.
+    Row({F.INFERRED, F.DROPPED}, DOUBT, Doubt.NO_INPUT),
+    Row({F.STOPPED}, WARNING),
+    Row({F.AWAY}, DOUBT, Doubt.OWN_TIMEOUT),
+    Row({F.PENDING, F.FINAL_ERROR}, DOUBT, Doubt.STILL_RUNNING),
+    Row({F.DUPLICATED, F.MAY_REPEAT}, ALLOWED, BY_DUPLICATES),
+    Row({F.DAMAGED}, WARNING),
+    Row({F.INFERRED, F.DIVERTED}, DOUBT, Doubt.DEAD_LETTER),
+    Row(set(), PASSED),
+)
+
+
+def decide(service: Service | None, has_passed: bool, facts: Iterable[str]) -> Row:
+    """Returns the row for a run that has reached its mishap. An inferred service promises and allows nothing."""
+    known = {*facts} if has_passed else {*facts, F.FAILED}
+    if service is None or service.is_inferred:
+        known.add(F.INFERRED)
+    else:
+        repeats = F.MAY_REPEAT if service.duplicates == "allowed" else F.MUST_NOT_REPEAT
+        known |= {F.DECLARED, repeats, F.MAY_STOP if service.restarts else F.MUST_NOT_STOP}
+    row = next(row for row in TABLE if row.facts <= known)
+    # Kafka itself never cuts a batch, so such a run proves no bug.
+    return Row(row.facts, WARNING, Doubt.CUT_BATCH) if row.ruling is BROKE and F.CUT_BATCH in known else row

@@ -1,0 +1,122 @@
+"""The table's rulings on recorded histories, without clients or clocks. evidence() explains the scripts."""
+
+import pytest
+
+from pykbroker.ids import TopicPartition
+from pykbroker.project.service import Service
+from pykbroker.shake.doubt import Doubt
+from pykbroker.shake.observation.clean_run import damage_in_clean_run
+from pykbroker.shake.observation.damage import damage_under_mishap
+from pykbroker.shake.observation.facts import Strike, facts_of, reportable
+from pykbroker.shake.observation.history import Attendance, Commit, Delivery, Start
+from pykbroker.shake.table import TABLE, Fact, Ruling, decide
+from tests.admin.test_shake_damage import CLEAN, ORDERS, evidence, kinds
+
+STRICT = Service(groups=("g",), writes=("bills",))
+LENIENT = STRICT._replace(duplicates="allowed", restarts=True, dead_letters=("park*",))
+FAILED_WRITE, EVICTION = Strike("write-failed", tick=2), Strike("evict-before-commit", 3, ["g"])
+
+
+def rulings(run, strike, *, has_waited=True):
+    """Returns the rulings for a test that passes and for one that fails."""
+    facts = facts_of(run, strike, damage_under_mishap(run, strike.evicted_groups, has_waited=has_waited))
+    return "/".join(decide(run.history.declared, has_passed, facts).ruling for has_passed in (True, False))
+
+
+def after_leaving(script, service):
+    run = evidence(script, CLEAN, service=service)
+    run.history.attendance["g"], run.history.absences = Attendance(left_at=0.1, learned_at=0.1), {"g": 0.5}
+    return run
+
+
+CASES = {  # with the rulings without a declaration, with the strict one and with the lenient one
+    "lost": (FAILED_WRITE, "@0 0-3 a! b c c3", "warning/broke broke/broke broke/broke"),
+    "written again": (FAILED_WRITE, "@0 0-3 a! a b c c3", "passed/doubt passed/broke passed/broke"),
+    "dead letter": (FAILED_WRITE, "@0 0-3 a! parked:a b c c3", "doubt/doubt broke/broke passed/allowed"),
+    "not committed yet": (FAILED_WRITE, "@0 0-3 a! b c", "doubt/doubt doubt/broke doubt/doubt"),
+    "written twice": (EVICTION, "@0 0-3 a @0 0-3 a b c c3", "warning/broke broke/broke allowed/allowed"),
+    "charged twice": (EVICTION, "@0 0-3 a @0 0-3 b c c3", "passed/warning passed/broke passed/allowed"),
+    "written twice and lost": (EVICTION, "@0 0-3 a @0 0-3 a c c3", "warning/broke broke/broke broke/broke"),
+    "no damage": (Strike("small-fetches"), CLEAN, "passed/broke passed/broke passed/broke"),
+}
+
+
+@pytest.mark.parametrize(("strike", "script", "expected"), CASES.values(), ids=CASES)
+def test_the_declaration_decides(strike, script, expected):
+    runs = (evidence(script, CLEAN, service=service) for service in (None, STRICT, LENIENT))
+    assert [rulings(run, strike) for run in runs] == expected.split()
+
+
+@pytest.mark.parametrize("topic", ["reminders", "deadlines"])
+@pytest.mark.parametrize(("service", "expected"), [(None, "warning/broke"), (LENIENT, "broke/broke")])
+def test_the_name_of_a_topic_excuses_no_loss(topic, service, expected):
+    run = evidence(f"@0 0-3 a! {topic}:a b c c3", f"@0 0-3 a {topic}:a b c c3", service=service)
+    assert rulings(run, FAILED_WRITE) == expected
+
+
+@pytest.mark.parametrize(
+    ("service", "expected"), [(None, "doubt/doubt"), (STRICT, "warning/broke"), (LENIENT, "doubt/doubt")]
+)
+def test_a_producer_that_drops_a_record_never_passes(service, expected):
+    assert rulings(evidence("a! b", "a b", service=service), FAILED_WRITE) == expected
+
+
+@pytest.mark.parametrize(
+    ("strike", "script", "undeclared"),
+    [(EVICTION, "@0 0-3 a", "warning/broke"), (FAILED_WRITE, "@0 0-3 a!", "doubt/doubt")],
+)
+def test_a_service_may_stop_only_if_it_restarts(strike, script, undeclared):
+    found = [rulings(after_leaving(script, service), strike) for service in (None, STRICT, LENIENT)]
+    assert found == [undeclared, "broke/broke", "allowed/allowed"]
+
+
+def test_a_consumer_that_had_no_time_to_return_is_a_doubt():
+    run = after_leaving("@0 0-3 a", STRICT)
+    assert rulings(run, EVICTION._replace(seconds=3, gave_up_at=10), has_waited=False) == "doubt/doubt"
+    assert "did not return" not in damage_under_mishap(run, ["g"], has_waited=False)[0].text
+
+
+def test_an_allowed_duplicate_hides_no_other_damage():
+    run = evidence("@0 0-1 a @0 0-1 a @3", CLEAN, service=LENIENT)
+    damage = damage_under_mishap(run)
+    assert kinds(damage) == "skipped-input written-twice"
+    assert kinds(reportable(LENIENT, damage, facts_of(run, EVICTION, damage))) == "skipped-input"
+
+
+@pytest.mark.parametrize(
+    ("name", "script", "gave_up_at", "expected"),
+    [
+        ("delivery-pause", "@0 0-1 a c1", 1, "broke"),
+        ("delivery-pause", "@0 0-1 a c1", 2, "doubt"),
+        ("delivery-pause", "@0 0-1 a c1", 30, "broke"),
+        ("slow-first-join", "", 2.5, "broke"),
+        ("slow-first-join", CLEAN, 2.5, "doubt"),
+    ],
+)
+def test_a_timeout_that_may_belong_to_the_test_is_a_doubt(name, script, gave_up_at, expected):
+    strike = Strike(name, seconds=3, gave_up_at=gave_up_at)
+    assert rulings(evidence(script, CLEAN, service=STRICT), strike) == f"passed/{expected}"
+
+
+@pytest.mark.parametrize("service", [None, LENIENT])
+def test_a_watching_group_neither_commits_nor_reads_for_the_service(service):
+    run = evidence("@0 0-3 a b c", service=service)
+    run.history.deliveries.append(Delivery(2, ORDERS, 5, 0, 3, True, frozenset(["watcher"])))
+    run.history.moves.append(Commit(2, "watcher", {ORDERS: 3}, True, False, None))
+    assert (damage_in_clean_run(run), run.redelivered) == ([], 0)
+
+
+@pytest.mark.parametrize("service", [None, STRICT])
+def test_a_second_input_topic_is_no_output(service):
+    run, payments = evidence("@0 0-3 c3 payments:x", service=service), TopicPartition("payments", 0)
+    run.history.starts.append(Start(9, "g", payments, 0, 9))
+    run.history.deliveries.append(Delivery(10, payments, 0, 0, 1, True, frozenset("g")))
+    assert (run.outputs, damage_in_clean_run(run)) == ([], [])
+
+
+def test_each_row_can_decide_and_no_failed_test_passes():
+    for index, row in enumerate(TABLE):
+        assert not any(earlier.facts <= row.facts for earlier in TABLE[:index])
+        assert decide(None, False, row.facts).ruling is not Ruling.PASSED
+        assert row.ruling is not Ruling.DOUBT or isinstance(row.reason, Doubt)
+    assert decide(STRICT, False, [Fact.CUT_BATCH]).ruling is Ruling.WARNING

@@ -3,13 +3,12 @@
 from math import inf
 
 import pytest
-from confluent_kafka import KafkaError, Producer, TopicPartition
+from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from compat_tests.testing.test_mishaps import SECONDS, bill, fill, member, read, send, stored
+from compat_tests.testing.test_mishaps import SECONDS, bill, fill, member, read, send
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
-from pykbroker.shake.mishaps import arrival_order, transactional_input
-from pykbroker.shake.reported_errors import with_reported_error
+from pykbroker.shake.mishaps import arrival_order
 from pykbroker.testing import KafkaBroker
 from tests.support.raw_client import RawClient
 from tests.support.waiting import eventually
@@ -122,56 +121,6 @@ def test_aborted_input_is_excused_without_a_transactional_producer(kafka):
     kafka.inject_mishap("aborted-input")
     fill(kafka)
     assert "no transactional producer" in kafka.mishap_state().excuse
-
-
-def test_a_failed_write_without_input_is_judged_by_what_the_program_reports(kafka):
-    kafka.inject_mishap("write-failed")
-    assert send(kafka, "bills", "a") == [KafkaError.UNKNOWN]
-    state = kafka.mishap_state()
-    assert (stored(kafka, "bills"), state.has_reacted_correctly) == ("", False)
-    assert with_reported_error(state, str(KafkaError(KafkaError.UNKNOWN))).has_reacted_correctly
-    assert not with_reported_error(state, "assert [] == ['a']").has_reacted_correctly
-    send(kafka, "bills", "a")
-    assert kafka.mishap_state().has_reacted_correctly
-
-
-@pytest.mark.parametrize("has_input", [False, True])
-def test_a_reported_outage_is_a_correct_reaction_only_without_input(kafka, has_input):
-    kafka.inject_mishap("write-outage topic=bills")
-    if has_input:
-        fill(kafka, values="a")
-        with member(kafka) as consumer:
-            read(consumer, 1)
-            consumer.commit(asynchronous=False)
-    [code] = send(kafka, "bills", "a", retries=0)
-    state, error = kafka.mishap_state(), str(KafkaError(code))
-    assert with_reported_error(state, error).has_reacted_correctly != has_input
-    assert not with_reported_error(state, f"%5|1.0|REQERR| {error}\nassert [] == ['a']").has_reacted_correctly
-
-
-@pytest.mark.parametrize(("level", "count"), [("read_committed", 2), ("read_uncommitted", 3)])
-def test_aborted_input_says_nothing_once_it_is_skipped_and_the_rest_is_committed(kafka, level, count):
-    kafka.inject_mishap("aborted-input")
-    fill(kafka, values="ab")
-    with member(kafka, isolation_level=level) as consumer:
-        read(consumer, count)
-        assert kafka.mishap_state().dismissal is None
-        consumer.commit(asynchronous=False)
-        assert (kafka.mishap_state().dismissal is not None) == (level == "read_committed")
-
-
-@pytest.mark.parametrize(("seconds", "is_dismissed"), [(inf, True), (0, False)])
-def test_transactional_input_says_nothing_if_the_test_ends_with_reading_offsets(
-    kafka, monkeypatch, seconds, is_dismissed
-):
-    monkeypatch.setattr(transactional_input, "_CHECK_SECONDS", seconds)
-    kafka.inject_mishap("transactional-input nth=1")
-    send(kafka, "orders", "a")
-    with member(kafka) as consumer:
-        read(consumer, 1)
-        assert kafka.mishap_state().dismissal is None
-        consumer.get_watermark_offsets(TopicPartition("orders", 0), SECONDS)
-        assert (kafka.mishap_state().dismissal is not None) == is_dismissed
 
 
 def test_an_outage_has_only_delayed_the_records_that_a_new_transaction_repeats(kafka):

@@ -6,12 +6,16 @@ from typing import NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
-from pykbroker.shake.mishaps import NAMES, OFF_BY_DEFAULT
-from pykbroker.shake.mishaps.feeders import Doubt
+from pykbroker.project.service import Service, matches
+from pykbroker.shake.inference import Feeder, feeder_of
+from pykbroker.shake.mishaps import NAMES, is_on_by_default
 from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec
 from pykbroker.shake.mishaps.text import check_selection, kind_of, parse_exception
-from pykbroker.shake.observation.history import note_use
+from pykbroker.shake.mishaps.writes import WriteMishap
+from pykbroker.shake.observation.history import History, note_use
 from pykbroker.shake.observation.recorder import Recorder
+from pykbroker.shake.service import kit_of as kit_of
+from pykbroker.shake.service import service_of
 from pykbroker.text.words import listed
 
 NO_CLIENT = "it uses no client"
@@ -24,7 +28,8 @@ class MishapPlan(NamedTuple):
 
     `not_shaken` says why no mishap can be tried. `left_out` says why single ones are missing.
     `accepts_redelivery`: the test leaves out evict-before-commit, and so accepts the duplicates of evict-after-commit.
-    `doubts` has the entries of `mishaps` that may hit the test's own producer.
+    `doubts` has the entries of `mishaps` that may hit the test's own producer. `service` is declared or inferred.
+    `used_names` are its names and globs that the run has used.
     """
 
     mishaps: list[str]
@@ -32,40 +37,39 @@ class MishapPlan(NamedTuple):
     numbered: list[str]
     left_out: list[str]
     accepts_redelivery: bool = False
-    doubts: dict[str, Doubt] | None = None
-
-
-def kit_of(cluster: Cluster) -> LocalCluster:
-    """Raises ValueError unless all brokers run in this process."""
-    if not isinstance(cluster, LocalCluster):
-        raise ValueError("mishaps need all brokers in one process: use `pykbroker run` or KafkaBroker")
-    return cluster
+    doubts: dict[str, Feeder] | None = None
+    service: Service | None = None
+    used_names: Sequence[str] = ()
 
 
 @operation(deprecated=True)
 async def plan_mishaps(
-    cluster: Cluster, leave_out: list[str] | None = None, also: list[str] | None = None
+    cluster: Cluster, leave_out: list[str] | None = None, also: list[str] | None = None, only: list[str] | None = None
 ) -> MishapPlan:
     """Returns the mishaps that Kafka may cause at the requests since watch_for_mishaps().
 
     An entry of `leave_out` is a name, optionally with `topic=` or `group=`. `also` names mishaps that are off by
-    default, or that `left_out` would list. "all" adds those that are off by default.
+    default, or that `left_out` would list. "all" adds those that are off by default. `only` leaves out all other
+    mishaps than those that it names.
     """
-    check_selection(leave_out, also)
+    check_selection(leave_out, also, only)
     kit = kit_of(cluster)
     if Recorder not in kit.parts:
         raise ValueError("no run was recorded: call watch_for_mishaps() before the clients start")
-    plan = MishapPlan([], _obstacle(kit), [], [])
+    history, service = kit.part(Recorder).history, service_of(kit)
+    plan = MishapPlan([], _obstacle(kit), [], [], service=service, used_names=_used_names(service, history))
     if plan.not_shaken:
         return plan
-    exceptions, also, has_any = [parse_exception(entry) for entry in leave_out or ()], also or [], False
+    exceptions, also, has_any = [parse_exception(entry) for entry in leave_out or ()], also or [], bool(only)
     objections: dict[str, list[str]] = {}
-    doubts: dict[str, Doubt] = {}
+    obstacles: dict[str, list[str]] = {}
+    doubts: dict[str, Feeder] = {}
     for name in NAMES:
-        if name in OFF_BY_DEFAULT and name not in also and "all" not in also:
+        is_on = name in also or "all" in also or is_on_by_default(name, is_declared=not service.is_inferred)
+        if not (name in only if only else is_on):
             continue
         kind = kind_of(name)
-        for options in kind.plan(kit.part(Recorder).history):
+        for options in kind.plan(history):
             spec = Spec(name, **options)
             named, numbered = (kind.planned_spec(kit, spec, by_position=each) for each in (False, True))
             if named is None or numbered is None:
@@ -73,26 +77,41 @@ async def plan_mishaps(
             has_any = True
             if any(_covers(exception, spec) or _covers(exception, numbered) for exception in exceptions):
                 continue
+            if obstacle := kind.obstacle(history, spec):
+                note_use(obstacles.setdefault(obstacle, []), name)
+                continue
             if name not in also and (objection := kind.objection(kit, spec)):
                 note_use(objections.setdefault(objection, []), name)
                 continue
             plan.mishaps.append(named.text)
             plan.numbered.append(numbered.text)
-            if doubt := kind.doubt(kit.part(Recorder).history, spec):
-                doubts[named.text] = Doubt(doubt.topic, is_likely=False) if name in also else doubt
-    plan = plan._replace(left_out=left_out_lines(objections), doubts=doubts)
+            if issubclass(kind, WriteMishap) and (feeder := feeder_of(history, options["topic"])):
+                doubts[named.text] = Feeder(feeder.topic, is_likely=False) if name in also else feeder
+    impossible = [_left_out(names, reason) for reason, names in obstacles.items()]
+    plan = plan._replace(left_out=left_out_lines(objections) + impossible, doubts=doubts)
     if plan.mishaps:
         return plan._replace(accepts_redelivery=any(each.name == "evict-before-commit" for each in exceptions))
+    if history.declared and not plan.used_names:
+        return plan._replace(not_shaken="it uses no group or topic of the declared service")
     return plan._replace(not_shaken=ALL_LEFT_OUT if has_any else "no mishap applies to its requests")
 
 
 def left_out_lines(names_by_objection: Mapping[str, Sequence[str]]) -> list[str]:
     return [
-        f"{listed(names)} were left out, because {objection}. To include one, add {_ALSO.format('NAME')}"
-        if names[1:]
-        else f"{names[0]} was left out, because {objection}. To include it, add {_ALSO.format(names[0])}"
+        f"{_left_out(names, objection)}. To include "
+        + (f"one, add {_ALSO.format('NAME')}" if names[1:] else f"it, add {_ALSO.format(names[0])}")
         for objection, names in names_by_objection.items()
     ]
+
+
+def _left_out(names: Sequence[str], reason: str) -> str:
+    return f"{listed(names)} {'were' if names[1:] else 'was'} left out, because {reason}"
+
+
+def _used_names(service: Service, history: History) -> list[str]:
+    groups = {*history.attendance, *history.topics_by_group}.union(*(each.groups for each in history.deliveries))
+    uses = ((service.groups, groups), ((*service.writes, *service.dead_letters), set(history.written)))
+    return [each for patterns, names in uses for each in patterns if any(matches(name, [each]) for name in names)]
 
 
 def _covers(exception: Spec, spec: Spec) -> bool:

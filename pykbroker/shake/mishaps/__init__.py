@@ -2,6 +2,7 @@
 
 A test first runs cleanly while its history is recorded. The history gives the mishaps to try, one in each further run.
 To add a mishap, write a subclass of Mishap that is named like its module, and add the mishap to NAMES.
+The docstrings of its module and its class appear in the manual.
 
 spec, text     a mishap with its options, and its text form
 mishap         the base class, a fault rule with a reason and a remedy
@@ -11,10 +12,12 @@ arrival_order  delivers the partitions of a topic in the order of their writes
 inputs         the base class of the mishaps that add to an input topic
 """
 
+# The first two find the most bugs.
 NAMES = (
+    "write-failed",
+    "evict-before-commit",
     "write-unconfirmed",
     "write-rejected",
-    "evict-before-commit",
     "aborted-input",
     "more-partitions",
     "rebalance-mid-input",
@@ -24,10 +27,15 @@ NAMES = (
     "coordinator-loading",
     "transaction-timeout",
     "evict-after-commit",
-    "write-failed",
+    "slow-first-join",
     "transactional-input",
     "tombstone",
     "undecodable-record",
 )
 # Many topics never have such records, so these are tried only on request.
 OFF_BY_DEFAULT = ("tombstone", "undecodable-record")
+
+
+def is_on_by_default(name: str, *, is_declared: bool) -> bool:
+    on_request = ("aborted-input", "transactional-input") if is_declared else ("slow-first-join",)
+    return name not in (*OFF_BY_DEFAULT, *on_request)

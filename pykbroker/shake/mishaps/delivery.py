@@ -17,7 +17,9 @@ from pykbroker.record.batch import iterate_batches, iterate_frames
 from pykbroker.record.builder import build_batch
 from pykbroker.record.legacy import codec_at, is_message_set
 from pykbroker.record.reader import iterate_records
-from pykbroker.shake.mishaps.mishap import Mishap
+from pykbroker.shake.inference import is_consumer_of, roles_of
+from pykbroker.shake.mishaps.mishap import Mishap, are_consumers_declared
+from pykbroker.shake.mishaps.spec import Spec
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import fetched
 
@@ -35,8 +37,19 @@ class DeliveryMishap(Mishap):
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
-        topics = [topic for topic in history.inputs if history.delivered_offsets(topic) > 1]
+        topics = [topic for topic in roles_of(history).inputs if history.delivered_offsets(topic) > 1]
         yield from ({"topic": topic} for topic in topics)
+
+    @classmethod
+    def obstacle(cls, history: History, spec: Spec) -> str | None:
+        if spec.topic in roles_of(history).inputs and are_consumers_declared(history, spec.topic) == {False}:
+            return f"the consumers of {spec.topic} could not be told apart. Give each of them its own client.id"
+        return None
+
+    def is_consumer(self, exchange: LoggedExchange, partition: TopicPartition) -> bool:
+        """Returns whether records may be held back from the consumer with this Fetch request."""
+        service, groups = self.history.declared, self.recorder.groups_of(exchange, partition)
+        return service is None or is_consumer_of(service, self.history, partition.topic, groups)
 
     @property
     def is_over(self) -> bool:
@@ -82,7 +95,7 @@ class DeliveryMishap(Mishap):
         mine = [
             (partition, offset, row, bytes(row.records))
             for partition, offset, row in rows
-            if self.is_topic(partition.topic)
+            if self.is_consumer(exchange, partition) and self.is_topic(partition.topic)
         ]
         while mine and not self.is_over:
             for partition, offset, row, records in mine:

@@ -19,9 +19,6 @@ class DeliveryPause(DeliveryMishap):
     def is_over(self) -> bool:
         return MACHINE.monotonic() >= self._ends
 
-    def has_only_delayed(self, damage: list[str]) -> bool:
-        return sum(delivery.partition.topic == self.topic for delivery in self.history.deliveries) > 1
-
     def allowed(self, partition: TopicPartition, offset: int, records: bytes) -> bytes:
         if self._ends != inf:
             return b""

@@ -25,6 +25,8 @@ REDELIVERY_SECONDS = 1.0  # the time for a member that has rejoined to fetch fro
 
 
 class EvictBeforeCommit(Mishap, Fail):
+    """franz-go gets the commit's response 3.2 s late, because only a heartbeat makes it read the records again."""
+
     KEYS: ClassVar[tuple[int, ...]] = COMMITS
     OPTIONS: ClassVar[tuple[str, ...]] = ("group", "nth")
     SECONDS = 3.0  # the usual time until the member's next heartbeat

@@ -24,7 +24,9 @@ from pykbroker.record.builder import RecordLike, SimpleRecord, build_batch
 from pykbroker.record.reader import iterate_records
 from pykbroker.replica.partition import Partition
 from pykbroker.services import Services
-from pykbroker.shake.mishaps.mishap import Mishap, committed_topics
+from pykbroker.shake.inference import is_only_checked, roles_of
+from pykbroker.shake.mishaps.mishap import Mishap, other_consumer
+from pykbroker.shake.mishaps.spec import Spec
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import batch_headers, produced
 
@@ -53,9 +55,13 @@ class InputMishap(Mishap):
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
-        for topic in history.inputs:
+        for topic in roles_of(history).inputs:
             if topic in history.written_by_test or (history.written[topic] and not is_only_checked(history, topic)):
                 yield {"topic": topic}
+
+    @classmethod
+    def obstacle(cls, history: History, spec: Spec) -> str | None:
+        return other_consumer(history, spec.topic)
 
     async def insert(self, partition: TopicPartition, first: SimpleRecord) -> str:
         """Writes something before the record `first`, and returns the sentence for the report. Raises KafkaError."""
@@ -107,11 +113,6 @@ class InputMishap(Mishap):
                 self.reach(None, await writing)
         except (KafkaError, trio.TooSlowError) as error:
             self._failure = f"the broker did not accept its write: {str(error) or 'it timed out'}"
-
-
-def is_only_checked(history: History, topic: str) -> bool:
-    """Returns whether the topic's consumer neither writes nor commits. It then probably belongs to the test."""
-    return topic not in history.written_by_test and not history.outputs and topic not in committed_topics(history)
 
 
 def _leader_of(kit: LocalCluster, partition: TopicPartition) -> tuple[int, Partition]:

@@ -9,7 +9,8 @@ from pykbroker.admin.faults.rules import Rule
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.topics import PartitionChoices
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.shake.mishaps.feeders import Doubt
+from pykbroker.shake.doubt import Doubt
+from pykbroker.shake.inference import is_consumer_of, is_output_of
 from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec, address_of, is_addressed, position_in
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import Recorder
@@ -40,10 +41,12 @@ class Mishap(Rule):
     def planned_spec(cls, kit: LocalCluster, spec: Spec, *, by_position: bool) -> Spec | None:
         """Returns `spec` with addresses that also fit the next run, or None if the mishap cannot happen there."""
         history = kit.part(Recorder).history
+        names = {option: name for option in NAME_OPTIONS if (name := getattr(spec, option)) is not None}
+        if not all(cls.may_strike(history, option, name) for option, name in names.items()):
+            return None
         addresses: dict[str, Any] = {
             option: address_of(name, cls.used_names(history, option), by_position=by_position)
-            for option in NAME_OPTIONS
-            if (name := getattr(spec, option)) is not None
+            for option, name in names.items()
         }
         return spec._replace(**addresses)
 
@@ -59,14 +62,27 @@ class Mishap(Rule):
         return None
 
     @classmethod
-    def doubt(cls, history: History, spec: Spec) -> Doubt | None:
-        """Returns a Doubt if the planned mishap may hit the test's own producer."""
+    def obstacle(cls, history: History, spec: Spec) -> str | None:
+        """Returns why the planned mishap cannot be tried, even on request."""
         return None
+
+    @classmethod
+    def may_strike(cls, history: History, option: str, name: str) -> bool:
+        """Returns false for a name outside the declared service. Subclasses decide about topics."""
+        if (service := history.declared) is None or option == "topic":
+            return True
+        if option == "group":
+            return service.has_group(name)
+        has_group = any(service.has_group(group) for each, group in history.transaction_groups if each == name)
+        return has_group or any(
+            is_output_of(service, topic) for each, topic in history.transaction_topics if each == name
+        )
 
     @classmethod
     def used_names(cls, history: History, option: str) -> list[str]:
         """Returns the names that a position such as `topic=#2` counts."""
-        return {"topic": history.topics, "group": history.groups, "transactional_id": history.transactional_ids}[option]
+        names = {"topic": history.topics, "group": history.groups, "transactional_id": history.transactional_ids}
+        return [name for name in names[option] if cls.may_strike(history, option, name)]
 
     def install(self, **arguments: Any) -> None:
         self.spec = Spec(**arguments)
@@ -84,7 +100,10 @@ class Mishap(Rule):
         return self._lifted.is_set()
 
     def is_addressed(self, option: str, name: str) -> bool:
-        return is_addressed(getattr(self.spec, option), name, self.used_names(self.history, option))
+        """A text that spells the name out also applies outside the declared service."""
+        address = getattr(self.spec, option)
+        is_allowed = address == name or self.may_strike(self.history, option, name)
+        return is_allowed and is_addressed(address, name, self.used_names(self.history, option))
 
     @property
     def is_name_unused(self) -> bool:
@@ -128,29 +147,26 @@ class Mishap(Rule):
         """Whether the mishap has failed a request that its client has not repeated successfully yet."""
         return False
 
-    def has_only_delayed(self, damage: list[str]) -> bool:
-        """Returns whether the clients outlasted the mishap, so that it made records late and did nothing else."""
-        return False
-
-    def excuse(self) -> str | None:
-        """Returns why a test that fails under this mishap only deserves a warning, or None."""
+    @property
+    def DOUBT(self) -> Doubt | None:  # noqa: N802
+        """A reason for which the test of a correct program may fail in this run."""
         return None
-
-    def dismissal(self) -> str | None:
-        """Returns why a test that fails without damage says nothing about the program, or None."""
-        return None
-
-    def has_reacted_correctly(self) -> bool:
-        """Returns whether the program did what it should, even if its test has failed."""
-        return False
 
     def findings(self) -> Iterator[str]:
         """Yields what only this mishap knows about the records."""
         return iter(())
 
 
-def committed_topics(history: History) -> set[str]:
-    return {partition.topic for commit in history.commits for partition in commit.offsets}
+def are_consumers_declared(history: History, topic: str | None) -> set[bool]:
+    """Returns for each consumer of the topic whether it is the declared service's. Undeclared, it returns nothing."""
+    if (service := history.declared) is None or topic is None:
+        return set()
+    deliveries = (each for each in history.deliveries if each.partition.topic == topic)
+    return {is_consumer_of(service, history, topic, each.groups) for each in deliveries}
+
+
+def other_consumer(history: History, topic: str | None) -> str | None:
+    return None if all(are_consumers_declared(history, topic)) else f"a consumer outside the service reads {topic}"
 
 
 def ordinal(number: int) -> str:

@@ -18,9 +18,11 @@ from pykbroker.metadata.topic_names import why_invalid
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.record.reader import iterate_records
+from pykbroker.shake.doubt import Doubt
+from pykbroker.shake.inference import is_fed_by_test, roles_of
 from pykbroker.shake.mishaps.arrival_order import ArrivalOrder, log_ends
 from pykbroker.shake.mishaps.delivery import DeliveryMishap
-from pykbroker.shake.mishaps.feeders import is_fed_by_test
+from pykbroker.shake.mishaps.mishap import other_consumer
 from pykbroker.shake.mishaps.spec import Spec, address_of, position_in
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import Recorder, topics_to_create
@@ -49,7 +51,9 @@ class MorePartitions(DeliveryMishap):
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
-        for topic in () if history.sets_partitions else history.topics:
+        roles = roles_of(history)
+        topics = [topic for topic in history.topics if topic in (*roles.inputs, *roles.outputs)]
+        for topic in () if history.sets_partitions else topics:
             if history.written[topic] + history.test_records[topic] < 2 or history.delivered_offsets(topic) < 2:
                 continue
             # The keys of the test's own records say nothing about the program, and neither does the order of its keys.
@@ -77,7 +81,7 @@ class MorePartitions(DeliveryMishap):
     def objection(cls, kit: LocalCluster, spec: Spec) -> str | None:
         if spec.topic in kit.part(PartitionChoices).named:
             return f"the test names a partition of {spec.topic}"
-        return super().objection(kit, spec)
+        return other_consumer(kit.part(Recorder).history, spec.topic) or super().objection(kit, spec)
 
     def install(self, **arguments: Any) -> None:
         super().install(**arguments)
@@ -95,6 +99,9 @@ class MorePartitions(DeliveryMishap):
     @property
     def is_over(self) -> bool:
         return MACHINE.monotonic() >= self._ends
+
+    def is_consumer(self, exchange: LoggedExchange, partition: TopicPartition) -> bool:
+        return True  # The user has requested the mishap if it affects other consumers, which then show a wrong key.
 
     def is_topic(self, name: str) -> bool:
         return name == self.topic and not self._keeps_order
@@ -199,10 +206,13 @@ class MorePartitions(DeliveryMishap):
         }
         return sorted(delivered - committed) if committed else []
 
-    def excuse(self) -> str | None:
-        if self._keeps_order and not self._uncommitted():
-            return f"The test may rely on the offsets or the order that {self.topic} has with one partition."
-        return None
+    @property
+    def DOUBT(self) -> Doubt | None:  # noqa: N802
+        is_partly_read = self.topic not in self.history.subscribed and any(
+            all(each.partition != write.partition for each in self.history.deliveries)
+            for write in self.history.accepted_writes(self.topic or "")
+        )
+        return Doubt.CHANGED_OFFSETS if is_partly_read or (self._keeps_order and not self._uncommitted()) else None
 
     def findings(self) -> Iterator[str]:
         writes = self.history.accepted_writes(self.topic or "")

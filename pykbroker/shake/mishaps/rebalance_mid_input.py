@@ -5,6 +5,7 @@ from typing import Any
 
 import trio
 
+from pykbroker.admin.local.node import Node
 from pykbroker.admin.timing.eviction import remove_members
 from pykbroker.ids import TopicPartition
 from pykbroker.shake.mishaps.delivery import DeliveryMishap
@@ -37,11 +38,18 @@ class RebalanceMidInput(DeliveryMishap):
     def allowed(self, partition: TopicPartition, offset: int, records: bytes) -> bytes:
         if self._has_begun:
             return b""
-        if not any(owners(self.kit, partition)):
+        if not self._members(partition):
             return records
         self._has_begun = True
         self.kit.nursery.start_soon(self._rebalance, partition, name=self.description)
         return self.first_part(records, offset)
+
+    def _members(self, partition: TopicPartition) -> list[tuple[Node, str, str]]:
+        return [
+            (node, group, member)
+            for node, group, member in owners(self.kit, partition)
+            if self.is_addressed("group", group)
+        ]
 
     async def _rebalance(self, partition: TopicPartition) -> None:
         def is_assigned_again() -> bool | None:
@@ -50,7 +58,7 @@ class RebalanceMidInput(DeliveryMishap):
         await trio.sleep(min(WORK_SECONDS, self.seconds))
         if self.is_lifted:
             return
-        for node, group, member_id in list(owners(self.kit, partition)):
+        for node, group, member_id in self._members(partition):
             self.evicted_groups.append(group)
             await remove_members(node.broker, group, [member_id])
         if self.evicted_groups:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 NAME_OPTIONS = ("topic", "group", "transactional_id")
 _PLAIN = re.compile(r"[\w.:@/+-]{1,60}", re.ASCII)
 # Four digits in a row, or six hexadecimal characters with a digit among them: a UUID, a timestamp or a process id.
-_RANDOM = re.compile(r"\d{4}|(?=[0-9a-f]{0,5}\d)[0-9a-f]{6}", re.IGNORECASE)
+RANDOM = re.compile(r"\d{4}|(?=[0-9a-f]{0,5}\d)[0-9a-f]{6}", re.IGNORECASE)
 
 
 class Spec(NamedTuple):
@@ -54,6 +54,6 @@ def is_addressed(address: str | None, name: str, used: Sequence[str]) -> bool:
 
 def address_of(name: str, used: Sequence[str], *, by_position: bool) -> str:
     """Returns the name, or its position if it looks random or would need quotes."""
-    if by_position or _RANDOM.search(name) or not _PLAIN.fullmatch(name):
+    if by_position or RANDOM.search(name) or not _PLAIN.fullmatch(name):
         return f"#{used.index(name) + 1}"
     return name

@@ -23,11 +23,14 @@ def check_names(names: Iterable[str]) -> None:
             raise ValueError(f"there is no mishap {name!r}: {advice}")
 
 
-def check_selection(leave_out: Iterable[str] | None, also: Iterable[str] | None = None) -> None:
-    """Raises ValueError for an invalid entry of the mishaps to leave out, or of those to add."""
+def check_selection(
+    leave_out: Iterable[str] | None, also: Iterable[str] | None = None, only: Iterable[str] | None = None
+) -> None:
+    """Raises ValueError for an invalid entry of the mishaps to leave out, to add, or to try alone."""
     for entry in leave_out or ():
         parse_exception(entry)
     check_names(name for name in also or () if name != "all")
+    check_names(only or ())
 
 
 def read_left_out(values: Iterable[str]) -> list[str]:
@@ -39,6 +42,12 @@ def read_left_out(values: Iterable[str]) -> list[str]:
 def read_added(values: Iterable[str]) -> list[str]:
     """Returns the names in the values of --shake-also. Raises ValueError."""
     check_selection(None, names := split_entries(values))
+    return names
+
+
+def read_only(values: Iterable[str]) -> list[str]:
+    """Returns the names in the values of --shake-only. Raises ValueError."""
+    check_names(names := split_entries(values))
     return names
 
 

@@ -9,14 +9,12 @@ from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.capture.entries import first_error
 from pykbroker.ids import TopicPartition
-from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.protocol.apis import ApiKey
-from pykbroker.shake.mishaps.inputs import InputMishap, is_only_checked, write_transaction
+from pykbroker.shake.doubt import Doubt
+from pykbroker.shake.inference import is_only_checked, roles_of
+from pykbroker.shake.mishaps.inputs import InputMishap, write_transaction
 from pykbroker.shake.mishaps.mishap import ordinal
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import batch_headers, produced
-
-_CHECK_SECONDS = 1.0  # A test that ends this soon after it has read an offset has not waited for a record there.
 
 
 class TransactionalInput(InputMishap):
@@ -25,7 +23,6 @@ class TransactionalInput(InputMishap):
     The plan chooses the last record, so that all records keep the offsets that a test may assert.
     """
 
-    KEYS = (ApiKey.PRODUCE, ApiKey.LIST_OFFSETS)
     OPTIONS = ("topic", "nth")
     WHY = (
         "Each transaction ends with a marker, which takes an offset. Most clients hide it from the application, but "
@@ -42,7 +39,7 @@ class TransactionalInput(InputMishap):
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
-        for topic in history.inputs:
+        for topic in roles_of(history).inputs:
             headers = (header for write in history.accepted_writes(topic) for header in batch_headers(write.data))
             records = history.test_records[topic] + history.written[topic]
             if records and not any(header.is_transactional for header in headers):
@@ -56,17 +53,8 @@ class TransactionalInput(InputMishap):
         super().install(**arguments)
         self._unmarked: list[TopicPartition] = []
         self._lock = trio.Lock()  # A second transaction with the same id would fence the first.
-        self._offset_reads: list[tuple[int, float]] = []  # the tick and time of each ListOffsets for the topic
-
-    def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
-        if exchange.key == ApiKey.LIST_OFFSETS:
-            return any(topic.name == self._topic for topic in request.topics)
-        return super().is_target(exchange, request)
 
     async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
-        if exchange.key == ApiKey.LIST_OFFSETS:
-            self._offset_reads.append((self.history.tick, MACHINE.monotonic()))
-            return await serve(request)
         response = await serve(request)
         if response is None or not first_error(response):
             for (topic, number), batch in produced(exchange, request):
@@ -91,15 +79,6 @@ class TransactionalInput(InputMishap):
         place = f"the {ordinal(self.spec.nth)} record of" if self.spec.nth else "each write to"
         return f'A commit marker followed {place} "{self._topic}", as if the topic were written in transactions.'
 
-    def excuse(self) -> str | None:
-        if self._topic is not None and is_only_checked(self.history, self._topic):
-            return f"The consumer of {self._topic} neither writes nor commits, so it may belong to the test."
-        return None
-
-    def dismissal(self) -> str | None:
-        ticks = [each.tick for each in self.history.deliveries if each.partition.topic == self._topic]
-        read_at = next((time for tick, time in self._offset_reads if ticks and tick >= ticks[-1]), None)
-        ended_at = self.recorder.ended_at or MACHINE.monotonic()
-        if self.excuse() and read_at is not None and ended_at - read_at < _CHECK_SECONDS:
-            return "the test ended just after the end offset was read, so it probably asserts offsets"
-        return None
+    @property
+    def DOUBT(self) -> Doubt | None:  # noqa: N802
+        return Doubt.OWN_CLIENT if self._topic and is_only_checked(self.history, self._topic) else None

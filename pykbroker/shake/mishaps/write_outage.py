@@ -8,7 +8,6 @@ from pykbroker.admin.faults.rules import Serve
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.shake.mishaps.writes import WriteMishap, confirmed_topics, rejection_for
 from pykbroker.shake.observation.history import History
-from pykbroker.shake.observation.recorder import batch_headers
 from pykbroker.text import words
 
 
@@ -21,11 +20,6 @@ class WriteOutage(WriteMishap):
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
         return ({"topic": topic} for topic in confirmed_topics(history))
-
-    def has_only_delayed(self, damage: list[str]) -> bool:
-        # A new transaction repeats the records in other batches. `damage` names the records that it has not repeated.
-        headers = (header for write in self.history.writes if write.error for header in batch_headers(write.data))
-        return not damage and (not self.awaits_retry or {header.is_transactional for header in headers} == {True})
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         return self.due_topic(exchange, request) is not None or self.has_topic(exchange, request)

@@ -9,19 +9,13 @@ from pykbroker.shake.mishaps.writes import ACKS_ALL, WriteMishap, rejection_for
 
 
 class WriteRejected(WriteMishap):
+    """The error is `NOT_ENOUGH_REPLICAS`, or `NOT_LEADER_OR_FOLLOWER` with `acks=1`."""
+
     OPTIONS = ("topic", "nth", "seconds")
     # After an immediate error the client holds its later records back. The delay lets the next request leave first.
     SECONDS = 0.2
     WHY = "Kafka does this when a follower briefly drops out of sync."
     REMEDY = "Let the producer retry, and enable idempotence so that its retries keep the order."
-    _held_tick = 0
-
-    def has_only_delayed(self, damage: list[str]) -> bool:
-        """Returns whether the producer itself has repeated the rejected batches before any other write succeeded."""
-        writes = [write for write in self.history.writes if write.tick > self._held_tick]
-        rejected = {write.batch for write in writes if write.error}
-        accepted = [write.batch for write in writes if not write.error]
-        return not damage and set(accepted[: len(rejected)]) == rejected
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         return self.due_topic(exchange, request) is not None or self.has_topic(exchange, request)
@@ -29,7 +23,6 @@ class WriteRejected(WriteMishap):
     async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
         if self.topic is None:
             self.topic = self.due_topic(exchange, request)
-            self._held_tick = self.history.tick
             await self.pause(exchange)
         elif not self.skips_rejected(exchange, request):
             return await self.accept(exchange, request, serve)

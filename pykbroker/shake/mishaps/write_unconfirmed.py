@@ -14,16 +14,13 @@ from pykbroker.shake.observation.recorder import topic_name
 
 
 class WriteUnconfirmed(WriteMishap):
+    """The error is `REQUEST_TIMED_OUT`, or `KAFKA_STORAGE_ERROR` with `acks=1`."""
+
     WHY = "Kafka does this when followers are slow. A lost response has the same effect."
     REMEDY = (
         "Enable idempotence in the producer and leave retries to it, or let the consumers and the test accept "
         "duplicates."
     )
-    _is_storage_error = False
-
-    def has_reacted_correctly(self) -> bool:
-        """Sarama does not retry KAFKA_STORAGE_ERROR, so its programs can only stop, as under write-failed."""
-        return self._is_storage_error and self.awaits_retry and self.has_kept_input()
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         return self.due_topic(exchange, request) is not None
@@ -35,7 +32,7 @@ class WriteUnconfirmed(WriteMishap):
             return response  # The mishap has happened meanwhile, or it waits for a write that is stored.
         self.topic, code = topic, ErrorCode.REQUEST_TIMED_OUT
         if request.acks != ACKS_ALL:  # The leader does not wait for followers, so it cannot time out.
-            code, self._is_storage_error = ErrorCode.KAFKA_STORAGE_ERROR, True
+            code = ErrorCode.KAFKA_STORAGE_ERROR
             self.why = "With acks=1, Kafka does this when a disk fails. A lost response has the same effect."
         exchange.rows("Response").put_error(response, Place(topic), KafkaError(code, MESSAGE), ANYWHERE)
         record = f'{ordinal(self.spec.nth or 1)} record for "{topic}"'

@@ -11,8 +11,8 @@ from pykbroker.ids import TopicPartition
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.shake.mishaps import feeders
-from pykbroker.shake.mishaps.mishap import Mishap, committed_topics
+from pykbroker.shake.inference import feeds_a_service, is_output_of, roles_of
+from pykbroker.shake.mishaps.mishap import Mishap
 from pykbroker.shake.mishaps.spec import Spec
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import Recorder, batch_headers, produced
@@ -24,7 +24,7 @@ _MAX_BACKOFF_SECONDS = 5.0
 def confirmed_topics(history: History) -> list[str]:
     """Returns the topics that clients have written with acks, outputs first. With acks=0, a failure goes unnoticed."""
     confirmed = {write.partition.topic for write in history.writes if write.acks and write.error is None}
-    outputs = history.outputs
+    outputs = roles_of(history).outputs
     return sorted((topic for topic in history.topics if topic in confirmed), key=lambda topic: topic not in outputs)
 
 
@@ -33,6 +33,7 @@ class WriteMishap(Mishap, Fail):
 
     KEYS = (ApiKey.PRODUCE,)
     OPTIONS: ClassVar[tuple[str, ...]] = ("topic", "nth")
+    FAILS_WITHOUT_ACKS: ClassVar[bool] = False
     MISSED = "no producer with acks=1 or acks=all wrote that record"
 
     @classmethod
@@ -45,23 +46,13 @@ class WriteMishap(Mishap, Fail):
 
     @classmethod
     def objection(cls, kit: LocalCluster, spec: Spec) -> str | None:
-        if spec.topic is not None and feeders.feeds_a_service(kit.part(Recorder).history, spec.topic):
-            return feeders.objection_to(spec.topic)
+        if spec.topic is not None and feeds_a_service(kit.part(Recorder).history, spec.topic):
+            return f"the producer of {spec.topic} seems to belong to the test"
         return None
 
     @classmethod
-    def doubt(cls, history: History, spec: Spec) -> feeders.Doubt | None:
-        return None if spec.topic is None else feeders.doubt_about(history, spec.topic)
-
-    def findings(self) -> Iterator[str]:
-        writes = [write for write in self.history.writes if write.partition.topic == self.topic]
-        if writes and writes[-1].error and not self.history.outputs:
-            yield feeders.PRODUCER_STOPPED
-
-    def excuse(self) -> str | None:
-        if self.topic is not None and feeders.is_fed_by_test(self.history, self.topic):
-            return f"The producer of {self.topic} seems to belong to the test, and not to the program."
-        return None
+    def may_strike(cls, history: History, option: str, name: str) -> bool:
+        return history.declared is None or is_output_of(history.declared, name)
 
     def install(self, **arguments: Any) -> None:
         super().install(**arguments)
@@ -71,7 +62,7 @@ class WriteMishap(Mishap, Fail):
 
     def due_topic(self, exchange: LoggedExchange, request: Any) -> str | None:
         """Returns the topic at which the mishap begins with this request."""
-        if self.topic is not None or not request.acks:
+        if self.topic is not None or not (request.acks or (self.FAILS_WITHOUT_ACKS and self.history.declared)):
             return None
         counts = self.history.written.copy()
         for partition, data in produced(exchange, request):
@@ -114,38 +105,12 @@ class WriteMishap(Mishap, Fail):
                 if partition.topic == self.topic and header.has_producer_id:
                     yield (partition, header.producer_id, header.producer_epoch), header.base_sequence
 
-    def has_kept_input(self) -> bool:
-        """Returns whether the input of the failed write was read again, or left uncommitted."""
-        ends, history = self.input_ends(), self.history
-        if not ends:
-            return False
-        later = (delivery for delivery in history.deliveries if delivery.tick > self.reached_tick)
-        if any(delivery.start < ends.get(delivery.partition, 0) for delivery in later):
-            return True
-        # The broker does not know which record the write belonged to, so a partial commit may be right.
-        commits = [commit for commit in history.commits if commit.error is None and not commit.is_transactional]
-        return not all(
-            any(commit.offsets.get(partition, -1) >= end for commit in commits) for partition, end in ends.items()
-        )
-
-    def input_ends(self) -> dict[TopicPartition, int]:
-        """Returns the offsets up to which the groups had received input before the failure."""
-        inputs = self.history.subscribed.intersection(self.history.inputs) | committed_topics(self.history)
-        outputs = self.history.outputs
-        return {
-            delivery.partition: delivery.end
-            for delivery in self.history.deliveries
-            if delivery.tick <= self.reached_tick
-            and delivery.partition.topic in inputs
-            and delivery.partition.topic not in outputs
-        }
-
     @property
     def awaits_retry(self) -> bool:
         failed = set()
         for write in self.history.writes:
             if write.partition.topic == self.topic:
-                if write.error:
+                if write.error and write.acks:
                     failed.add(write.batch)
                 else:
                     failed.discard(write.batch)

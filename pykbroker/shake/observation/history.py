@@ -1,10 +1,11 @@
 """The writes, deliveries and commits of one run's clients. Each `tick` orders the events of all lists."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
+from pykbroker.project.service import Service
 from pykbroker.record.batch import HEADER_SIZE
 
 _CLOSE_SECONDS = 0.25
@@ -33,7 +34,10 @@ class Write(NamedTuple):
 
 
 class Delivery(NamedTuple):
-    """The offsets from `start` to before `end` that one Fetch response has carried."""
+    """The offsets from `start` to before `end` that one Fetch response has carried.
+
+    `groups` are those that the consumer may belong to.
+    """
 
     tick: int
     partition: TopicPartition
@@ -41,6 +45,7 @@ class Delivery(NamedTuple):
     start: int
     end: int
     is_read_committed: bool
+    groups: frozenset[str] = frozenset()
 
 
 class Commit(NamedTuple):
@@ -86,6 +91,7 @@ class Attendance:
     heartbeat_failed_at: float | None = None  # likewise, for a heartbeat
     join_began_at: float = 0.0  # the last JoinGroup, which takes 3 s for clients that get Kafka's initial delay
     join_ended_at: float = 0.0  # inf until the response
+    longest_join: float = 0.0  # in seconds
     committed_at: float | None = None  # the last commit, if it covered several records and no wait has followed it
 
     @property
@@ -129,6 +135,10 @@ class History:
     offsets_read: set[str] = field(default_factory=set)  # the topics of kafka.committed()
     subscribed: set[str] = field(default_factory=set)  # the topics that a group member had when they were delivered
     transaction_timeouts_ms: dict[str, int] = field(default_factory=dict)
+    # The groups and the topics of the transactions, each after its transactional id.
+    transaction_groups: set[tuple[str, str]] = field(default_factory=set)
+    transaction_topics: set[tuple[str, str]] = field(default_factory=set)
+    declared: Service | None = None
     has_client: bool = False
     sets_partitions: bool = False  # the test has set num.partitions
     is_complete: bool = True  # false if there were too many records to keep
@@ -144,10 +154,14 @@ class History:
     def accepted_commits(self, group: str) -> list[Commit]:
         return [commit for commit in self.commits if commit.group == group and commit.error is None]
 
-    def is_at_close(self, commit: Commit) -> bool:
-        """Returns whether the commit may be the one that close() sends."""
-        left_at = self.attendance.get(commit.group, Attendance()).left_at
-        return not commit.is_by_member or (left_at is not None and left_at - commit.time < _CLOSE_SECONDS)
+    def commits_of(self, topic: str) -> list[Commit]:
+        return [commit for commit in self.commits if any(partition.topic == topic for partition in commit.offsets)]
+
+    def producers(self, topic: str) -> set[int]:
+        return {write.connection for write in self.writes if write.partition.topic == topic}
+
+    def consumers(self, topic: str) -> set[int]:
+        return {delivery.connection for delivery in self.deliveries if delivery.partition.topic == topic}
 
     def delivered_offsets(self, topic: str) -> int:
         """Returns how many offsets of the topic were delivered, counting each once."""
@@ -159,25 +173,14 @@ class History:
         return sum(end - start for start, end in ranges.values())
 
     @property
-    def outputs(self) -> list[str]:
-        """The topics that clients began to write only after a record had been delivered."""
-        first_writes: dict[str, int] = {}
-        for write in self.writes:
-            first_writes.setdefault(write.partition.topic, write.tick)
-        began = self.deliveries[0].tick if self.deliveries else self.tick
-        delivered_before = {
-            delivery.partition.topic
-            for delivery in self.deliveries
-            if delivery.tick < first_writes.get(delivery.partition.topic, 0)
-        }
-        return [topic for topic, tick in first_writes.items() if tick > began and topic not in delivered_before]
-
-    @property
-    def inputs(self) -> list[str]:
-        """The delivered topics that are not outputs. A consumer of an output usually belongs to the test."""
-        outputs = self.outputs
-        delivered = dict.fromkeys(delivery.partition.topic for delivery in self.deliveries)
-        return [topic for topic in self.topics if topic in delivered and topic not in outputs]
+    def topics_by_group(self) -> dict[str, set[str]]:
+        """The topics that each group has fetched as a member, or has committed."""
+        topics: dict[str, set[str]] = defaultdict(set)
+        for start in self.starts:
+            topics[start.group].add(start.partition.topic)
+        for commit in (*self.commits, *self.moves):
+            topics[commit.group].update(partition.topic for partition in commit.offsets)
+        return dict(topics)
 
 
 def note_use(used: list[str], name: str) -> None:

@@ -1,5 +1,6 @@
 """Follows the consumers of each group as they join, learn of their removal, and leave."""
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import partial
 from math import inf
@@ -13,6 +14,7 @@ from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.shake.observation.history import Attendance, History, Start
+from pykbroker.shake.observation.readers import Readers
 
 _WITH_EPOCH = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
 _OF_MEMBERS = (ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.LEAVE_GROUP, *_WITH_EPOCH)
@@ -27,6 +29,7 @@ class Membership:
     def __init__(self, history: History, progress: Sequence[float]) -> None:
         self._history, self._progress = history, progress
         self.told_offsets: set[tuple[str, TopicPartition, int]] = set()  # by OffsetFetch responses, with the group
+        self.readers: dict[str | None, Readers] = defaultdict(Readers)  # by client id
         self._sessions: dict[str, set[Session]] = {}
         # By client id and group: the partitions that the client has fetched since it last joined.
         self._started: dict[str | None, dict[str, set[TopicPartition]]] = {}
@@ -41,12 +44,15 @@ class Membership:
     def observe(self, exchange: LoggedExchange, request: Any) -> None:
         """Takes a request of one of the GROUP_KEYS, when it arrives and when it has ended."""
         if exchange.key == ApiKey.OFFSET_FETCH:
-            self.told_offsets.update(_told_offsets(exchange, request))
+            for name, partition, offset in _told_offsets(exchange, request):
+                self.told_offsets.add((name, partition, offset))
+                self.readers[exchange.client_id].starting[partition].add(name)
             return
         group, attendance = request.group_id, self._history.attendance
         if exchange.ended is not None:
             if exchange.key == ApiKey.JOIN_GROUP and group in attendance:
                 attendance[group].join_ended_at = exchange.ended
+                attendance[group].longest_join = max(attendance[group].longest_join, exchange.ended - exchange.began)
             if group in attendance and not _is_leave(exchange, request) and first_error(exchange.response) in _REMOVED:
                 each = attendance[group]
                 each.removed_at, each.learned_at = each.removed_at or exchange.ended, each.learned_at or exchange.ended

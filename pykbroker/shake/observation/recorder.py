@@ -17,6 +17,7 @@ from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_internal
 from pykbroker.network.file_region import read_region
 from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.project.service import Service
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.fast_fetch import BATCHES_FROM
 from pykbroker.protocol.message_classes import error_of
@@ -40,10 +41,19 @@ COMMITS = (ApiKey.OFFSET_COMMIT, ApiKey.TXN_OFFSET_COMMIT)
 MAX_BYTES, MAX_OFFSETS = 4 * 1024 * 1024, 100_000
 
 
+class Declaration:
+    """Outlasts the history of one run. `inferred` comes from the clean run."""
+
+    def __init__(self, _: object) -> None:
+        self.declared: Service | None = None
+        self.inferred: Service | None = None
+
+
 class Recorder(Part):
     def __init__(self, kit: LocalCluster) -> None:
         super().__init__(kit)
         self.history = History(sets_partitions="num.partitions" in kit.options.settings)
+        self.history.declared = kit.part(Declaration).declared
         self._brokers = {node.number: node.broker for node in kit.nodes.serving()}
         self._connections: dict[Session, int] = {}
         self._sessions: set[Session] = set()  # the open ones
@@ -144,6 +154,8 @@ class Recorder(Part):
 
     def _on_close(self, session: Session) -> None:
         self._sessions.discard(session)
+        for readers in self.membership.readers.values():
+            readers.groups.pop(session, None)
         if session in self._connections:
             self.closed_at[self._connections[session]] = MACHINE.monotonic()
 
@@ -156,10 +168,25 @@ class Recorder(Part):
             if topic.num_partitions == -1 and not topic.assignments:
                 note_use(self.history.auto_created, topic.name)
 
+    def on_find_coordinator_request(self, exchange: LoggedExchange, _: Any) -> None:
+        self.membership.readers[exchange.client_id].looked_up.update(
+            each.group for each in exchange.places if each.group
+        )
+
+    def groups_of(self, exchange: LoggedExchange, partition: TopicPartition) -> frozenset[str]:
+        """Returns the groups that the consumer with this Fetch request may belong to."""
+
+        def assigned() -> set[str]:
+            return {group for _, group, _ in owners(self.kit, partition, exchange.client_id)}
+
+        readers = self.membership.readers[exchange.client_id]
+        return readers.on_fetch(exchange.session, partition, assigned, set(self.history.attendance))
+
     def on_fetch_request(self, exchange: LoggedExchange, request: Any) -> None:
         for topic in request.topics:
             for row in topic.partitions:
                 partition = TopicPartition(topic_name(exchange, topic), row.partition)
+                self.groups_of(exchange, partition)  # A later consumer must find this one linked already.
                 if groups := self.membership.yet_to_start(exchange.client_id, partition):
                     for group in groups & {group for _, group, _ in owners(self.kit, partition)}:
                         self.membership.on_start(exchange.client_id, group, partition, row.fetch_offset)
@@ -167,8 +194,12 @@ class Recorder(Part):
     def on_produce_request(self, exchange: LoggedExchange, request: Any) -> None:
         for partition, _ in produced(exchange, request):
             note_use(self.history.topics, partition.topic)
+            if request.transactional_id:
+                self.history.transaction_topics.add((request.transactional_id, partition.topic))
 
     def on_commit_request(self, exchange: LoggedExchange, request: Any) -> None:
+        if exchange.key == ApiKey.TXN_OFFSET_COMMIT:
+            self.history.transaction_groups.add((request.transactional_id, request.group_id))
         if offsets := self.advances(exchange, request):
             note_use(self.history.groups, request.group_id)
             highest = self.highest_offsets[request.group_id]
@@ -259,10 +290,10 @@ class Recorder(Part):
                 history.subscribed.add(partition.topic)
             self._delivered[partition] = min(start, self._delivered.get(partition, start))
             is_read_committed = request.isolation_level == READ_COMMITTED
-            connection = self._connection(exchange)
+            connection, groups = self._connection(exchange), self.groups_of(exchange, partition)
             self.progress.append(MACHINE.monotonic())
             history.deliveries.append(
-                Delivery(history.next_tick(), partition, connection, start, end, is_read_committed)
+                Delivery(history.next_tick(), partition, connection, start, end, is_read_committed, groups)
             )
 
 
@@ -272,6 +303,7 @@ _ON_ARRIVAL: dict[int, Any] = {
     ApiKey.END_TXN: Recorder.on_end_txn_request,
     ApiKey.INIT_PRODUCER_ID: Recorder.on_init_producer_id_request,
     ApiKey.CREATE_TOPICS: Recorder.on_create_topics_request,
+    ApiKey.FIND_COORDINATOR: Recorder.on_find_coordinator_request,
     ApiKey.FETCH: Recorder.on_fetch_request,
     **dict.fromkeys(COMMITS, Recorder.on_commit_request),
 }
@@ -377,10 +409,10 @@ def _delivered_end(node: Node, partition: TopicPartition, start: int, records: b
     return ends[-1][1] if ends else None
 
 
-def owners(kit: LocalCluster, partition: TopicPartition) -> Iterator[tuple[Node, str, str]]:
+def owners(kit: LocalCluster, partition: TopicPartition, client: str | None = None) -> Iterator[tuple[Node, str, str]]:
     """Yields the coordinator, the group and the id of each member that the partition is assigned to."""
     for node in kit.nodes.serving():
         for view in coordinated_groups(node.broker, with_members=True):
             for member in view.describe().members:
-                if partition in member.partitions:
+                if partition in member.partitions and client in (None, member.client):
                     yield node, view.name, member.id

@@ -1,0 +1,29 @@
+"""Brings the user's declaration of the service under test to the broker."""
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.operation import operation
+from pykbroker.project.service import Service
+from pykbroker.shake.inference import infer_service
+from pykbroker.shake.observation.recorder import Declaration, Recorder
+
+
+def kit_of(cluster: Cluster) -> LocalCluster:
+    """Raises ValueError unless all brokers run in this process."""
+    if not isinstance(cluster, LocalCluster):
+        raise ValueError("mishaps need all brokers in one process: use `pykbroker run` or KafkaBroker")
+    return cluster
+
+
+@operation(public=False)
+async def declare_service(cluster: Cluster, service: Service | None) -> None:
+    """Limits the mishaps of this run and of later ones to the service. None withdraws the declaration."""
+    cluster.part(Declaration).declared = service
+    if Recorder in cluster.parts:
+        kit_of(cluster).part(Recorder).history.declared = service
+
+
+def service_of(cluster: Cluster) -> Service:
+    """Returns the declared service, or else the one that the clean run suggests."""
+    known = cluster.part(Declaration)
+    return known.declared or known.inferred or infer_service(kit_of(cluster).part(Recorder).history)

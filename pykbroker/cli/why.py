@@ -172,10 +172,12 @@ def _why(client: Client, place: str, options: Namespace) -> int:
         if similar := answer.get("similar"):  # brokers of earlier releases do not send this field
             advice = f"Did you mean {words.name(similar[0])}?"
         wrong.append(f"{unknown} {advice}")
-    nothing = f"Nothing wrong was found at {place}. `pykbroker why NAME` reports on a group, topic or client."
+    notes = answer.get("notes", ())
+    caveat = f" But see the {words.count(len(notes), 'note')} on standard error." if notes else ""
+    nothing = f"Nothing wrong was found at {place}.{caveat} `pykbroker why NAME` reports on a group, topic or client."
     print(as_json(answer) if options.json else "\n".join(map(one_line, [*wrong, *answer["about"]] or [nothing])))
     if not options.json:
-        for note in filter(None, [*answer.get("notes", ()), answer.get("partial")]):
+        for note in filter(None, [*notes, answer.get("partial")]):
             print(one_line(note), file=sys.stderr)
     return WRONG if wrong else WELL
 

@@ -67,5 +67,5 @@ def test_an_early_rebalance_gives_a_note_but_is_no_problem(monkeypatch, capsys):
         (note,) = eventually(lambda: api.get("why").get("notes"))
         assert note.startswith("Group g rebalanced again")
         assert "--kafka-timing" in note
-        assert why() == (0, healthy, f"{note}\n")
+        assert why() == (0, healthy.replace(". ", ". But see the 1 note on standard error. "), f"{note}\n")
         assert [bool(why(name)[2]) for name in ("g", "t", "other")] == [True, True, False]

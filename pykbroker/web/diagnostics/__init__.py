@@ -5,6 +5,7 @@ private_site  the routes of the private port
 routes        /api/events, its stream and /api/why
 cluster_state missing controllers and brokers, and partitions without a leader
 notes         remarks on healthy groups, which are not problems
+obstacles     the notes on injected faults and lagging groups
 status        describes a group, topic or client from the reports of all brokers
 tail          the requests of one broker, for one watcher
 """

@@ -19,6 +19,7 @@ from pykbroker.admin.operation import AsyncFunction, broker_call
 from pykbroker.supervisor.merging import EventFields, Merger
 from pykbroker.web.diagnostics.cluster_state import ClusterState, cluster_state
 from pykbroker.web.diagnostics.notes import early_rebalance_note, rebalanced_early, stray_partitions, unused_volume
+from pykbroker.web.diagnostics.obstacles import fault_notes, group_notes
 from pykbroker.web.diagnostics.status import status
 from pykbroker.web.diagnostics.tail import Tail
 from pykbroker.web.messages import STREAM, STREAM_COMMENT, HttpError, Request, Response, Route, json_response
@@ -127,17 +128,18 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
         if not event["ended"]
     ]
     events.sort(key=lambda event: _LEVELS.index(event["level"]))
+    obstacles = fault_notes(cluster) + ([] if absent else await group_notes(cluster, name))
     about: list[str] = []
     similar: list[str] = []
     if name is not None:
-        all_serve = not absent and "no_controller" not in state.problems
-        events, about, similar = await status(cluster, name, events, all_serve=all_serve)
+        may_be_well = not (absent or obstacles) and "no_controller" not in state.problems
+        events, about, similar = await status(cluster, name, events, may_be_well=may_be_well)
     reported = {event["rule"] for event in events}
     problems = [text for rule, text in state.problems.items() if rule not in reported]
     result = {"events": events, "about": about, "absent_brokers": absent, "similar": similar, "cluster": problems}
     # An absent broker would delay the response by another timeout.
     by_coordinator = {} if absent else await cluster.brokers.call_all(rebalanced_early, name)
-    notes = [unused_volume()]
+    notes = [*obstacles, unused_volume()]
     if early := [group for groups in by_coordinator.values() for group in groups]:
         notes.append(early_rebalance_note(early))
     if set(absent).isdisjoint(cluster.brokers.ids):

@@ -40,7 +40,7 @@ class _Uses(NamedTuple):
     connections: int
 
 
-async def status(cluster: Cluster, name: str, events: list[EventFields], *, all_serve: bool) -> Status:
+async def status(cluster: Cluster, name: str, events: list[EventFields], *, may_be_well: bool) -> Status:
     group = await describe_group(cluster, name)
     topics = await describe_topics(cluster, sorted({name, *(group.topics if group else ())}))
     reported = (await cluster.brokers.call_all(uses_of, name)).values()
@@ -56,7 +56,7 @@ async def status(cluster: Cluster, name: str, events: list[EventFields], *, all_
         or (event["client"] is None and event["group"] in uses.member_of)
     ]
     about = [
-        f"{kind} {words.name(name)}{' is well' if works and all_serve and not own else ''}: {', '.join(figures)}."
+        f"{kind} {words.name(name)}{' is well' if works and may_be_well and not own else ''}: {', '.join(figures)}."
         for kind, works, figures in _things(name, group, topics, uses)
     ]
     if about or not name:

@@ -33,7 +33,14 @@ class Health(StrEnum):
     UNKNOWN = "unknown"
 
 
-_BAD = frozenset((Health.FALLS_BEHIND, Health.STUCK, Health.PAST_END, Health.NO_TOPIC, Health.PILES_UP))
+# The states that the page shows in red, with their wording in `pykbroker why`.
+PROBLEMS = {
+    Health.FALLS_BEHIND: "reads more slowly than records arrive",
+    Health.STUCK: "has stopped committing",
+    Health.PAST_END: "has an offset past the end of a partition",
+    Health.NO_TOPIC: "subscribes to no existing topic",
+    Health.PILES_UP: "has no members while records arrive",
+}
 
 
 @dataclass(slots=True)
@@ -90,7 +97,7 @@ class Group:
 
     @property
     def is_troubled(self) -> bool:
-        return self.health in _BAD or bool(self.rules)
+        return self.health in PROBLEMS or bool(self.rules)
 
     def update(self, topics: Mapping[str, Topic], since: float, now: float) -> Steps:
         """Updates positions, lag, health and rates from the latest sample.

@@ -4,7 +4,7 @@ import trio
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
-from pykbroker.web.api.flow.group import HISTORY
+from pykbroker.web.api.flow.group import HISTORY, Health
 from pykbroker.web.api.flow.picture import Picture
 from pykbroker.web.api.flow.scan import Changes, changes
 from pykbroker.web.api.flow.steps import run
@@ -44,6 +44,10 @@ class Flow:
         if not self._has_answers:
             raise BrokerUnavailable("no broker is available at the moment")
         return self._picture
+
+    def sampled_health(self) -> dict[str, Health]:
+        """Returns each group's health if sampling is under way. Does not start it."""
+        return {name: group.health for name, group in self._picture.groups.items()}
 
     async def _run(self) -> None:
         sampled, before = self._next_sample, 0.0

@@ -1,0 +1,49 @@
+"""The notes of `pykbroker why` on injected faults and on groups that lag. Either may be intended."""
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.faults.registry import Faults
+from pykbroker.admin.groups import describe_groups
+from pykbroker.admin.report import shortened
+from pykbroker.admin.topics import describe_topics
+from pykbroker.pending import in_turns
+from pykbroker.state.lag import Lag
+from pykbroker.state.model import Group
+from pykbroker.text import words
+from pykbroker.web.api.flow.group import PROBLEMS, Health
+from pykbroker.web.api.flow.sampling import Flow
+
+
+def fault_notes(cluster: Cluster) -> list[str]:
+    """Lists all active faults, because a fault on one name also affects the clients and groups that use it."""
+    active = [fault.state for fault in cluster.part(Faults).unlifted() if fault.is_active]
+    return shortened(
+        [
+            f"The injected fault {fault.description} is on, and has fired {words.count(fault.fired, 'time')}. "
+            f"To end it, switch it off on the page, or call `lift` with id {fault.id}."
+            for fault in active
+        ]
+    )
+
+
+async def group_notes(cluster: Cluster, name: str | None) -> list[str]:
+    """Lists the groups that the page shows in red, and those with a lag and no members."""
+    groups = [
+        group
+        for group in (await describe_groups(cluster)).values()
+        if name in (None, group.name, *group.topics, *(member.client for member in group.members))
+    ]
+    health = cluster.part(Flow).sampled_health()
+    problems = [(group, problem) for group in groups if (problem := _problem(group, health.get(group.name)))]
+    topics = await describe_topics(cluster, sorted({topic for group, _ in problems for topic in group.topics}))
+    lags = await in_turns(Lag.of(group, topics) for group, _ in problems)
+    notes = [
+        (health.get(group.name) in PROBLEMS, lag.records or 0, f"Group {words.name(group.name)} {problem}: {lag}.")
+        for (group, problem), lag in zip(problems, lags, strict=True)
+    ]
+    return shortened([text for is_red, lag, text in sorted(notes, reverse=True) if is_red or lag])
+
+
+def _problem(group: Group, health: Health | None) -> str | None:
+    if health is None or health is Health.STOPPED:
+        return None if group.members else "has no members"
+    return PROBLEMS.get(health)

@@ -1,0 +1,30 @@
+"""`pykbroker why` has notes on injected faults and lagging groups, which leave its exit code alone."""
+
+from pykbroker.cli.main import main
+from tests.support import http_broker
+from tests.support.waiting import eventually
+
+
+def test_faults_and_lagging_groups_give_notes(capsys):
+    def why(*name):
+        capsys.readouterr()
+        assert main(["why", "--url", api.url, *name]) == 0
+        return capsys.readouterr()
+
+    def after_a_write():
+        api.call("produce", topic="orders", value="tea")
+        return why().err
+
+    with http_broker.served("--topic=orders", "--topic=other") as api:
+        assert main(["groups", "reset", "billing", "orders", "--to=start", "--yes", "-b", api.bootstrap]) == 0
+        api.call("faults/on", kind="fail", api="Produce", error="NOT_ENOUGH_REPLICAS")
+        assert "But see the 1 note" in why().out
+        assert "fail(Produce, NOT_ENOUGH_REPLICAS) is on" in why("orders").err
+        assert "is well" not in why("orders").out
+        api.call("faults/off")
+        assert not why().err
+
+        assert after_a_write() == "Group billing has no members: 1 behind.\n"
+        assert [bool(why(name).err) for name in ("billing", "orders", "other")] == [True, True, False]
+        api.get("flow")
+        eventually(after_a_write, lambda notes: "has no members while records arrive" in notes)

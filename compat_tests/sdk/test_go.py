@@ -51,7 +51,9 @@ def lifecycle(module: Project, package: Path) -> Project:
 
 @pytest.mark.program("gcc", "ps")  # the race detector needs a C compiler
 def test_the_tests_of_the_package_pass(project: Project, package: Path) -> None:
-    assert "--- PASS: TestOptions" in project.run("go", "test", "-race", "-v", cwd=package, GORACE="atexit_sleep_ms=0")
+    output = project.run("go", "test", "-race", "-v", cwd=package, GORACE="atexit_sleep_ms=0")
+    assert "--- PASS: TestOptions" in output
+    assert re.search(r"pykbroker notice: .*TestMisspelledTopic: records.*Did you mean 'orders'", output)
     assert len(project.started_pids()) == 1
     project.assert_nothing_is_left()
 

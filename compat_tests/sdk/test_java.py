@@ -147,7 +147,8 @@ def test_kits_work_without_spring_and_share_one_process(project: Project, junit:
     project.write("pykbroker.toml", '[settings]\n"message.max.bytes" = 50000')
     project.write("shop/pykbroker.toml", "[topics.declared]\npartitions = 6")
     output = project.run(*junit, *classes, JDK_JAVA_OPTIONS=parallel, PYKBROKER_HTTP_URL=" ")
-    assert count("SUCCESSFUL", output) == 16
+    assert count("SUCCESSFUL", output) == 17
+    assert re.search(r"pykbroker notice: .*misspellsATopic: records.*Did you mean 'orders'", output)
     assert output.count(f"pykbroker project: {project.folder / 'pykbroker.toml'}") == 1
     assert len(project.started_pids()) == 1
     project.assert_nothing_is_left()

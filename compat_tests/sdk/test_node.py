@@ -119,6 +119,7 @@ def test_own_tests_pass_and_leave_nothing(project: Project, package: Path) -> No
     output = project.run(*NODE_TEST, cwd=package, PYKBROKER_HTTP_URL=" ")
     assert re.search(r"pass [1-9]", output)
     assert output.count("pykbroker project: ") == 1
+    assert re.search(r"pykbroker notice: .*misspelled topic: records.*Did you mean 'orders'", output)
     project.assert_nothing_is_left()
 
 

@@ -24,6 +24,7 @@ schemas                      the operations that use the registry
 waits, fetches               waits for groups
 shaken_waits                 the hook through which shake/ lengthens the waits
 events, report               diagnoses, and the report of a failed test
+notices/                     the calls of a test that have checked nothing
 reachability                 which other nodes respond
 client_settings              settings for client libraries
 project/                     the topics, schemas and records that a cluster starts with

@@ -3,6 +3,7 @@
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.local_client import LocalClient
+from pykbroker.admin.notices.lookups import note_lookup
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.rpc.other_nodes import OtherNodes
 from pykbroker.coordinator.group.group_types import SHARE
@@ -27,6 +28,7 @@ async def committed(cluster: Cluster, group: str, topic: str) -> dict[int, int]:
         callback(topic)
     if (coordinator := await other_coordinator(cluster, group)) is not None:
         return await cluster.brokers.call_any(remote_commits, coordinator, group, topic)
+    note_lookup(cluster, "committed", group=group, topic=topic)
     described = await describe_group(cluster, group, share_offsets=False)
     return {} if described is None else dict(sorted(described.offsets.get(topic, {}).items()))
 

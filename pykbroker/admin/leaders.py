@@ -2,6 +2,7 @@
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.notices.lookups import note_lookup
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.settling import SETTLE_TIMEOUT, settle
 from pykbroker.controller.controller import Controller
@@ -67,6 +68,7 @@ async def move_leader(cluster: Cluster, topic: str, partition: int = 0, to: int 
 @operation
 async def coordinator(cluster: Cluster, group: str | None = None, *, transactional_id: str | None = None) -> int | None:
     """Returns the id of the broker that coordinates the group or the transactional id, or None if none does."""
+    note_lookup(cluster, "coordinator", group=group, transactional_id=transactional_id)
     return await leader(cluster, *await _state_partition(cluster, group, transactional_id))
 
 
@@ -81,6 +83,7 @@ async def move_coordinator(
     move.
     """
     cluster.controller_for("moving a coordinator")
+    note_lookup(cluster, "move_coordinator", group=group, transactional_id=transactional_id)
     return await move_leader(cluster, *await _state_partition(cluster, group, transactional_id), to)
 
 

@@ -8,6 +8,7 @@ from typing import Protocol
 
 from pykbroker.admin.local.options import Options
 from pykbroker.admin.report import report
+from pykbroker.testing import notices
 from pykbroker.testing.link import Face, method
 
 
@@ -39,6 +40,7 @@ def note_start(broker: Face) -> None:
     while frame is not None and frame.f_code.co_name != "<module>":
         frame = frame.f_back
     RUNNING[broker] = frame.f_globals.get("__file__") if frame else None
+    notices.on_start(broker)
     for watcher in WATCHERS:
         watcher.on_start(broker)
 
@@ -47,6 +49,7 @@ def note_close(broker: Face) -> None:
     if broker in RUNNING:
         RUNNING.pop(broker, None)
         keep_report(broker, sys.exception())
+        notices.on_close(broker)
         for watcher in WATCHERS:
             watcher.on_close(broker)
 
@@ -67,6 +70,7 @@ def report_of(broker: Face) -> str:
 def _forget_parent() -> None:
     RUNNING.clear()
     WATCHERS.clear()
+    notices.forget()
 
 
 if hasattr(os, "register_at_fork"):

@@ -3,10 +3,13 @@
 Each kit runs in its own thread, because each has its own clock.
 """
 
+import logging
 import math
 import re
 import secrets
+from collections import deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 import trio
@@ -15,6 +18,7 @@ from pykbroker import system
 from pykbroker.admin.client_settings import bootstrap_servers
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options, as_texts, as_topics, with_timing
+from pykbroker.admin.notices.operations import labelled, notices
 from pykbroker.admin.report import report
 from pykbroker.config.definitions import BROKER, Row
 from pykbroker.config.known_names import KAFKA_TIMING, KAFKA_VERSION
@@ -30,6 +34,8 @@ from pykbroker.web.messages import HttpError
 if TYPE_CHECKING:
     from pykbroker.project.model import Project
 
+LOG = logging.getLogger("pykbroker.testing")
+_MAX_NOTICES = 1000
 MAX_KITS, MAX_BROKERS = 1000, 9  # an idle kit takes a thread and about 250 kB
 _ALWAYS_ALLOWED_KITS = 32
 _DESCRIPTORS_PER_KIT = 16  # an idle kit has 10 open, and its clients need more
@@ -140,6 +146,7 @@ class KitHook:
         self.defaults = KitDefaults()
         self.projects: KitProjects | None = None  # without it, a caller cannot make the server read a file
         self.has_named_kits = False  # whether one has been created
+        self.notices: deque[str] = deque(maxlen=_MAX_NOTICES)  # of the kits that have ended
 
 
 class FreshKits:
@@ -211,8 +218,15 @@ class FreshKits:
 
     async def end(self, name: str) -> None:
         link = self._link(name)
-        del self._kits[name]
-        await self._close(link)
+        kit, _ = self._kits.pop(name)
+        try:
+            # RuntimeError means that the kit's thread has crashed, which closing the kit reports.
+            with trio.CancelScope(shield=True), suppress(RuntimeError):
+                for line in labelled(await self._call(link, Call(notices, {})), kit.test):
+                    self._hook.notices.append(line)
+                    LOG.warning("%s", line)
+        finally:
+            await self._close(link)
 
     async def close(self) -> None:
         for name in list(self._kits):

@@ -16,6 +16,10 @@ F = TypeVar("F", bound=AsyncFunction)
 _MAX_SECONDS = 2**31 // 1000  # a throttle time has 32 bits of milliseconds
 
 
+class RequestFault(Fault):
+    """A fault that has no effect unless a request matches it, so it gets a notice if it never fires."""
+
+
 def _rule_operation(function: F) -> F:
     """Publishes an operation whose signature lists each of the RuleOptions, because that is its HTTP interface."""
     signature, hints, defaults = inspect.signature(function), get_type_hints(RuleOptions), Match()
@@ -47,7 +51,8 @@ async def fail(
 ) -> FaultState:
     """Responds with the error. The request has no effect, unless `after` is true."""
     code, match = error_code(error), _match(api, options)
-    return await Fault(cluster, Fail, match.describe("fail", code.name), match, code=int(code), after=after).inject()
+    description = match.describe("fail", code.name)
+    return await RequestFault(cluster, Fail, description, match, code=int(code), after=after).inject()
 
 
 @_rule_operation
@@ -57,28 +62,28 @@ async def delay(
     """Delays each request by `seconds`. With `after`, delays its response."""
     match = _match(api, options)
     description = match.describe("delay", seconds)
-    return await Fault(cluster, Delay, description, match, seconds=_checked(seconds), after=after).inject()
+    return await RequestFault(cluster, Delay, description, match, seconds=_checked(seconds), after=after).inject()
 
 
 @_rule_operation
 async def hold(cluster: Cluster, api: str, *, after: bool = False, **options: Unpack[RuleOptions]) -> FaultState:
     """Holds each request until the fault is lifted. With `after`, holds its response."""
     match = _match(api, options)
-    return await Fault(cluster, Delay, match.describe("hold"), match, after=after).inject()
+    return await RequestFault(cluster, Delay, match.describe("hold"), match, after=after).inject()
 
 
 @_rule_operation
 async def disconnect(cluster: Cluster, api: str, **options: Unpack[RuleOptions]) -> FaultState:
     """Closes the connection before the request takes effect."""
     match = _match(api, options)
-    return await Fault(cluster, Disconnect, match.describe("disconnect"), match).inject()
+    return await RequestFault(cluster, Disconnect, match.describe("disconnect"), match).inject()
 
 
 @_rule_operation
 async def lose_answer(cluster: Cluster, api: str, **options: Unpack[RuleOptions]) -> FaultState:
     """Closes the connection after the request has taken effect, without a response."""
     match = _match(api, options)
-    return await Fault(cluster, LoseAnswer, match.describe("lose_answer"), match).inject()
+    return await RequestFault(cluster, LoseAnswer, match.describe("lose_answer"), match).inject()
 
 
 @_rule_operation
@@ -86,7 +91,7 @@ async def throttle(cluster: Cluster, api: str, seconds: float, **options: Unpack
     """Responds with a throttle time and reads nothing from the connection for `seconds`, as a quota does."""
     match = _match(api, options)
     description = match.describe("throttle", seconds)
-    return await Fault(cluster, Throttle, description, match, seconds=_checked(seconds)).inject()
+    return await RequestFault(cluster, Throttle, description, match, seconds=_checked(seconds)).inject()
 
 
 @_rule_operation
@@ -96,11 +101,11 @@ async def answer(
     """Responds with these fields, and the request has no effect. With `after`, sets them in the real response."""
     match = _match(api, options)
     check_body(match.keys, body)
-    return await Fault(cluster, OwnAnswer, match.describe("answer"), match, body=body, after=after).inject()
+    return await RequestFault(cluster, OwnAnswer, match.describe("answer"), match, body=body, after=after).inject()
 
 
 @operation
 async def cut_off(cluster: Cluster, client_id: str, *, broker: int | None = None) -> FaultState:
     """Drops all requests of the client and all responses to it, until the fault is lifted."""
     match = Match(api_keys(EVERY_API), client_id=client_id, broker=broker)
-    return await Fault(cluster, CutOff, f"cut_off({client_id!r})", match).inject()
+    return await RequestFault(cluster, CutOff, f"cut_off({client_id!r})", match).inject()

@@ -41,6 +41,7 @@ class Fault:
         match.check()
         self.cluster = cluster
         self.is_lifted = False
+        self.is_inspected = False  # whether the test has asked how often the fault has fired
         self._faults = faults = cluster.part(Faults)
         self.id = len(faults.all) + 1
         prefix = faults.counter_prefix(self.id)
@@ -148,7 +149,9 @@ async def faults(cluster: Cluster) -> list[FaultState]:
 @operation
 async def fault(cluster: Cluster, id: int) -> FaultState:
     """Returns one fault, and how often it has fired."""
-    return cluster.part(Faults).get(id).state
+    fault = cluster.part(Faults).get(id)
+    fault.is_inspected = True
+    return fault.state
 
 
 @operation

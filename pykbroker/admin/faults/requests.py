@@ -13,6 +13,7 @@ from pykbroker.admin.faults.names import EVERY_API, api_keys
 from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
 from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.notices.lookups import note_lookup
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.timing.timeouts import wait_for
 from pykbroker.capture.exchange import Arrival
@@ -189,7 +190,10 @@ async def requests(
     Only the latest 10,000 requests are kept, up to 32 MiB in total.
     """
     match = Match(api_keys(EVERY_API if api is None else api), topic, group=group, client_id=client_id)
-    return list(heapq.merge(*await call_each_process(cluster, list_requests, match), key=attrgetter("time")))
+    by_process = await call_each_process(cluster, list_requests, match)
+    if not any(by_process):
+        note_lookup(cluster, "requests", client_id=client_id, topic=topic, group=group)
+    return list(heapq.merge(*by_process, key=attrgetter("time")))
 
 
 @operation

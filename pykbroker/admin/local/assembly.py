@@ -21,7 +21,9 @@ def assemble(options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: t
 
 def _add_test_parts(cluster: LocalCluster) -> None:
     from pykbroker.admin.faults.requests import Requests
+    from pykbroker.admin.notices.known import NameRecorder
     from pykbroker.admin.timing.members import Members
 
     cluster.part(Requests)
     cluster.part(Members)
+    cluster.part(NameRecorder)

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.notices.lookups import note_lookup
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records.reader import ABORTED, PartitionReader
 from pykbroker.admin.records.remote_partitions import led_by, log_at
@@ -211,6 +212,7 @@ async def records(cluster: Cluster, topic: str, partition: int | None = None, co
     await reader.catch_up()
     if not reader.has_broker:  # an empty list would wrongly suggest that the topic is empty
         raise BrokerUnavailable(cluster.brokers.none_serving)
+    note_lookup(cluster, "records", topic=topic, partition=partition)
     reader.check()
     return await reader.merged()
 
@@ -241,6 +243,8 @@ async def wait_for_records(cluster: Cluster, topic: str, count: int = 1, timeout
         return not copies or present - copies >= count or None
 
     found = await wait_for(cluster, find, missing, timeout)
+    if not found:
+        note_lookup(cluster, "wait_for_records", topic=topic)
     if not await settle(cluster):
         return found
     if count and not await has_originals():
@@ -259,4 +263,5 @@ async def poll_records(cluster: Cluster, topic: str, offsets: dict[int, int], ti
 
     if (polled := await cluster.within(timeout, find)) is None:
         reader.check()
+        note_lookup(cluster, "poll_records", topic=topic)
     return polled or []

@@ -3,7 +3,7 @@
 import time
 from argparse import Namespace
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any
 
 from pykbroker.cli.client import group_facts, topic_facts
@@ -154,10 +154,21 @@ def _alter(kafka: Kafka, options: Namespace) -> None:
         name, count = topic.name, options.partitions or len(topic.partitions)
         if changes.get("cleanup.policy", "compact") != "compact":
             _warn_of_loss([name])
+        _warn_of_unknown(unset, topic_facts.configs(kafka, name, with_defaults=True) if unset else {})
         topic_changes.alter(kafka, topic, changes, count)
         parts = [words.count(count, "partition"), *(_config(*pair) for pair in shown.items())]
         parts += [f"the default {key}" for key in unset]
         result(options, f"{name} now has {', '.join(parts)}.", name=name, partitions=count, set=shown, unset=unset)
+
+
+def _warn_of_unknown(unset: list[str], known: Collection[str]) -> None:
+    """Warns because Kafka accepts the removal of any name. `known` is empty if ACLs hide the configs."""
+    from pykbroker.text.near_names import closest
+
+    for key in unset:
+        if known and key not in known:
+            advice = f" Did you mean {near[0]}?" if (near := closest(key, known)) else ""
+            remark(f"Warning: --unset {words.name(key)} names no config of this topic.{advice}")
 
 
 def _warn_of_loss(names: Iterable[str]) -> None:

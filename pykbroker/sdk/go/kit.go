@@ -1,8 +1,11 @@
 package pykbroker
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"sync"
 	"testing"
 )
@@ -18,6 +21,7 @@ type Kit struct {
 
 	server   server
 	path     string
+	name     string
 	failures sync.Map // by test name, the message with which a method has failed the test
 
 	projectFiles []string
@@ -83,5 +87,23 @@ func (k *Kit) TryCall(operation string, args Args, result any) error {
 }
 
 func (k *Kit) delete() error {
-	return k.server.request(http.MethodDelete, k.path, nil, nil)
+	noticesErr := k.printNotices()
+	if err := k.server.request(http.MethodDelete, k.path, nil, nil); err != nil {
+		return err
+	}
+	return noticesErr
+}
+
+// printNotices prints the calls that have checked nothing. It avoids t.Log, which is hidden if the test passes.
+func (k *Kit) printNotices() error {
+	var notices []string
+	err := k.TryCall("notices", nil, &notices)
+	var response *Error
+	if errors.As(err, &response) && response.Status == http.StatusNotFound { // release 0.4 has no notices
+		return nil
+	}
+	for _, notice := range notices {
+		fmt.Fprintf(os.Stderr, "pykbroker notice: %s: %s\n", k.name, notice)
+	}
+	return err
 }

@@ -29,6 +29,10 @@ func TestKafkaVersion(t *testing.T) {
 	kafka.CreateTopic(t, "small", args{"settings": args{"segment.bytes": "1024"}}) // Kafka 4 rejects this size
 }
 
+func TestMisspelledTopic(t *testing.T) {
+	assertEqual(t, len(pykbroker.Start(t, pykbroker.Topics("orders")).Records(t, "ordres")), 0)
+}
+
 func TestOptions(t *testing.T) {
 	kafka := pykbroker.Start(t, pykbroker.Topics("a"), pykbroker.Topics("b"), pykbroker.Partitions(2), pykbroker.Brokers(3),
 		pykbroker.Setting("message.max.bytes", "1000"), pykbroker.Setting("group.initial.rebalance.delay.ms", "0"))

@@ -80,6 +80,10 @@ func runScenario(t *testing.T, name string, broken map[string]Error, flags ...st
 			t.Error(err, r.Header)
 		}
 		operation := path.Base(r.URL.Path)
+		if operation == "notices" { // as in release 0.4
+			http.NotFound(w, r)
+			return
+		}
 		if failure, isBroken := broken[operation]; isBroken {
 			http.Error(w, fmt.Sprintf(`{"message": %q}`, failure.Message), failure.Status)
 			return

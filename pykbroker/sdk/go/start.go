@@ -147,6 +147,7 @@ func start(test string, options []Option) (*Kit, error) {
 		SchemaRegistryURL: created.SchemaRegistryURL,
 		server:            server,
 		path:              created.Path,
+		name:              test,
 		projectFiles:      created.Project.Files,
 	}, nil
 }

@@ -31,7 +31,7 @@ class Fault(Face):
     @property
     def fired(self) -> int:
         """The number of times that the fault has fired."""
-        if self._state.is_lifted:
+        if self._state.is_lifted and (self._state.fired or self._is_closed):  # asking for a 0 prevents its notice
             return self._state.fired
         return self._call(registry.fault, self._state.id).fired
 

@@ -10,6 +10,7 @@ from typing import Any
 from pykbroker.admin import events, groups, report, topics
 from pykbroker.admin.acls import operations as acls
 from pykbroker.admin.local.options import as_texts
+from pykbroker.admin.notices.operations import notices
 from pykbroker.admin.records import read, transfer, write
 from pykbroker.admin.topics import Topic
 from pykbroker.config.broker_config import BrokerConfig
@@ -140,6 +141,7 @@ class TopicMethods(Face):
         return self._call(groups.committed, group, topic)
 
     events = method(events.events)
+    notices = method(notices)
     acls_needed = method(acls.acls_needed)
 
     def report(self) -> str:
@@ -174,6 +176,7 @@ class AsyncTopicMethods(AsyncFace):
     records = awaitable(TopicMethods.records)
     committed = awaitable(TopicMethods.committed)
     events = awaitable(TopicMethods.events)
+    notices = awaitable(TopicMethods.notices)
     acls_needed = awaitable(TopicMethods.acls_needed)
     report = awaitable(TopicMethods.report)
     clear = awaitable(TopicMethods.clear)

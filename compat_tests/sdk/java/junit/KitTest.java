@@ -44,6 +44,12 @@ class KitTest {
     }
 
     @Test
+    void misspellsATopic(Kit kafka) {
+        assertEquals(0, kafka.records("ordres").size());
+        kafka.produce("orders", "tea");
+    }
+
+    @Test
     void recordsSurviveUnchanged(Kit kafka) {
         String text = "\"\\/\b\f\n\r\t\0\u00e9\u2028\ud83d\ude00";
         byte[] binary = {-1, 0};

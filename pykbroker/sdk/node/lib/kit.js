@@ -81,7 +81,17 @@ async function createKit(options, names = []) {
     call,
     /** Reports the test's outcome, and returns the diagnoses if it has failed. Rejects if a broker has crashed. */
     report: async (outcome, error = null) => (await call("test_result", { test, outcome, error })).report,
-    delete: () => request(server, "DELETE", kit.path),
+    /** Prints the calls that have checked nothing, and deletes the kit. */
+    async delete() {
+      try {
+        const notices = (await call("notices")) ?? [];
+        for (const notice of notices) process.stderr.write(`pykbroker notice: ${test}: ${notice}\n`);
+      } catch (error) {
+        if (error.status !== 404) throw error; // release 0.4 has no notices
+      } finally {
+        await request(server, "DELETE", kit.path);
+      }
+    },
   };
 }
 

@@ -23,6 +23,10 @@ describe("a kit", () => {
     assert.deepEqual(await kafka.records("orders"), []);
   });
 
+  test("has no records in a misspelled topic", async () => {
+    assert.deepEqual(await kafka.records("ordres"), []);
+  });
+
   test("keeps bytes, text and tombstones", async () => {
     const bytes = Buffer.from([0xff, 0x00]);
     await kafka.produce("orders", new Uint8Array([1, 0xff, 0]).subarray(1), { key: "größe", headers: { id: bytes } });

@@ -154,7 +154,24 @@ public final class Kit implements AutoCloseable {
 
     void release() {
         if (users.decrementAndGet() == 0) {
-            Server.get().send("DELETE", (String) created.get("path"), Map.of());
+            try {
+                printNotices();
+            } finally {
+                Server.get().send("DELETE", (String) created.get("path"), Map.of());
+            }
+        }
+    }
+
+    /** Prints the calls that have checked nothing. */
+    private void printNotices() {
+        try {
+            for (Object notice : (List<?>) call("notices")) {
+                System.err.println("pykbroker notice: " + created.get("test") + ": " + notice);
+            }
+        } catch (PykbrokerException error) {
+            if (error.status() != 404) { // release 0.4 has no notices
+                throw error;
+            }
         }
     }
 

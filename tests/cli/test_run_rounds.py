@@ -13,6 +13,7 @@ from pykbroker.cli.run.shaken_run import Run
 from pykbroker.shake.judge import Judging, judge
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.plan import MishapPlan
+from pykbroker.shake.table import Fact
 from pykbroker.web.fresh_kits import KitTestResult
 
 MISHAPS = [f"mishap-{number}" for number in range(14)]
@@ -48,21 +49,27 @@ class Suite:
     def seen(self, test, status, mishap, has_failed):
         state = mishap and MishapState(mishap, True, 0, "What.", "Why.", "", [], False)
         if self.bugs.get((test, mishap)) == "stop":
-            state = state._replace(has_reacted_correctly=True)
+            state = state._replace(has_reacted_correctly=True, facts=[Fact.PENDING])
         if status == "passed":
             self.passed[test].add(mishap)
         failures = {test: "the same error"} if status == "failed" else {}
-        return Seen(status, Reported(failures, state), Run(Outcome(int(has_failed), False, False, 0), state))
+        return Seen(
+            status,
+            Reported(failures, state, cause=failures.get(test)),
+            Run(Outcome(int(has_failed), False, False, 0), state),
+        )
 
     def shake(self):
         judging, plan = Judging(), MishapPlan(MISHAPS, None, MISHAPS, [])
         trials = {test: judge([plan], Reported(), test, judging) for test in self.tests}
         rounds = Rounds(trials, lambda a, b: self.parents.get(a) == b or self.parents.get(b) == a, is_clean=True)
-        playing = rounds.play()
-        steps = next(playing)
-        with pytest.raises(StopIteration):  # noqa: PT012  # the loop must end before its bound
-            for self.starts in range(2, 1000):
-                steps = playing.send(self.start(steps))
+
+        def start(steps):
+            self.starts += 1
+            assert self.starts < 1000
+            return self.start(steps)
+
+        rounds.play(start)
         assert rounds.verdicts.keys() == set(self.tests)
         return rounds
 
@@ -196,7 +203,7 @@ def test_a_go_test_gets_its_own_log_without_the_report_of_the_broker():
         "--- FAIL: TestA (0.10s)\n    a_test.go:5: first\n    --- FAIL: TestA/v1.2 (0.00s)\n"
         "        a_test.go:9: got 2\n        kit.go:40: topic orders\n            Produce: UNKNOWN_SERVER_ERROR\nFAIL\n"
     )
-    output = Output(text, ["topic orders\n  Produce: UNKNOWN_SERVER_ERROR"], [])
+    output = Output(text, ["topic orders\n  Produce: UNKNOWN_SERVER_ERROR"])
     failed = results("-example.com/shop.TestA -example.com/shop.TestA/v1.2")
     assert list(output.reported(failed, None, "").failures.values()) == ["a_test.go:5: first", "a_test.go:9: got 2"]
 
@@ -219,7 +226,7 @@ FAIL\texample.com/shop/a\t0.1s
 FAIL\texample.com/shop/b\t0.1s
 """
     failed = results("-example.com/shop/a.TestSuite -example.com/shop/b.TestSuite")
-    first, second = Output(text, [], []).reported(failed, None, "").failures.values()
+    first, second = Output(text, []).reported(failed, None, "").failures.values()
     assert first.splitlines() == [
         "a_test.go:5: after the subtests",
         "TestSuite/a: failed",

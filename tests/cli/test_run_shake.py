@@ -83,6 +83,8 @@ def test_a_hanging_command_is_killed(tmp_path, limits):
         (["--mishap", "write-outag"], "write-outage"),
         (["--shake", "--shake-except", "small-fetches, write-outag"], "'write-outag'"),
         (["--shake-except", "write-outage"], "add --shake"),
+        (["--shake-only", "write-outage"], "add --shake"),
+        (["--shake", "--shake-only", "write-outag"], "'write-outag'"),
         (["--shake-strict"], "--shake-strict has no effect alone"),
         (["--shake", "--shake-also", "tombston"], "'tombston'"),
         (["--shake", "--shake-except", "write-outage topc=a"], "topc"),

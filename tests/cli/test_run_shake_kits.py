@@ -10,15 +10,11 @@ from confluent_kafka import Producer
 
 from pykbroker.cli.main import main
 from pykbroker.cli.run import whole_command
-from pykbroker.cli.run.matching import Birth, Traits, confusable, masked
-from pykbroker.cli.run.once import Outcome
-from pykbroker.cli.run.shaken_run import Run
-from pykbroker.shake.mishaps import NAMES
 from pykbroker.system import foreground
 
 pytestmark = pytest.mark.slow
 
-ONE_MISHAP = ["--shake", "--shake-except", ",".join(set(NAMES) - {"write-unconfirmed"})]
+ONE_MISHAP = ["--shake", "--shake-only", "write-unconfirmed"]
 
 
 class Command:
@@ -75,21 +71,30 @@ def run(monkeypatch, capsys):
     return run
 
 
-def test_kits_are_recognized_by_their_topics_in_any_order_and_replayed(run):
+def test_kits_are_matched_by_their_order_and_replayed(run):
     def script(command: Command) -> None:
-        for topic in ("mails", "bills")[:: -1 if command.number % 2 else 1]:
+        for topic in ("mails", "bills"):
             command.test(topic, is_buggy=topic == "bills")
 
     code, errors = run(script, *ONE_MISHAP)
     assert code == 1
     assert errors.count("To replay it") == 1, errors
     assert '--mishap "write-unconfirmed topic=bills nth=1 broker=3"' in errors
-    assert errors.endswith("7 runs, 1 broke, 0 unstable, 0 mishaps not reached, 0 tests not shaken\n")
+    assert errors.endswith("6 runs, 1 broke, 0 unstable, 0 mishaps not reached, 0 tests not shaken\n")
 
-    code, errors = run(script, "--mishap", "write-unconfirmed topic=bills nth=1 broker=2")
+    code, errors = run(script, "--mishap", "write-unconfirmed topic=bills nth=1 broker=3")
     assert code == 1
-    assert "the kits started in another order" in errors
     assert "Failed under this mishap" in errors
+
+
+def test_a_kit_in_another_place_is_not_blamed_for_a_mishap_that_was_left_out_for_it(run):
+    def script(command: Command) -> None:
+        for topic in ("mails", "orders", "bills")[:: -1 if command.number else 1]:
+            command.test(topic, is_buggy=topic == "bills")
+
+    code, errors = run(script, *ONE_MISHAP, "--shake-strict", "--shake-except", "write-unconfirmed topic=bills")
+    assert code == 0, errors
+    assert "broker=2: kits without a name ran at the same time or in another order" in errors
 
 
 def test_a_mishap_that_hits_the_kit_of_a_test_with_its_own_faults_is_not_blamed(run):
@@ -102,16 +107,17 @@ def test_a_mishap_that_hits_the_kit_of_a_test_with_its_own_faults_is_not_blamed(
     assert "0 broke, 1 unstable" in errors
 
 
-def test_a_test_that_notices_the_mishap_of_another_kit_is_not_blamed(run):
+def test_overlapping_kits_are_shaken_only_in_part_and_just_one_gets_the_mishap(run):
     def script(command: Command) -> None:
         with command.kit() as kit:
             command.test("bills")
             fault = command.call("POST", f"{kit['path']}/fail", api="Fetch", error="NOT_LEADER_OR_FOLLOWER")
             command.code = int(fault["id"] != 1)
 
-    _, errors = run(script, *ONE_MISHAP)
-    assert "also when it was repeated without a mishap" in errors
-    assert "0 broke" in errors
+    code, errors = run(script, *ONE_MISHAP)
+    assert code == 0
+    assert "broker=3: kits without a name ran at the same time" in errors
+    assert "1 test shaken only in part" in errors
 
 
 def test_a_run_is_stuck_only_if_it_is_old_and_all_its_used_kits_are(run, monkeypatch):
@@ -161,20 +167,17 @@ def test_a_java_command_without_tests_is_not_told_to_use_pytest(run):
     assert (code, "check that the tests ran" in errors, "pytest" in errors) == (0, True, False)
 
 
-def test_only_kits_that_overlap_and_have_the_same_names_can_be_confused():
-    lives = [("", 5), ("a", 0), ("a", 2), ("b", 2), ("a", 0), ("a", 0)]
-    kits = [
-        Traits(Birth(place, "", place), masked(names), frozenset(), False, later)
-        for place, (names, later) in enumerate(lives)
-    ]
-    assert confusable(kits) == [2, 4]
+def test_two_failures_with_the_same_output_and_no_damage_are_not_the_same(run):
+    def script(command: Command) -> None:
+        for topic in ("mails", "bills"):
+            command.test(topic, is_buggy=True)
+        if command.unattended:
+            command.unattended.output.write(b"panic: test timed out after 30s")
+
+    assert run(script, *ONE_MISHAP)[1].count("failed 3 of 3 times") == 2
 
 
-def test_the_cause_of_a_command_has_its_line_numbers_but_no_times_or_addresses():
-    def cause(output: str) -> str | None:
-        return Run(Outcome(1, False, False, 0), output=output).cause
-
-    first = cause("10:01:59 a_test.go:12: 127.0.0.1:4001 0xc000a1 (3.2s)")
-    assert first == cause("10:02:03 a_test.go:12: 127.0.0.1:5177 0xc000ff (11.05s)")
-    assert first != cause("10:01:59 a_test.go:31: 127.0.0.1:4001 0xc000a1 (3.2s)")
-    assert cause("") is None
+def test_progress_is_printed_without_a_terminal(run, monkeypatch):
+    monkeypatch.setattr("pykbroker.cli.run.printing.PROGRESS_SECONDS", 0)
+    _, errors = run(lambda command: [command.test(topic) for topic in "ab"], *ONE_MISHAP)
+    assert errors.startswith("kafka-shake: start 3, 2/2 write-unconfirmed topic=b nth=1 broker=3\n")

@@ -4,6 +4,7 @@ import json
 import os
 import resource
 import shlex
+import signal
 import subprocess
 import sys
 
@@ -246,3 +247,55 @@ def test_the_acls_include_those_that_the_kits_of_tests_have_needed(run):
 
     assert "--operation Write --topic bills" in (errors := run(script, "--acls")[1])
     assert "--topic mails" in errors
+
+
+@pytest.mark.slow
+def test_a_failed_run_prints_the_diagnoses_of_the_kits_that_got_no_result(run):
+    def script(command: Command) -> None:
+        for name in ("closed", "open", "reported"):
+            kit = command.call("POST", "/api/kits", test=name, topics=["bills"], settings={"message.max.bytes": "20"})
+            command.code = int(command.write(kit, "bills"))
+            if name == "reported":
+                command.call("POST", f"{kit['path']}/test_result", test=name, outcome="passed")
+            if name != "open":
+                command.call("DELETE", kit["path"])
+
+    first, *lines = run(script)[1].splitlines()
+    assert first.endswith("The broker's diagnoses:")
+    assert [line.split()[0] for line in lines if "bills" in line] == ["closed:", "open:"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_named", [True, False])
+def test_sigterm_keeps_the_findings_of_a_test_whose_mishaps_are_unfinished(run, tmp_path, is_named):
+    def script(command: Command) -> None:
+        if command.number == 5:  # the first kit's failure has been confirmed
+            assert callable(signal.getsignal(signal.SIGTERM))
+            signal.raise_signal(signal.SIGTERM)
+            assert command.unattended.is_stuck(0)
+            return
+        for _ in range(2):
+            named(command, "twice", twice="buggy") if is_named else command.test("bills", is_buggy=True)
+
+    code, errors = run(script, *ONE_MISHAP, f"--shake-report={tmp_path / 'shake.json'}")
+    [test] = json.loads((tmp_path / "shake.json").read_bytes())["tests"]
+    assert (code, test["verdict"], errors.count("To replay it")) == (128 + signal.SIGTERM, "broke", 1)
+    assert "after 1 of 2 mishaps, the shaking was stopped" in errors
+
+
+@pytest.mark.slow
+def test_each_kit_is_shaken_by_the_declaration_of_its_own_module(run, tmp_path):
+    for module in ("bills", "mails"):
+        (tmp_path / module).mkdir()
+        (tmp_path / module / "pykbroker.toml").write_text(f'[service]\nwrites = ["{module}", "{module}-typo"]')
+    struck = []
+
+    def script(command: Command) -> None:
+        for module in ("bills", "mails"):
+            kit = command.call("POST", "/api/kits", test=module, project=str(tmp_path / module / "pykbroker.toml"))
+            struck.extend((module, topic) for topic in ("bills", "mails") if command.write(kit, topic))
+            command.call("DELETE", kit["path"])
+
+    _, errors = run(script, *ONE_MISHAP)
+    assert struck == [("bills", "bills"), ("mails", "mails")]
+    assert ("bills-typo" in errors, "mails-typo" in errors) == (True, True)

@@ -6,6 +6,7 @@ serve_kits     `pykbroker kits`, which serves kits to a test process that `pykbr
 acls           --acls, which prints the ACLs that the command needs
 versions       --kafka-versions, which runs the command on several Kafka releases
 reading        reads each kit before it is deleted, for those two options
+kit_diagnoses  keeps the diagnoses of the kits whose tests report no result
 variables      the environment variables that give the command the addresses
 watchdog       a process that cleans up if `pykbroker run` is killed
 
@@ -18,6 +19,6 @@ whole_command  judges the other brokers by the exit code
 shaken_run     one run under mishaps: its output, its time limit and its cause
 named_kits     sorts the kits of one run by their names
 kits           prepares and reads the kits with one name, or those without
-matching       recognizes the kits and tests of the clean run in later runs
+matching       recognizes the names of the clean run in later runs
 printing       the findings, the progress and the report
 """

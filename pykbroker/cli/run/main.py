@@ -96,6 +96,15 @@ def parser() -> Parser:
         type=_added,
         help="add this mishap, which is off by default, to --shake; `all` adds them all; may be repeated",
     )
+    add(
+        "--shake-only",
+        metavar="NAME",
+        action="extend",
+        default=[],
+        type=_only,
+        help="try only this mishap in --shake, even if it is off by default; may be repeated",
+    )
+    result.added_in("0.5", "--shake-only")
     add("--shake-strict", action="store_true", help="turn the warnings of --shake into failures")
     add("--shake-report", metavar="FILE", help="write the findings of --shake to this file, as JSON")
     result.added_in("0.4", "--shake-also", "--shake-report", "--shake-strict")
@@ -111,7 +120,7 @@ def main(arguments: list[str]) -> int:
     if not command:
         own.error("the command is missing: write `pykbroker run -- COMMAND`, or `pykbroker serve` for only a broker")
     if not options.shake and options.mishap is None:
-        for name in ("except", "also", "strict", "report"):
+        for name in ("except", "also", "only", "strict", "report"):
             if getattr(options, f"shake_{name}") not in (None, False, []):
                 own.error(f"--shake-{name} has no effect alone: add --shake")
     if options.kafka_versions and options.kafka_version:
@@ -179,7 +188,9 @@ def _run_in_mode(command: list[str], options: Namespace) -> "tuple[Outcome, int]
     from pykbroker.cli.run.replay import replay
     from pykbroker.cli.run.shake import Choices, shake
 
-    choices = Choices(options.shake_except, options.shake_also, options.shake_strict, options.shake_report)
+    choices = Choices(
+        options.shake_except, options.shake_also, options.shake_only, options.shake_strict, options.shake_report
+    )
     if options.shake:
         return shake(command, setup, choices)
     return replay(command, setup, options.mishap, choices)
@@ -214,14 +225,16 @@ def _setup(options: Namespace) -> "Setup":
 
 
 def _report(program: str, outcome: "Outcome") -> None:
-    """Prints what the broker knows about a failure."""
+    """Prints the kits' notices, and what the broker knows about a failure."""
     from pykbroker.text.escaping import one_line
 
+    for notice in outcome.notices:
+        print(notice, file=sys.stderr)
     if outcome.broker_failure is not None:
         _say(outcome.broker_failure)
     elif outcome.diagnoses is not None:
         verdict = "The broker's diagnoses:" if outcome.diagnoses else "The broker has diagnosed no problem."
-        if outcome.has_named_kits and not outcome.diagnoses:
+        if outcome.has_failed_test and not outcome.diagnoses:
             verdict = "Each failed test prints the diagnoses of its own kit."
         _say(f"{program} exited with code {outcome.exit_code}. {verdict}")
         for line in outcome.diagnoses:
@@ -294,6 +307,12 @@ def _added(text: str) -> list[str]:
     from pykbroker.shake.mishaps.text import read_added
 
     return _selection(read_added, text)
+
+
+def _only(text: str) -> list[str]:
+    from pykbroker.shake.mishaps.text import read_only
+
+    return _selection(read_only, text)
 
 
 def _selection(read: Callable[[list[str]], list[str]], text: str) -> list[str]:

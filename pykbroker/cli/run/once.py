@@ -11,8 +11,10 @@ from typing import NamedTuple, Protocol
 from pykbroker import system
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options
+from pykbroker.admin.notices.operations import labelled, notices
 from pykbroker.admin.report import diagnoses
 from pykbroker.cli.run import variables
+from pykbroker.cli.run.kit_diagnoses import KitDiagnoses
 from pykbroker.cli.run.watchdog import NO_COMMAND, watchdog
 from pykbroker.config.sources import java_options
 from pykbroker.log.descriptors import lower_limit, raise_limit
@@ -64,7 +66,8 @@ class Outcome(NamedTuple):
     seconds: float
     diagnoses: Sequence[str] | None = None
     broker_failure: str | None = None
-    has_named_kits: bool = False
+    has_failed_test: bool = False
+    notices: Sequence[str] = ()
 
 
 class CommandError(Exception):
@@ -78,9 +81,10 @@ class CommandError(Exception):
 def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unattended | None = None) -> Outcome:
     """Starts the brokers, runs the command, and deletes the brokers. Raises ConfigError, StartError or CommandError."""
     environ = foreground.original_environment()
+    kits = KitDiagnoses(setup.observer)
     with ExitStack() as stack:
         stack.callback(lower_limit, system.open_files_limit())
-        link, addresses, report_pid = stack.enter_context(serving(setup))
+        link, addresses, report_pid = stack.enter_context(serving(setup, kits))
 
         def on_start(pid: int) -> None:
             report_pid(pid)
@@ -93,18 +97,23 @@ def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unatte
         except OSError as error:
             raise CommandError(error) from error
         report_pid(NO_COMMAND)
-        outcome = outcome._replace(has_named_kits=link.call(_has_named_kits))
+        outcome = outcome._replace(notices=link.call(_notices))
         try:
             link.check_brokers()
             if setup.observer:
                 setup.observer.finish()
-            return outcome._replace(diagnoses=link.call(diagnoses)) if outcome.exit_code else outcome
+            if not outcome.exit_code:
+                return outcome
+            lines = [*link.call(diagnoses), *kits.finish()]
+            return outcome._replace(diagnoses=lines, has_failed_test=kits.has_failed_test)
         except BrokerFailure as failure:
             return outcome._replace(broker_failure=str(failure))
 
 
 @contextmanager
-def serving(setup: Setup) -> Iterator[tuple[ThreadLink, variables.Addresses, Callable[[int], None]]]:
+def serving(
+    setup: Setup, observer: KitObserver | None = None
+) -> Iterator[tuple[ThreadLink, variables.Addresses, Callable[[int], None]]]:
     """Serves a kit and its HTTP API, and then deletes all data. Raises ConfigError or StartError.
 
     Also yields the function that reports the command's process id to the watchdog.
@@ -119,19 +128,22 @@ def serving(setup: Setup) -> Iterator[tuple[ThreadLink, variables.Addresses, Cal
         link = stack.enter_context(closing(ThreadLink(setup.kit)))
         for prepare in setup.preparations:
             link.call(prepare)
-        link.call(_hook_kits, setup)
+        link.call(_hook_kits, setup, observer)
         if setup.observer:
             setup.observer.begin(link, setup.kit)
         yield link, link.call(_serve_http, page, registry), report_pid
 
 
-async def _has_named_kits(kit: LocalCluster) -> bool:
-    return kit.part(KitHook).has_named_kits
+async def _notices(kit: LocalCluster) -> Sequence[str]:
+    """Returns the notices of all kits. A kit that the command has not deleted adds its own when serving() ends."""
+    lines = kit.part(KitHook).notices
+    lines.extend(labelled(await notices(kit), None))
+    return lines
 
 
-async def _hook_kits(kit: LocalCluster, setup: Setup) -> None:
+async def _hook_kits(kit: LocalCluster, setup: Setup, observer: KitObserver | None) -> None:
     hook = kit.part(KitHook)
-    hook.observer, hook.defaults = setup.observer, KitDefaults(setup.kit, setup.preparations)
+    hook.observer, hook.defaults = observer, KitDefaults(setup.kit, setup.preparations)
     hook.projects = setup.projects
 
 

@@ -3,8 +3,10 @@
 import shlex
 import shutil
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
+from time import monotonic
 from typing import Any
 
 from pykbroker.cli.run.matching import mask_of
@@ -16,6 +18,8 @@ from pykbroker.shake.verdict import Finding, Verdict
 from pykbroker.system.terminal import enable_ansi_escapes
 from pykbroker.text.escaping import one_line
 from pykbroker.text.words import listed
+
+PROGRESS_SECONDS = 10.0  # between two lines of progress without a terminal
 
 
 def print_failures(program: str, verdict: Verdict[Any], test: str | None = None) -> None:
@@ -85,7 +89,27 @@ def print_lines(lines: list[str]) -> None:
     print(*map(one_line, lines), sep="\n", file=sys.stderr)
 
 
-def show_progress(line: str) -> None:
+class Progress:
+    """Rewrites one line on a terminal. Elsewhere, it prints a line from time to time."""
+
+    def __init__(self) -> None:
+        self._printed_at: float | None = None
+
+    @contextmanager
+    def showing(self, line: str) -> Iterator[None]:
+        if self._printed_at is None:
+            self._printed_at = monotonic()
+        elif not enable_ansi_escapes(sys.stderr) and monotonic() - self._printed_at >= PROGRESS_SECONDS:
+            self._printed_at = monotonic()
+            print_lines([line])
+        _rewrite_line(line)
+        try:
+            yield
+        finally:
+            _rewrite_line("")
+
+
+def _rewrite_line(line: str) -> None:
     if enable_ansi_escapes(sys.stderr):
         width = shutil.get_terminal_size().columns - 1
         print(f"{one_line(line):{width}.{width}}", end="\r", file=sys.stderr, flush=True)

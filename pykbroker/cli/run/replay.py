@@ -1,19 +1,19 @@
 """--mishap: runs the command once, under one mishap."""
 
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
-from pykbroker.cli.run import matching, printing
-from pykbroker.cli.run.kits import ShakenKit, ShakenKits
-from pykbroker.cli.run.matching import Birth, mask_of
+from pykbroker.cli.run import printing
+from pykbroker.cli.run.kits import ShakenKits
+from pykbroker.cli.run.matching import mask_of
 from pykbroker.cli.run.named_kits import RunKits
 from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.cli.run.reported import Expected
 from pykbroker.cli.run.shake import Choices
 from pykbroker.cli.run.shaken_run import Run
 from pykbroker.cli.run.suite import start_of
-from pykbroker.cli.run.whole_command import with_mishap
 from pykbroker.shake import report, wording
+from pykbroker.shake.table import Ruling, decide
 from pykbroker.shake.target import split_broker, split_test
 from pykbroker.shake.verdict import Finding, Result, Verdict
 from pykbroker.system.exit_codes import BROKEN
@@ -40,6 +40,8 @@ def replay(command: Sequence[str], setup: Setup, text: str, choices: Choices) ->
         printing.print_lines([f"pykbroker run: {text}: {verdict.not_shaken}{replaying.hint}"])
     for finding in verdict.findings:
         printing.print_lines(finding.lines)
+    for line in (*verdict.doubts, *verdict.allowed):
+        _say(line)
     return outcome, BROKEN if verdict.not_shaken or verdict.failures or not is_written else 0
 
 
@@ -52,31 +54,21 @@ class _Replay:
 
     def of_command(self) -> tuple[Outcome, Verdict[Result]]:
         mishap, place = split_broker(self._text)
-
-        def start(is_chosen: Callable[[Birth], bool]) -> tuple[Run, list[ShakenKit], list[str]]:
-            kits = ShakenKits(lambda birth: mishap if is_chosen(birth) else None)
-            run = self._run(observer := RunKits(kits))
-            return run.seen_by(next(iter(with_mishap(kits.results)), None)), kits.results, list(observer.named)
-
-        run, kits, tests = start(lambda birth: birth.place == place)
-        names = matching.names_in(mishap)
-        users = [kit.traits.birth.place for kit in kits if names and names <= kit.traits.names]
-        if place and len(users) == 1 and users[0] not in (0, place) and not run.outcome.is_interrupted:
-            _say(f"the kits started in another order. Running again, with {mishap} for each of them")
-            run, kits, tests = start(lambda birth: birth.place > 0)
-        if len(kits) > 1:
-            self.hint = f" The command created {count(len(kits) - 1, 'kit')}: broker=2 selects the first one."
-        elif tests:
+        kits = ShakenKits(mishap, place)
+        run = self._run(observer := RunKits(kits)).seen_by(kits.judged)
+        if created := kits.results[1:]:
+            self.hint = f" The command created {count(len(created), 'kit')}: broker=2 selects the first one."
+        elif tests := list(observer.named):
             self.hint = f" The kits are named after tests: select one with test=NAME, such as {tests[0]!r}."
         elif place:
             self.hint = " The command created no kit with POST /api/kits."
-        return run.outcome, self._verdict(run)
+        return run.outcome, self._verdict(run, kits)
 
     def of_test(self, text: str, test: str) -> tuple[Outcome, Verdict[Result]]:
         mishap, place = split_broker(text)
 
         def observer_for(name: str) -> ShakenKits | None:
-            return ShakenKits(lambda birth: mishap if birth.place == place else None) if name == test else None
+            return ShakenKits(mishap, place) if name == test else None
 
         def rename(name: str) -> str:
             return test if mask_of(name) == mask_of(test) else name
@@ -90,21 +82,26 @@ class _Replay:
             self.hint = _other_kits(test, list(kits.named))
             return run.outcome, Verdict(not_shaken="The mishap was not reached, because no kit has this name.")
         is_told = seen.status == "failed" or (seen.status == "passed" and start.has_failed_test)
-        return run.outcome, self._verdict(seen.reported if is_told else seen.by_exit_code)
+        return run.outcome, self._verdict(seen.reported if is_told else seen.by_exit_code, next(kits.observers()))
 
     def _run(self, kits: RunKits[ShakenKits]) -> Run:
         return Run(run_once(self._command, self._setup._replace(observer=kits)))
 
-    def _verdict(self, run: Result) -> Verdict[Result]:
+    def _verdict(self, run: Result, kits: ShakenKits) -> Verdict[Result]:
         if not (run.state and run.state.reached):
             return Verdict(not_shaken=wording.why_not_reached(run.state))
         verdict = Verdict[Result](reached=1)
+        row = decide(kits.service, run.passed, run.state.facts or ())
+        if row.ruling is Ruling.DOUBT:
+            verdict.doubts.append(wording.doubted(self._text, run, run.state, row.reason))
+        elif row.ruling is Ruling.ALLOWED:
+            verdict.allowed.append(wording.allowed(self._text, run, run.state, row.reason))
         if not run.passed:
             lines = wording.explanation(wording.REPLAYED, run.state)
             verdict.findings.append(Finding("failure", self._text, lines, run))
-        elif run.damage:
-            lines = wording.damaged(run.damage, run.state)
-            verdict.findings.append(Finding("failure" if self._is_strict else "warning", self._text, lines, run))
+        elif run.damage or row.ruling is Ruling.BROKE:
+            lines, is_failure = wording.damaged(run.damage, run.state), self._is_strict or row.ruling is Ruling.BROKE
+            verdict.findings.append(Finding("failure" if is_failure else "warning", self._text, lines, run))
         return verdict
 
 

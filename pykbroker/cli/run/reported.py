@@ -8,11 +8,8 @@ from pykbroker.cli.run.go_output import GoOutput
 from pykbroker.cli.run.kits import ShakenKit
 from pykbroker.cli.run.matching import Names
 from pykbroker.cli.run.rounds import Status
-from pykbroker.cli.run.shaken_run import without_varying
-from pykbroker.shake.commit_errors import after_crash
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
-from pykbroker.shake.reported_errors import unless_reported, with_reported_error
 from pykbroker.web.fresh_kits import KitTestResult
 
 
@@ -23,15 +20,11 @@ class Reported(NamedTuple):
     state: MishapState | None = None
     damage: Sequence[Damage] = ()
     report: str = ""
+    cause: str | None = None  # unknown, as that of a Run
 
     @property
     def passed(self) -> bool:
         return not self.failures
-
-    @property
-    def cause(self) -> str | None:
-        """Only the first failure counts, because it often makes the later tests of a shared kit fail too."""
-        return without_varying(next(iter(self.failures.values()), "")) or None
 
     @property
     def error(self) -> str | None:
@@ -66,23 +59,17 @@ class Expected:
 
 
 class Output:
-    """The output of one run, without the brokers' reports, which name errors that the program may have ignored."""
+    """The output of one run, without the brokers' reports. It is only shown, and decides nothing."""
 
-    def __init__(self, text: str, reports: Iterable[str], errors: Iterable[str]) -> None:
+    def __init__(self, text: str, reports: Iterable[str]) -> None:
         self._go = GoOutput(_without_lines(text, reports))
-        self._shared = _without_lines(self._go.rest, errors)
 
     def reported(self, failed: Sequence[KitTestResult], kit: ShakenKit | None, report: str) -> Reported:
         names = {each.test for each in failed}
         failures = {each.test: self._text_of(each, names) for each in failed}
         if kit is None:
             return Reported(failures, report=report)
-        own = "\n".join(failures.values())
-        state, damage = kit.state, kit.damage
-        for text in (own, self._shared):  # a service logs its errors outside the test's failure
-            state = state and with_reported_error(state, text)
-            damage = damage and unless_reported(damage, text)
-        return Reported(failures, state and after_crash(state, own), damage, report)
+        return Reported(failures, kit.state, kit.damage, report)
 
     def _text_of(self, failure: KitTestResult, reported: Container[str]) -> str:
         log = self._go.log_of(failure.test, reported)

@@ -7,12 +7,11 @@ the others repeat their mishaps if its failure is excused.
 
 from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
-from typing import Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple
 
 from pykbroker.shake.judge import Abandoned, Step
 from pykbroker.shake.verdict import Result, Verdict
 
-T = TypeVar("T")
 MAX_MISSES = 2  # starts in a row without a result of the test, and without a failure that explains it
 NOT_REPEATED = (
     "it did not run when the command was repeated. Turn off the cache of test results, and give the test the same "
@@ -57,9 +56,6 @@ class Start(NamedTuple):
         return any(seen.status == "failed" for seen in self.tests.values())
 
 
-Playing = Generator[Round, Start, T]
-
-
 class Rounds:
     """Advances the judge() of each test. `verdicts` is complete when play() has ended.
 
@@ -79,16 +75,24 @@ class Rounds:
         for test, trial in trials.items():
             self._resume(test, trial.__next__)
 
-    def play(self) -> Playing[None]:
-        """Yields the steps for each start of the command, and must be sent what the start has shown."""
-        while self._steps:
-            was_trusted = self._trusts_exit_code
-            start = yield dict(self._steps)
-            is_blamed = yield from self._judge(list(self._steps), start)
-            if was_trusted and self._is_unexplained(start) and not is_blamed:
-                self.unexplained.append(f"no test was to blame, but {start.error}")
+    def play(self, start: Callable[[Round], Start]) -> None:
+        """Calls `start` for each start of the command. If it raises Abandoned, the tests keep what was found so far."""
+        self._start = start
+        try:
+            while self._steps:
+                self._round()
+        except Abandoned as error:
+            for test in list(self._steps):
+                self._abandon(test, str(error))
 
-    def _judge(self, tests: Sequence[str], start: Start) -> Playing[bool]:
+    def _round(self) -> None:
+        was_trusted = self._trusts_exit_code
+        start = self._start(dict(self._steps))
+        is_blamed = self._judge(list(self._steps), start)
+        if was_trusted and self._is_unexplained(start) and not is_blamed:
+            self.unexplained.append(f"no test was to blame, but {start.error}")
+
+    def _judge(self, tests: Sequence[str], start: Start) -> bool:
         """Passes on the results that are certain, and repeats the others. Returns whether a repeated test failed."""
         reached = [test for test in tests if start.has_reached(test)]
         failed = [test for test in tests if start.status_of(test) == "failed"]
@@ -102,33 +106,33 @@ class Rounds:
         is_hiding = self._trusts_exit_code and failed and all(map(start.is_excused, failed))
         hidden = [test for test in passed if start.has_reached(test)] if is_hiding else []
         if len(tests) == 1:
-            return (yield from self._alone(tests[0], start))
+            return self._alone(tests[0], start)
         if not (failed or silent or held):
             for test in [test for test in tests if start.status_of(test) != "passed"]:
                 self._miss(test, start)
         self._pass_on(_without([*failed, *passed], [*doubted, *held, *hidden]), start)
         if len(reached) == 1 and (silent or held):
-            return (yield from self._alone(reached[0], start))
-        is_blamed = yield from self._search([*doubted, *silent])
-        is_blamed |= yield from self._repeat(hidden)
-        if held and not is_blamed and (yield from self._passes_without_mishaps()):
-            return (yield from self._search(held))
+            return self._alone(reached[0], start)
+        is_blamed = self._search([*doubted, *silent])
+        is_blamed |= self._repeat(hidden)
+        if held and not is_blamed and self._passes_without_mishaps():
+            return self._search(held)
         self._pass_on(held, start)
         return is_blamed
 
-    def _search(self, tests: Sequence[str]) -> Playing[bool]:
+    def _search(self, tests: Sequence[str]) -> bool:
         """Repeats each half of the tests."""
-        is_blamed = yield from self._repeat(tests[: len(tests) // 2])
-        return (yield from self._repeat(tests[len(tests) // 2 :])) or is_blamed
+        is_blamed = self._repeat(tests[: len(tests) // 2])
+        return self._repeat(tests[len(tests) // 2 :]) or is_blamed
 
-    def _repeat(self, tests: Sequence[str]) -> Playing[bool]:
+    def _repeat(self, tests: Sequence[str]) -> bool:
         """Repeats the steps of the tests, while no other test has a mishap."""
         if not tests:
             return False
-        start = yield {test: self._steps[test] for test in tests}
-        return (yield from self._judge(tests, start))
+        start = self._start({test: self._steps[test] for test in tests})
+        return self._judge(tests, start)
 
-    def _alone(self, test: str, start: Start) -> Playing[bool]:
+    def _alone(self, test: str, start: Start) -> bool:
         """Judges a start in which only `test` had a mishap. Confirms a failure in further starts of this kind."""
         first, has_failed = self._steps[test], False
         while True:
@@ -141,7 +145,7 @@ class Rounds:
             is_confirming = step and (step.mishap is None or (step.mishap, step.broker) == (first.mishap, first.broker))
             if step is None or not (result is None or (has_failed and is_confirming)):
                 return has_failed
-            start = yield {test: step}
+            start = self._start({test: step})
 
     def _result_alone(self, test: str, start: Start) -> Result | None:
         status = start.status_of(test)
@@ -151,9 +155,9 @@ class Rounds:
             return start.tests[test].by_exit_code
         return start.tests[test].reported if status in ("passed", "failed") else None
 
-    def _passes_without_mishaps(self) -> Playing[bool]:
+    def _passes_without_mishaps(self) -> bool:
         """A command that always fails when it is repeated would otherwise cost several starts for each test."""
-        start = yield {}
+        start = self._start({})
         if self._is_unexplained(start):
             self._trusts_exit_code = False
             self.unexplained.append(f"its exit code was ignored, because even without a mishap {start.error}")
@@ -174,8 +178,10 @@ class Rounds:
         self._misses[test] += 1
         if self._misses[test] == MAX_MISSES:
             self.lost.append(test)
-            reason = NO_RESULT if test in start.tests else NOT_REPEATED
-            self._resume(test, lambda: self._trials[test].throw(Abandoned(reason)))
+            self._abandon(test, NO_RESULT if test in start.tests else NOT_REPEATED)
+
+    def _abandon(self, test: str, reason: str) -> None:
+        self._resume(test, lambda: self._trials[test].throw(Abandoned(reason)))
 
     def _resume(self, test: str, resume: Callable[[], Step]) -> None:
         try:

@@ -1,26 +1,29 @@
 """--shake: runs the command cleanly, and then has its named tests and the rest of it judged under mishaps."""
 
 import os
+import signal
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from pykbroker.cli.run import printing
-from pykbroker.cli.run.kits import CleanKit, CleanKits, ShakenKits
+from pykbroker.cli.run.kits import CleanKits, ShakenKits
 from pykbroker.cli.run.named_kits import RunKits
 from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.cli.run.shaken_run import Run, Yardstick, run_unattended
 from pykbroker.cli.run.suite import Suite
 from pykbroker.cli.run.whole_command import WholeCommand
 from pykbroker.shake import report, wording
-from pykbroker.shake.judge import Judging
+from pykbroker.shake.judge import Abandoned, Judging
 from pykbroker.shake.plan import NO_CLIENT
 from pykbroker.shake.target import split_test
 from pykbroker.shake.verdict import Verdict
-from pykbroker.system.exit_codes import BROKEN
+from pykbroker.system.exit_codes import BROKEN, after_signal
 from pykbroker.text.words import count
 
+_STOPPED = "the shaking was stopped"
 _LOST_TESTS = "Some tests could not be repeated, so the exit code is not 0."
 _LINGERED = (
     "pykbroker run: warning: the command did not exit after its tests, so it was ended. The reported results count. "
@@ -31,15 +34,9 @@ _LINGERED = (
 class Choices(NamedTuple):
     leave_out: list[str]
     also: list[str]
+    only: list[str]
     is_strict: bool
     report: Path | None
-
-
-class _Stopped(Exception):
-    """A signal or a broker's crash has ended the shaking."""
-
-    def __init__(self, outcome: Outcome) -> None:
-        self.outcome = outcome
 
 
 def shake(command: Sequence[str], setup: Setup, choices: Choices) -> tuple[Outcome, int]:
@@ -48,13 +45,17 @@ def shake(command: Sequence[str], setup: Setup, choices: Choices) -> tuple[Outco
     Returns the outcome of the clean run, or of the run that was stopped, and the exit code to use if its own is 0.
     """
     shaking = _Shaking(command, setup, choices)
-    try:
-        clean = shaking.run()
-    except _Stopped as stopped:
-        return stopped.outcome, BROKEN
-    finally:
-        is_written = printing.write_report(choices.report, shaking.tallies())
-    return clean, 0 if shaking.print_verdicts() and is_written else BROKEN
+    with ExitStack() as handlers:
+        try:
+            clean = shaking.run(handlers)
+        finally:
+            is_written = printing.write_report(choices.report, shaking.tallies())
+        if shaking.stopped is None:
+            return clean, 0 if shaking.print_verdicts() and is_written else BROKEN
+        if any(tally.reached or tally.findings for tally in shaking.tallies().values()):
+            with suppress(OSError):  # after a hangup the terminal is gone
+                shaking.print_verdicts()
+        return shaking.stopped, BROKEN
 
 
 class _Shaking:
@@ -64,31 +65,39 @@ class _Shaking:
         self._exceptions = [split_test(entry) for entry in choices.leave_out]
         self._starts, self._yardstick = 1, Yardstick(0, 0, Counter())
         self._tests: dict[str, Verdict[Any]] = {}
-        self._rest: Verdict[Run] | None = Verdict(not_shaken="the shaking was stopped")
+        self._rest: Verdict[Run] | None = Verdict(not_shaken=_STOPPED)
         self._has_lost_tests = self._has_lingered = False
+        self._progress = printing.Progress()
+        self._signals: list[int] = []  # those that have arrived between two starts of the command
+        self.stopped: Outcome | None = None  # of the run that a signal or a broker's crash has ended
 
-    def run(self) -> Outcome:
-        """Returns the outcome of the clean run. Raises _Stopped."""
+    def run(self, handlers: ExitStack) -> Outcome:
+        """Returns the outcome of the clean run. Until `handlers` is closed, a signal stops only the shaking."""
         unnamed = self._clean_kits(None)
         kits = RunKits(unnamed, self._clean_kits)
         clean = run_once(self._command, self._setup._replace(observer=kits))
         if clean.is_interrupted or clean.broker_failure:
-            raise _Stopped(clean)
+            self.stopped = clean
+            return clean
+        for number in (signal.SIGINT, signal.SIGTERM):
+            if signal.getsignal(number) != signal.SIG_IGN:
+                before = signal.signal(number, lambda number, _: self._signals.append(number))
+                handlers.callback(signal.signal, number, before)
         self._yardstick = Yardstick(clean.seconds, kits.last_event_age, kits.events)
         suite = Suite(kits.named, self._launch, is_clean=not clean.exit_code)
         verdicts = suite.judge(Judging(self._choices.is_strict))
         self._tests = {test: printing.naming_failed_tests(test, verdict) for test, verdict in verdicts.items()}
         self._has_lost_tests = suite.has_lost_tests
-        self._rest = self._judge_rest(clean, unnamed.results, suite)
+        self._rest = self._judge_rest(clean, unnamed, suite)
         return clean
 
     def _clean_kits(self, test: str | None) -> CleanKits:
         leave_out = [mishap for mishap, only in self._exceptions if only in (None, test)]
-        return CleanKits(leave_out, self._choices.also)
+        return CleanKits(leave_out, self._choices.also, self._choices.only)
 
-    def _judge_rest(self, clean: Outcome, kits: list[CleanKit], suite: Suite) -> Verdict[Run] | None:
+    def _judge_rest(self, clean: Outcome, kits: CleanKits, suite: Suite) -> Verdict[Run] | None:
         """Returns the verdict on all that belongs to no named test, or None if there is nothing to say about it."""
-        is_used = not self._tests or any(kit.plan.not_shaken != NO_CLIENT for kit in kits)
+        is_used = not self._tests or any(kit.plan.not_shaken != NO_CLIENT for kit in kits.results)
         if clean.exit_code and (is_used or not suite.has_failing_tests):
             verdict = Verdict[Run](not_shaken=wording.FAILS_ANYWAY)
         elif is_used:
@@ -103,14 +112,15 @@ class _Shaking:
         return verdict
 
     def _launch(self, kits: RunKits[ShakenKits], progress: str) -> Run:
+        if self.stopped:
+            raise Abandoned(_STOPPED)
         self._starts += 1
-        printing.show_progress(f"kafka-shake: {progress}")
-        try:
-            run = run_unattended(self._command, self._setup, kits, self._yardstick)
-        finally:
-            printing.show_progress("")
-        if run.outcome.is_interrupted or run.outcome.broker_failure:
-            raise _Stopped(run.outcome._replace(diagnoses=None))
+        with self._progress.showing(f"kafka-shake: start {self._starts}, {progress}"):
+            run = run_unattended(self._command, self._setup, kits, self._yardstick, self._signals)
+        if self._signals or run.outcome.is_interrupted or run.outcome.broker_failure:
+            code = after_signal(self._signals[0]) if self._signals else run.outcome.exit_code
+            self.stopped = run.outcome._replace(exit_code=code, diagnoses=None)
+            raise Abandoned(_STOPPED)
         if run.has_lingered and not self._has_lingered:
             self._has_lingered = True
             printing.print_lines([_LINGERED])

@@ -2,7 +2,6 @@
 
 import math
 import os
-import re
 import tempfile
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -11,18 +10,14 @@ from typing import NamedTuple
 from pykbroker.cli.run.kits import ShakenKit, ShakenKits
 from pykbroker.cli.run.named_kits import RunKits
 from pykbroker.cli.run.once import Outcome, Setup, run_once
-from pykbroker.shake.commit_errors import after_crash
 from pykbroker.shake.judge import stuck_after, time_limit
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
-from pykbroker.shake.reported_errors import unless_reported, with_reported_error
 from pykbroker.system.foreground import Unattended
 from pykbroker.text.words import duration
 
 MAX_OUTPUT_BYTES = 20_000  # of the end of a failed run's output
 _MAX_SEARCHED_BYTES = 8 * 2**20  # of the end of the output, for the parts that belong to each test
-_CAUSE_LINES = 40  # more than the advice that Maven and npm print after every failure
-_VARYING = re.compile(r"\b[0-9a-f]{6,}\b|0x[0-9a-f]+|\d+(?:\.\d+)+(?::\d+)?|(?<![:\d])\d+|(?<=\d:)\d+", re.IGNORECASE)
 
 
 class Yardstick(NamedTuple):
@@ -55,18 +50,11 @@ class Run(NamedTuple):
     stuck: str | None = None
     whole_output: str = ""
     has_lingered: bool = False
+    cause: str | None = None  # Unrelated failures can end with one text, so the judge compares only their damage.
 
     @property
     def passed(self) -> bool:
         return not self.outcome.exit_code and not self.outcome.has_timed_out
-
-    @property
-    def cause(self) -> str | None:
-        """The end of the output, without times, counts, ids and addresses. The 12 of "main.go:12" stays."""
-        lines = self.output.strip().splitlines()[-_CAUSE_LINES:]
-        if self.passed or not lines:
-            return None
-        return "\n".join([str(self.outcome.exit_code), *map(without_varying, lines)])
 
     @property
     def error(self) -> str | None:
@@ -83,29 +71,25 @@ class Run(NamedTuple):
         return f"was ended after {duration(self.outcome.seconds)}, because {reason}"
 
     def seen_by(self, kit: ShakenKit | None) -> "Run":
-        if kit is None:
-            return self
-        state = kit.state and after_crash(with_reported_error(kit.state, self.output), self.output)
-        return self._replace(state=state, damage=kit.damage and unless_reported(kit.damage, self.output))
+        return self._replace(state=kit.state, damage=kit.damage) if kit else self
 
 
-Launch = Callable[[RunKits[ShakenKits], str], Run]  # starts the command, and shows a line of progress
+Launch = Callable[[RunKits[ShakenKits], str], Run]  # starts the command and shows progress, or raises Abandoned
 
 
-def without_varying(text: str) -> str:
-    return _VARYING.sub("#", text)
-
-
-def run_unattended(command: Sequence[str], setup: Setup, kits: RunKits[ShakenKits], clean: Yardstick) -> Run:
+def run_unattended(
+    command: Sequence[str], setup: Setup, kits: RunKits[ShakenKits], clean: Yardstick, signals: Sequence[int] = ()
+) -> Run:
     """Runs the command without input, keeps its output instead of showing it, and ends it if it hangs.
 
     The limits count from the last start or end of a named test, so that the delays of many mishaps may add up.
+    `signals` is filled with the stop signals that arrive while the broker starts. Any of them ends the command too.
     """
     stuck = None
 
     def must_end(age: float) -> bool:
         nonlocal stuck
-        if clean.is_complete(kits) and age > clean.exit_age(kits):
+        if signals or (clean.is_complete(kits) and age > clean.exit_age(kits)):
             return True
         observers, seconds = list(kits.observers()), age - kits.active_age
         delay = max((each.delay for each in observers), default=0)

@@ -1,16 +1,15 @@
 """Shakes the tests that have named their kits, each by itself, in the same starts of the command."""
 
 from collections.abc import Callable, Mapping
-from functools import partial
 
-from pykbroker.cli.run.kits import CleanKit, CleanKits, ShakenKit, ShakenKits
-from pykbroker.cli.run.matching import Birth, Names
+from pykbroker.cli.run.kits import CleanKit, CleanKits, ShakenKits
+from pykbroker.cli.run.matching import Names
 from pykbroker.cli.run.named_kits import Named, RunKits
 from pykbroker.cli.run.reported import Expected, Output, Reported
 from pykbroker.cli.run.rounds import Round, Rounds, Seen, Start, Trial
 from pykbroker.cli.run.shaken_run import Launch, Run
 from pykbroker.shake import wording
-from pykbroker.shake.judge import Judging, Step, judge
+from pykbroker.shake.judge import Judging, judge
 from pykbroker.shake.verdict import Result, Verdict
 from pykbroker.text.words import count, listed
 
@@ -41,14 +40,7 @@ class Suite:
         obstacles = {name: self._obstacle(name) for name in sorted(self._expected)}
         trials = {name: self._trial(name, judging) for name, obstacle in obstacles.items() if obstacle is None}
         rounds = Rounds(trials, self._are_related, is_clean=self._is_clean)
-        playing = rounds.play()
-        steps = next(playing, None)
-        while steps is not None:
-            start = self._start(steps, f"{len(rounds.verdicts)} of {count(len(trials), 'test')} done")
-            try:
-                steps = playing.send(start)
-            except StopIteration:
-                break
+        rounds.play(lambda steps: self._start(steps, f"{len(rounds.verdicts)} of {count(len(trials), 'test')} done"))
         self.has_lost_tests, self.unexplained = bool(rounds.lost), list(dict.fromkeys(rounds.unexplained))
         for name, verdict in rounds.verdicts.items():
             if failing := self._expected[name].failing:
@@ -81,7 +73,7 @@ class Suite:
 
     def _start(self, steps: Round, progress: str) -> Start:
         def observer_for(name: str) -> ShakenKits | None:
-            return ShakenKits(partial(_mishap_for, steps[name]), self._kits[name]) if name in steps else None
+            return ShakenKits(steps[name].mishap, steps[name].broker, self._kits[name]) if name in steps else None
 
         kits = RunKits(None, observer_for, self._names.find)
         run = self._launch(kits, progress)
@@ -91,22 +83,9 @@ class Suite:
 def start_of(run: Run, named: Mapping[str, Named[ShakenKits]], expected_of: Callable[[str], Expected]) -> Start:
     """Splits one run of the command into the runs of its tests."""
     reports = [report for each in named.values() for report in each.reports]
-    errors = [result.error for each in named.values() for result in each.results if result.error]
-    output, tests = Output(run.whole_output, reports, errors), {}
+    output, tests = Output(run.whole_output, reports), {}
     for name, each in named.items():
-        expected, kit = expected_of(name), _judged_kit(each.kits.results if each.kits else [])
+        expected, kit = expected_of(name), each.kits.judged if each.kits else None
         reported = output.reported(expected.new_failures(each.results), kit, next(iter(each.reports), ""))
         tests[name] = Seen(expected.status(each.results, has_command_failed=not run.passed), reported, run.seen_by(kit))
     return Start(tests, not run.passed, run.outcome.has_timed_out, run.error)
-
-
-def _mishap_for(step: Step, birth: Birth) -> str | None:
-    return step.mishap if birth.place == step.broker else None
-
-
-def _judged_kit(kits: list[ShakenKit]) -> ShakenKit | None:
-    """Returns the kit that had the mishap. If there is none, returns the damage of all kits as that of one."""
-    if not kits:
-        return None
-    merged = kits[0]._replace(damage=[damage for kit in kits for damage in kit.damage])
-    return next((kit for kit in kits if kit.state), merged)

@@ -1,45 +1,49 @@
 """Shakes a command as one test: its own broker and the kits without a name, judged by the exit code."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
-from pykbroker.cli.run import matching
-from pykbroker.cli.run.kits import CleanKit, ShakenKit, ShakenKits
-from pykbroker.cli.run.matching import Birth
+from pykbroker.cli.run.kits import CleanKits, ShakenKits
 from pykbroker.cli.run.named_kits import RunKits
 from pykbroker.cli.run.once import Outcome
 from pykbroker.cli.run.shaken_run import Launch, Run
-from pykbroker.shake.judge import Judging, Step, drive, judge
+from pykbroker.shake.judge import Abandoned, Judging, Step, drive, judge
 from pykbroker.shake.plan import NO_CLIENT, MishapPlan
 from pykbroker.shake.verdict import Verdict
 from pykbroker.text.words import count
 
 MAX_SHAKEN_KITS = 8  # each mishap of each kit costs a run of the whole command
-_ATTEMPTS = 3  # for a mishap that has hit the kit of another test
-_DECOY = "write-unconfirmed topic=pykbroker.unused"
+_UNORDERED = (
+    "kits without a name ran at the same time or in another order, so some may have missed a mishap. Name each kit "
+    "after its test, or run one test at a time in a fixed order"
+)
+_OTHER_KIT = "The mishap was not reached, because the kit of another test got it."
 _INVISIBLE = "a broker that a Python test starts itself is not visible here: shake it with `pytest --kafka-shake`"
 _NOT_PYTHON = {"mvn", "mvnw", "gradle", "gradlew", "java", "go", "node", "npm", "npx", "pnpm", "yarn"}
 _NO_TEST = "check that the tests ran, and that they use a kit or KAFKA_BOOTSTRAP_SERVERS"
 
 
 class WholeCommand:
-    def __init__(self, command: Sequence[str], launch: Launch, clean: Outcome, kits: list[CleanKit]) -> None:
-        self._command, self._launch, self._clean, self._kits = command, launch, clean, kits
-        self._known = [kit.traits for kit in kits]
-        self._repeats = 0
-        self._is_order_fixed = not any(kit.later_kits for kit in self._known[1:])
+    """A kit is identified by its place in the order of creation. The run's own broker has the place 0."""
+
+    def __init__(self, command: Sequence[str], launch: Launch, clean: Outcome, kits: CleanKits) -> None:
+        self._command, self._launch, self._clean, self._kits = command, launch, clean, kits.results
+        self._unordered = set(kits.overlapping)
 
     def judge(self, program: str, is_strict: bool) -> Verdict[Run]:
         plans, left_out = _limited([kit.plan for kit in self._kits])
         clean = Run(self._clean, damage=[damage for kit in self._kits for damage in kit.damage])
-        verdict = drive(judge(plans, clean, program, Judging(is_strict)), self._run)
-        verdict.runs += self._repeats
+        verdict = Verdict[Run]()
+        steps = judge(plans, clean, program, Judging(is_strict), verdict)
+        try:
+            drive(steps, self._run)
+        except Abandoned as error:
+            with suppress(StopIteration):
+                steps.throw(error)
         verdict.left_out += left_out
-        if places := [place for place in matching.confusable(self._known) if plans[place].mishaps]:
-            verdict.left_out.append(
-                f"{_brokers(places)}: kits with the same topics and groups ran at the same time, so some may have "
-                "missed a mishap. Give each test names of its own, or run one test at a time"
-            )
+        if places := [place for place in sorted(self._unordered) if plans[place].mishaps]:
+            verdict.left_out.append(f"{_brokers(places)}: {_UNORDERED}")
         programs = [Path(word).stem for word in self._command]
         if verdict.not_shaken == NO_CLIENT and programs[0] in _NOT_PYTHON:
             verdict.left_out.append(_NO_TEST)
@@ -48,43 +52,22 @@ class WholeCommand:
         return verdict
 
     def _run(self, step: Step) -> Run:
-        if (mishap := step.mishap) is None:
-            # The kits of other tests may get a mishap that they never reach. A test can notice even that.
-            run, kits = self._start(step, lambda birth: None if self._is_order_fixed or not birth.place else _DECOY)
-            return run._replace(damage=[damage for kit in kits for damage in kit.damage])
-        target = self._known[step.broker]
+        kits = ShakenKits(step.mishap, step.broker, self._kits)
+        run = self._launch(RunKits(kits), step.progress).seen_by(kits.judged)
+        if run.state and self._has_moved(step.broker, kits):
+            self._unordered.add(step.broker)
+            if run.damage or not run.passed:  # the mishap may have been left out for the test that got it
+                return run._replace(state=run.state._replace(reached=False, what=_OTHER_KIT), damage=())
+        return run
 
-        def choose(birth: Birth) -> str | None:
-            names = set() if self._is_order_fixed else matching.names_in(mishap)
-            return mishap if matching.may_be(birth, target, self._known, names) else None
-
-        for attempt in range(_ATTEMPTS):
-            self._repeats += bool(attempt)
-            run, kits = self._start(step, choose)
-            hit = with_mishap(kits)
-            if all(target in matching.candidates(kit.traits, self._known) for kit in hit):
-                return run.seen_by(hit[0] if hit else None)
-            if len(hit) > 1 and not _is_reached(hit[0]):  # each kit had the mishap, so the right one had it too
-                return run.seen_by(hit[0])
-            self._is_order_fixed = False
-        assert hit[0].state is not None
-        what = "The mishap was not reached, because the kit of another test got it. Run one test at a time."
-        return run._replace(state=hit[0].state._replace(reached=False, is_name_unused=False, what=what))
-
-    def _start(self, step: Step, choose: Callable[[Birth], str | None]) -> tuple[Run, list[ShakenKit]]:
-        kits = ShakenKits(choose, self._kits)
-        return self._launch(RunKits(kits), step.progress), kits.results
-
-
-def _is_reached(kit: ShakenKit) -> bool:
-    return bool(kit.state and kit.state.reached)
-
-
-def with_mishap(kits: list[ShakenKit]) -> list[ShakenKit]:
-    """Returns the kits that have reached the mishap, or else all that had it, first those that use its names."""
-    return [kit for kit in kits if _is_reached(kit)] or sorted(
-        (kit for kit in kits if kit.state), key=lambda kit: bool(kit.state and kit.state.is_name_unused)
-    )
+    def _has_moved(self, place: int, kits: ShakenKits) -> bool:
+        """Returns whether the clean run's kit has appeared at another place, or one with its own faults at this one."""
+        known = {kit.traits for kit in self._kits}
+        changed = {kit.traits.place: kit.traits for kit in kits.results if kit.traits not in known}
+        if not place or place not in changed:
+            return False
+        names = self._kits[place].traits.names
+        return changed[place].has_own_faults or any(kit.names == names for kit in changed.values())
 
 
 def _limited(plans: list[MishapPlan]) -> tuple[list[MishapPlan], list[str]]:

@@ -145,7 +145,6 @@ class KitHook:
         self.observer: KitObserver | None = None
         self.defaults = KitDefaults()
         self.projects: KitProjects | None = None  # without it, a caller cannot make the server read a file
-        self.has_named_kits = False  # whether one has been created
         self.notices: deque[str] = deque(maxlen=_MAX_NOTICES)  # of the kits that have ended
 
 
@@ -194,7 +193,6 @@ class FreshKits:
             used = UsedProject(str(declared.path), [*declared.topics], loaded.files, projects.unshown(loaded.notices))
         kit = FreshKit(name, f"/api/kits/{name}", servers, options.test, registry, used)
         self._kits[name] = kit, link
-        self._hook.has_named_kits |= options.test is not None
         return kit
 
     async def call(self, name: str, operation: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:

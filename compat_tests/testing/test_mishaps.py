@@ -397,13 +397,12 @@ def test_the_plan_is_derived_from_a_run_without_mishaps(kafka):
     kafka.watch_for_mishaps()
     bill(kafka)
     assert kafka.plan_mishaps().mishaps == [
-        "write-failed topic=bills nth=1",
-        "evict-before-commit group=g nth=1",
-        "evict-before-commit group=g nth=2",
         "write-unconfirmed topic=bills nth=1",
         "write-unconfirmed topic=bills nth=2",
         "write-rejected topic=bills nth=1",
         "write-rejected topic=bills nth=2",
+        "evict-before-commit group=g nth=1",
+        "evict-before-commit group=g nth=2",
         "aborted-input topic=orders",
         "more-partitions topic=orders order=kept",
         "rebalance-mid-input topic=orders",
@@ -412,11 +411,10 @@ def test_the_plan_is_derived_from_a_run_without_mishaps(kafka):
         "small-fetches topic=orders",
         "coordinator-loading group=g",
         "evict-after-commit group=g nth=1",
+        "write-failed topic=bills nth=1",
         "transactional-input topic=orders nth=2",
     ]
-    assert kafka.plan_mishaps(only=["write-unconfirmed"]).numbered == [
-        f"write-unconfirmed topic=#2 nth={nth}" for nth in (1, 2)
-    ]
+    assert kafka.plan_mishaps(list(NAMES[1:])).numbered == [f"write-unconfirmed topic=#2 nth={nth}" for nth in (1, 2)]
     assert kafka.plan_mishaps(list(NAMES)).not_shaken == "all its mishaps are left out"
     kafka.committed("g", "orders")
     plan = kafka.plan_mishaps()
@@ -444,7 +442,7 @@ def test_a_planned_mishap_also_applies_when_names_are_random(kafka):
     kafka.watch_for_mishaps()
     bill(kafka, *names())
     with KafkaBroker() as second:
-        second.inject_mishap(kafka.plan_mishaps(only=["write-unconfirmed"]).mishaps[1])
+        second.inject_mishap(kafka.plan_mishaps().mishaps[1])
         bill(second, *(chosen := names()))
         assert stored(second, chosen[1]) == "abb"
 

@@ -8,12 +8,12 @@ from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
 from pykbroker.project.service import Service, matches
 from pykbroker.shake.inference import Feeder, feeder_of
-from pykbroker.shake.mishaps import NAMES, is_on_by_default
+from pykbroker.shake.mishaps import NAMES, RUN_ORDER, is_on_by_default
 from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec
 from pykbroker.shake.mishaps.text import check_selection, kind_of, parse_exception
 from pykbroker.shake.mishaps.writes import WriteMishap
 from pykbroker.shake.observation.history import History, note_use
-from pykbroker.shake.observation.recorder import Recorder
+from pykbroker.shake.observation.recorder import Declaration, Recorder
 from pykbroker.shake.service import kit_of as kit_of
 from pykbroker.shake.service import service_of
 from pykbroker.text.words import listed
@@ -64,7 +64,8 @@ async def plan_mishaps(
     objections: dict[str, list[str]] = {}
     obstacles: dict[str, list[str]] = {}
     doubts: dict[str, Feeder] = {}
-    for name in NAMES:
+    # A program that calls this operation itself may rely on the released order.
+    for name in RUN_ORDER if kit.part(Declaration).has_front_end else NAMES:
         is_on = name in also or "all" in also or is_on_by_default(name, is_declared=not service.is_inferred)
         if not (name in only if only else is_on):
             continue

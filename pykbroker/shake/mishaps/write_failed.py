@@ -17,6 +17,7 @@ from pykbroker.shake.observation.recorder import batch_headers
 # Kafka can give it for any record. Java splits the batch after MESSAGE_TOO_LARGE, and a program may rightly drop a
 # record after INVALID_RECORD.
 ERROR = ErrorCode.UNKNOWN_SERVER_ERROR
+_WITHOUT_ACKS = "With acks=0, Kafka only closes the connection, so set acks=all to learn of the loss"
 
 
 class WriteFailed(WriteMishap):
@@ -51,13 +52,8 @@ class WriteFailed(WriteMishap):
     async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
         self.topic = self.due_topic(exchange, request)
         record = f'{ordinal(self.spec.nth or 1)} record for "{self.topic}"'
-        how = f" with {ERROR.name}" if request.acks else ", and with acks=0 the broker could only close the connection"
+        how = f" with {ERROR.name}" if request.acks else f". {_WITHOUT_ACKS}"
         self.reach(exchange, f"The write of the {record} failed{how}.")
         self.match = self.match._replace(topic=self.topic)
         self.set_error(ERROR)
         return await Fail.act(self, exchange, request, serve)
-
-    @property
-    def remedy(self) -> str:
-        has_acks = all(write.acks for write in self.history.writes if write.error)
-        return self.REMEDY if has_acks else f"Set acks=all, so that the producer learns of a failure. {self.REMEDY}"

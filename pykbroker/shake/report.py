@@ -143,7 +143,7 @@ def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
     if doubts := sum(len(tally.doubts) for tally in tests):
         additions.append(count(doubts, "doubt"))
     if allowed := sum(len(tally.allowed) for tally in tests):
-        additions.append(count(allowed, "allowed failure"))
+        additions.append(f"{allowed} allowed")
     hint = " (-v lists them)" if not is_verbose and (unstable or not_reached or not_shaken) else ""
     return ", ".join([f"kafka-shake: {', '.join(counts)}{hint}", *additions])
 

@@ -54,7 +54,7 @@ def test_replay(kafka): bill(kafka)
             "*service.write: unknown key; did you mean writes?",
             f"*::test_marker: allowed: {MISHAP}*",
             'No test used these groups of ?service?: ?"biling"?. *',
-            "kafka-shake: *, 1 allowed failure",
+            "kafka-shake: *, 2 allowed",
         ]
     )
     report = json.loads((pytester.path / "shake.json").read_text())

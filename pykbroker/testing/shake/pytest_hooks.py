@@ -230,7 +230,9 @@ class Shaker:
             lines = summary(self._tallies, is_verbose=self._config.getoption("verbose") > 0, is_strict=self._is_strict)
         else:
             lines = warnings_of(self._tallies)
-        for line in filter(None, [self._report_error, *lines]):
+        if self._report_error:
+            terminalreporter.write_line(self._report_error)
+        for line in lines:
             terminalreporter.write_line(line)
 
 

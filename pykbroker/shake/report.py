@@ -56,10 +56,22 @@ def tally_of(verdict: Verdict[Any], notes: Iterable[str] = (), *, test: str | No
         }
         for each in verdict.findings
     ]
-    details = verdict.unstable, verdict.not_reached, verdict.not_shaken, verdict.left_out
-    service = verdict.service._asdict() if verdict.service else {}
-    judged = verdict.is_exempt, verdict.doubts, verdict.allowed, service, list(verdict.used_names)
-    return Tally(verdict.runs, verdict.word, findings, *details, verdict.reached, list(notes), *judged)
+    return Tally(
+        runs=verdict.runs,
+        verdict=verdict.word,
+        findings=findings,
+        unstable=verdict.unstable,
+        not_reached=verdict.not_reached,
+        not_shaken=verdict.not_shaken,
+        left_out=verdict.left_out,
+        reached=verdict.reached,
+        is_exempt=verdict.is_exempt,
+        doubts=verdict.doubts,
+        allowed=verdict.allowed,
+        notes=list(notes),
+        service=verdict.service._asdict() if verdict.service else {},
+        used_names=list(verdict.used_names),
+    )
 
 
 def is_nothing_shaken(tallies: Mapping[str, Tally]) -> bool:

@@ -9,6 +9,7 @@ import subprocess
 import sys
 
 import pytest
+from confluent_kafka import Producer
 
 from pykbroker import system
 from pykbroker.admin.local.options import Options
@@ -299,3 +300,18 @@ def test_each_kit_is_shaken_by_the_declaration_of_its_own_module(run, tmp_path):
     _, errors = run(script, *ONE_MISHAP)
     assert struck == [("bills", "bills"), ("mails", "mails")]
     assert ("bills-typo" in errors, "mails-typo" in errors) == (True, True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("duplicates", "expected"), [("forbidden", 1), ("allowed", 0)])
+def test_a_replay_is_judged_by_the_declaration(run, tmp_path, duplicates, expected):
+    (project := tmp_path / "pykbroker.toml").write_text(f'[service]\nwrites = ["bills"]\nduplicates = "{duplicates}"')
+
+    def script(command: Command) -> None:
+        kit = command.call("POST", "/api/kits", test="a", topics=["bills"])
+        producer = Producer({"bootstrap.servers": kit["bootstrap_servers"]})
+        producer.produce("bills", b"1")
+        producer.flush()
+
+    code, errors = run(script, f"--project={project}", "--mishap", "write-unconfirmed test=a")
+    assert (code, "written twice" in errors) == (expected, True), errors

@@ -12,6 +12,7 @@ DECLARATIONS = {
     "test_bills": {"groups": ["billing"], "writes": ["bills"]},
     "test_each_state_once": {"writes": ["accounts"], "restarts": True},
     "test_states_in_order": {"writes": ["accounts"], "restarts": True},
+    "test_job": {"groups": ["job"]},
     "test_export": {"writes": ["exports"]},
 }
 
@@ -98,6 +99,9 @@ IN_PYTHON = {
             "                    while not future.is_done: stopping.wait(0.01)\n"
             "                    if future.failed() and future.retriable(): raise future.exception"
         },
+    ),
+    "kafka_python_gives_up_during_its_first_join": Bug(
+        KAFKA_PYTHON, "test_job", "slow-first-join", {'group_id="job"': 'group_id="job", consumer_timeout_ms=2500'}
     ),
     "aiokafka_retries_without_idempotence": Bug(
         AIOKAFKA, "test_each_state_once", "write-unconfirmed", {"enable_idempotence=True": 'acks="all"'}

@@ -33,4 +33,7 @@ def left_out_for(bug: Bug) -> list[str]:
 
 
 def assert_all_shaken(output: str) -> None:
-    assert re.search(r"kafka-shake: .* 0 broke, 0 unstable, \d+ mishaps? not reached, 0 tests not shaken", output)
+    assert re.search(r"kafka-shake: .* 0 broke, \d+ unstable, \d+ mishaps? not reached, 0 tests not shaken", output)
+    # A correct service may stop at a failed write, which is a doubt. Only the complete run tries that mishap.
+    assert not re.search(r"unstable under|doubt: (?!write-failed)", output)
+    assert IS_COMPLETE or " 0 unstable" in output

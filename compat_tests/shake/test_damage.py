@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from pykbroker.shake import run as shaken
 from pykbroker.shake.observation import settling
@@ -186,9 +187,10 @@ def test_a_loss_is_found_or_reported_as_unchecked_after_a_clean_up(baseline, mon
             when_consumed(kafka)
         if is_in_fixture:
             method(shaken.settle_clients)(kafka)
+        admin = AdminClient(kafka.client_config())
         {
             "topic": lambda: kafka.delete_topic("bills"),
-            "group": lambda: kafka.delete_group("billing"),
+            "group": lambda: admin.delete_consumer_groups(["billing"])["billing"].result(SECONDS),
             "records": kafka.clear,
         }[deleted]()
         [damage] = method(shaken.find_damage)(kafka)

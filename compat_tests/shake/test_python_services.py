@@ -14,6 +14,8 @@ from pykbroker.shake.mishaps import NAMES
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(2 * TIMEOUT)]
 # These take a few seconds each. The other mishaps wait for a heartbeat, or last 3 s.
 SHORT_MISHAPS = ["write-unconfirmed", "write-rejected", "evict-before-commit", "aborted-input", "transaction-timeout"]
+# Without a declaration, the producer that write-rejected strikes could be the test's, which gives only a doubt.
+ON_REQUEST = ["aborted-input", "slow-first-join", "write-rejected"]
 SOME_TESTS = ["test_mails[confluent_kafka_848]", "test_bills[confluent_kafka]", "test_shipments[aiokafka]"]
 SOME_BUGS = [
     "aiokafka_retries_without_idempotence",
@@ -45,7 +47,8 @@ def project(tmp_path: Path) -> Path:
 
 
 def write_test(project: Path, name: str, marker: str, is_declared: bool) -> str:
-    marker += f"\n@pytest.mark.kafka(service={DECLARATIONS[IN_PYTHON[name].test]})" if is_declared else ""
+    service = DECLARATIONS[IN_PYTHON[name].test] | {"duplicates": "forbidden"}
+    marker += f"\n@pytest.mark.kafka(service={service})" if is_declared else ""
     text = TEST_OF_A_BUG.format(name=name, marker=marker, test=IN_PYTHON[name].test)
     (project / f"test_{name}.py").write_text(text, encoding="utf-8")
     return f"test_{name}.py"
@@ -77,7 +80,7 @@ def test_a_planted_bug_is_found_and_the_pasted_marker_replays_it(
         files.append(
             write_test(project, name, f"@pytest.mark.kafka(shake_except={left_out_for(IN_PYTHON[name])})", is_declared)
         )
-    also = ["--kafka-shake-also=aborted-input"] if is_declared and "aborted-input" in expected.values() else []
+    also = [f"--kafka-shake-also={name}" for name in ON_REQUEST if name in expected.values()]
     output = run(project, "pytest", "--kafka-shake", *also, "-vv", *files, expect=1)
     assert blamed(output) == expected
 

@@ -29,6 +29,7 @@ class Fact(StrEnum):
     READ_ABORTED = auto()  # Aborted input was delivered.
     ABORTED_OUTPUT = auto()  # Aborted output was delivered to another consumer than the service's.
     SAME_OUTPUT = auto()  # The service has recovered, and no output differs from the clean run's.
+    OTHER_OUTPUT = auto()  # An output lacks a record of the clean run.
     MISPLACED = auto()  # Input was skipped, or one partition was never committed.
     DAMAGED = auto()  # Any check of observation/damage.py has found something.
     UNCHECKED = auto()
@@ -98,6 +99,7 @@ TABLE = (
     # The test fails because of something that the declaration allows.
     Row({F.FAILED, F.DECLARED, F.DIVERTED}, ALLOWED, BY_DEAD_LETTERS),
     Row({F.FAILED, F.MAY_REPEAT, F.DUPLICATED}, ALLOWED, BY_DUPLICATES),
+    Row({F.FAILED, F.MAY_REPEAT, F.REDELIVERED, F.OTHER_OUTPUT}, DOUBT, Doubt.OTHER_OUTPUT),
     Row({F.FAILED, F.MAY_REPEAT, F.REDELIVERED}, ALLOWED, BY_DUPLICATES),
     # Only a declaration could say whether this reaction to a failed write is right.
     Row({F.INFERRED, F.FINAL_ERROR, F.UNCHECKED, F.FAILED}, DOUBT, Doubt.NOT_CHECKED),

@@ -37,6 +37,7 @@ CASES = {  # with the rulings without a declaration, with the strict one and wit
     "written twice": (EVICTION, "@0 0-3 a @0 0-3 a b c c3", "warning/broke broke/broke allowed/allowed"),
     "charged twice": (EVICTION, "@0 0-3 a @0 0-3 b c c3", "passed/warning passed/broke passed/allowed"),
     "written twice and lost": (EVICTION, "@0 0-3 a @0 0-3 a c c3", "warning/broke broke/broke broke/broke"),
+    "other values": (EVICTION, "@0 0-3 a @0 0-3 x c c3", "passed/broke passed/broke passed/doubt"),
     "no damage": (Strike("small-fetches"), CLEAN, "passed/broke passed/broke passed/broke"),
 }
 

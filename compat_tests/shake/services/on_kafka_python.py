@@ -1,6 +1,7 @@
 """Correct services on kafka-python."""
 
 from contextlib import closing, suppress
+from itertools import islice
 
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.errors import CommitFailedError, KafkaError
@@ -71,3 +72,9 @@ def export(settings, topic):
         while any(consumer.position(partition) < end for partition, end in ends.items()):
             values += [record.value for batch in consumer.poll(timeout_ms=1000).values() for record in batch]
     return values
+
+
+def first_price(settings):
+    """Returns a list with the first price, as a job that is a member of a group."""
+    with closing(KafkaConsumer("prices", **settings, **READING, group_id="job")) as consumer:
+        return [record.value for record in islice(consumer, 1)]

@@ -86,3 +86,9 @@ def test_states_in_order(kafka, client):
 def test_export(kafka, client):
     produce(kafka, "prices", "tea", "milk", "rum")
     assert client.call("export", "prices") == [b"tea", b"milk", b"rum"]
+
+
+@on("kafka_python")
+def test_job(kafka, client):
+    produce(kafka, "prices", "tea")
+    assert client.call("first_price") == [b"tea"]

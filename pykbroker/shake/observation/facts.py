@@ -55,6 +55,7 @@ def facts_of(run: Evidence, strike: Strike, damage: Sequence[checks.Damage]) -> 
         Fact.READ_ABORTED: any(uncommitted_delivered(run, run.inputs)),
         Fact.ABORTED_OUTPUT: any(uncommitted_delivered(run, run.stored.keys() - run.inputs)),
         Fact.SAME_OUTPUT: is_same and not is_unfinished,
+        Fact.OTHER_OUTPUT: any({*run.clean_topics.get(each, ())} - {*run.checksums(each)} for each in run.outputs),
         Fact.UNCHECKED: run.gap is not None,
         Fact.FINAL_ERROR: _has_final_error(run, strike),
         Fact.UNFINISHED: is_unfinished,

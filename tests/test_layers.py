@@ -50,7 +50,7 @@ LAYER_OF = {package: layer for layer, packages in enumerate(LAYERS) for package 
 KIT_USERS = {
     "web/kit_routes.py",
     "web/fresh_kits.py",
-    *(f"cli/run/{name}.py" for name in ("once", "kits", "named_kits", "reading")),
+    *(f"cli/run/{name}.py" for name in ("once", "kit_diagnoses", "kits", "named_kits", "reading")),
 }
 CLIENT_USERS = {"cli", "demo", "image"}
 # Each group of files that import each other, counting lazy imports and those for the type checker. Do not add to it.

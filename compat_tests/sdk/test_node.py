@@ -243,4 +243,5 @@ def test_shaking_names_exactly_the_two_tests_with_a_bug(linked: Project) -> None
         ("checkout > that only retries", "write-unconfirmed"),
         ("mailer > that mails everything", "evict-before-commit"),
     ]
-    assert re.search(r"4 tests, \d+ runs, 2 broke, 0 unstable, .* 0 tests not shaken", output)
+    assert re.search(r"4 tests, \d+ runs, 2 broke, 1 unstable, .* 0 tests not shaken, 2 doubts", output)
+    assert "doubt: write-failed topic=orders" in output  # the broker cannot see that checkout reports the error

@@ -15,7 +15,8 @@ pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(2 * TIMEOUT)]
 # These take a few seconds each. The other mishaps wait for a heartbeat, or last 3 s.
 SHORT_MISHAPS = ["write-unconfirmed", "write-rejected", "evict-before-commit", "aborted-input", "transaction-timeout"]
 # Without a declaration, the producer that write-rejected strikes could be the test's, which gives only a doubt.
-ON_REQUEST = ["aborted-input", "slow-first-join", "write-rejected"]
+# With one, more-partitions spares a topic that the test's consumer reads.
+ON_REQUEST = ["aborted-input", "slow-first-join", "write-rejected", "more-partitions"]
 SOME_TESTS = ["test_mails[confluent_kafka_848]", "test_bills[confluent_kafka]", "test_shipments[aiokafka]"]
 SOME_BUGS = [
     "aiokafka_retries_without_idempotence",

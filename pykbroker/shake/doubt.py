@@ -42,5 +42,6 @@ class Doubt(StrEnum):
         "input was delivered again, and the output has other values than in the clean run, which may be random or "
         "wrong. Let the test accept duplicates and check the values"
     )
+    RECOVERED = "no record was lost after the failed write. Declare what the service promises in [service]"
     DEAD_LETTER = "the missing output may have gone to another topic. Declare dead_letters in [service]"
     NOT_CHECKED = "the broker could not follow the records. Use fewer records, and delete them only in a fixture"

@@ -1,6 +1,7 @@
 """The checks under a mishap that need no assertion. Each reports only what the service could have avoided."""
 
 from collections.abc import Collection, Iterable, Iterator
+from itertools import takewhile
 from typing import NamedTuple
 
 from pykbroker.shake.observation.evidence import Evidence, Sent
@@ -130,10 +131,12 @@ def has_diverted(run: Evidence) -> bool:
 
 def _is_diverted(run: Evidence, topic: str) -> bool:
     """Returns whether a dead-letter topic has more records than in the clean run. Undeclared, any topic may be one."""
-    declared = run.history.declared
-    others = (
-        each for each in +run.history.written if each != topic and (not declared or declared.is_dead_letter(each))
-    )
+    history = run.history
+    others = set(+history.written) - {topic}
+    if history.declared:
+        others = set(filter(history.declared.is_dead_letter, others))
+    elif not run.baseline:  # A replay has only the writes before the failure to compare with.
+        others -= {write.partition.topic for write in takewhile(lambda write: not write.error, history.writes)}
     return any(len(set(run.checksums(other))) > len(run.clean_topics.get(other, ())) for other in others)
 
 

@@ -46,7 +46,9 @@ def test_the_readme_links_to_every_page() -> None:
 
 @pages
 def test_commands_and_their_options_exist(page: Path) -> None:
-    for line in re.findall(r"^pykbroker.*|(?<=`)pykbroker (?!ready: )[^`]*", page.read_text(), re.MULTILINE):
+    for line in re.findall(
+        r"^pykbroker(?! notice: ).*|(?<=`)pykbroker (?!ready: |notice: )[^`]*", page.read_text(), re.MULTILINE
+    ):
         name = (*line.partition(" #")[0].split(), "")[1]
         command = name if re.match("[a-z]", name) else "serve"
         assert command in COMMANDS, line

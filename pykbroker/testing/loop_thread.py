@@ -1,5 +1,7 @@
 """A Trio event loop in its own thread. A test calls it from another thread, which may run its own loop."""
 
+import logging
+import math
 import sys
 import threading
 from collections.abc import Awaitable, Callable
@@ -11,10 +13,11 @@ from typing import Any, TypeVar
 import trio
 
 from pykbroker.config import loggers
-from pykbroker.testing.monkey_patching import Signal
+from pykbroker.testing.monkey_patching import Signal, patching_library
 
 T = TypeVar("T")
 WORKERS_TIMEOUT = 5.0  # seconds to wait for worker threads whose task was cancelled
+PATCHED_TIMEOUT = 5.0  # seconds that stop() waits in a process that was patched after the start
 PAUSE_TIMEOUT = 5.0  # seconds that pause() waits for a busy loop
 PAUSE_WORKERS_TIMEOUT = 1.0  # the part of PAUSE_TIMEOUT spent waiting for worker threads
 
@@ -41,7 +44,12 @@ class LoopThread:
         """Cancels all tasks and waits for them to finish. Raises RuntimeError if a task has crashed the loop."""
         with suppress(trio.RunFinishedError):
             self._token.run_sync_soon(self.nursery.cancel_scope.cancel)
-        self._is_over.wait()
+        # After a late patching, Trio's next worker thread is a greenlet, which blocks the loop's thread.
+        library = patching_library()
+        if not self._is_over.wait(PATCHED_TIMEOUT if library else math.inf):
+            logging.getLogger("pykbroker.testing").warning(
+                "A KafkaBroker could not be stopped, because %s patched this process after its start", library
+            )
         if self._failure is not None:
             raise self._ended() from self._failure
 

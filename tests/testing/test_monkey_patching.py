@@ -96,6 +96,20 @@ with KafkaBroker() as in_thread, KafkaBroker(process=True) as in_process:
     assert (works, "patched this process after this KafkaBroker had started" in fails) == ("tea", True)
 
 
+@pytest.mark.parametrize("patch", ["eventlet"], indirect=True)
+def test_closing_does_not_wait_for_a_loop_that_is_blocked_after_a_late_patching(patch):
+    program = f"""import logging, sys
+from pykbroker.testing import loop_thread
+loop_thread.PATCHED_TIMEOUT, loop_thread.PAUSE_TIMEOUT = 0.01, 60
+logging.basicConfig(stream=sys.stdout)
+(thread := loop_thread.LoopThread()).start()
+thread.pause()
+{patch}
+thread.stop()
+"""
+    assert "could not be stopped, because eventlet patched" in python("-c", program)
+
+
 @pytest.mark.linux
 @pytest.mark.parametrize("patch", ["gevent"], indirect=True)  # eventlet imports Trio itself, before it patches
 def test_names_removed_from_select_are_restored_only_while_importing_trio(patch):

@@ -44,7 +44,7 @@ def test_the_plan_has_only_the_declared_names(kafka):
     assert {text.split()[1] for text in plan.mishaps} == {"group=g", "topic=orders", "topic=bills"}
     assert {text.split("-")[0] for text in plan.mishaps if "bills" in text} == {"write"}
     assert plan.numbered[:2] == ["write-failed topic=#1 nth=1", "evict-before-commit group=#1 nth=1"]
-    assert (plan.mishaps[-1], list(plan.used_names)) == ("slow-first-join group=g", ["g", "bil*"])
+    assert (plan.mishaps[-1], list(plan.used_names)) == ("slow-first-join group=g", ["groups=g", "writes=bil*"])
     assert "aborted-input topic=orders" not in plan.mishaps
     assert kafka.plan_mishaps(only=["aborted-input"]).mishaps == ["aborted-input topic=orders"]
     watch(kafka, "orders")

@@ -139,11 +139,36 @@ def test_an_outage_has_only_delayed_the_records_that_a_new_transaction_repeats(k
     assert kafka.mishap_state().is_only_late
 
 
-def test_a_storage_error_that_is_not_retried_leaves_work_unfinished_until_the_commit(kafka):
+def test_a_storage_error_that_is_not_retried_must_leave_its_input_uncommitted(kafka):
     kafka.inject_mishap("write-unconfirmed topic=bills")
     fill(kafka, values="a")
     with member(kafka) as consumer:
         assert send(kafka, "bills", read(consumer, 1), acks=1, retries=0)
-        assert {"final_error", "unfinished"} <= set(kafka.mishap_state().facts)
+        assert kafka.mishap_state().has_reacted_correctly
         consumer.commit(asynchronous=False)
-    assert "unfinished" not in kafka.mishap_state().facts
+    assert not kafka.mishap_state().has_reacted_correctly
+
+
+@pytest.mark.parametrize(("level", "count"), [("read_committed", 2), ("read_uncommitted", 3)])
+def test_aborted_input_says_nothing_once_it_is_skipped_and_the_rest_is_committed(kafka, level, count):
+    kafka.inject_mishap("aborted-input")
+    fill(kafka, values="ab")
+    with member(kafka, isolation_level=level) as consumer:
+        read(consumer, count)
+        assert kafka.mishap_state().dismissal is None
+        consumer.commit(asynchronous=False)
+        assert (kafka.mishap_state().dismissal is not None) == (level == "read_committed")
+
+
+def test_a_failed_write_without_input_must_be_repeated(kafka):
+    kafka.inject_mishap("write-failed")
+    for is_repeated in (False, True):
+        send(kafka, "bills", "a")
+        assert kafka.mishap_state().has_reacted_correctly == is_repeated
+
+
+def test_only_may_name_a_topic(kafka):
+    kafka.watch_for_mishaps()
+    for topic in ("bills", "mails"):
+        send(kafka, topic, "a")
+    assert kafka.plan_mishaps(only=["write-failed topic=mails"]).mishaps == ["write-failed topic=mails nth=1"]

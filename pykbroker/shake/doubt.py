@@ -27,11 +27,11 @@ class Doubt(StrEnum):
     )
     NO_INPUT = (
         "the producer has no input whose commit would show a loss, and the broker cannot see whether the program has "
-        "reported the error. If it must not give up, declare writes and restarts = false in [service]"
+        "reported the error. If it must not give up, declare restarts = false in [service]"
     )
     RESTART = "the input is not committed, so a restart would make up for it. Declare restarts in [service]"
     STILL_RUNNING = (
-        "the input is not committed, but the service has neither stopped nor caught up. Let the test call "
+        "the input is not committed, and the service has neither stopped nor caught up. Let the test call "
         "wait_until_consumed(), and close the consumer if the service stops"
     )
     DUPLICATES = (

@@ -1,11 +1,12 @@
 """Decides which runs a passing test gets, and what is blamed on a mishap. Does no I/O."""
 
-import re
 from collections.abc import Callable, Generator, Hashable, Sequence
 from dataclasses import dataclass, field
 from typing import Generic, NamedTuple
 
+from pykbroker.project.service import Service
 from pykbroker.shake import wording
+from pykbroker.shake.doubt import Doubt
 from pykbroker.shake.observation.damage import NOT_CHECKED, Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.plan import ALL_LEFT_OUT, NO_CLIENT, MishapPlan
@@ -17,7 +18,6 @@ from pykbroker.text.words import count
 FAILURES_NEEDED = 3
 # A run hangs if it exceeds MIN_TIME_LIMIT plus this multiple of the clean run's time.
 MIN_TIME_LIMIT, TIME_LIMIT_FACTOR = 30.0, 5
-_TIMEOUT = re.compile(r"time[ds]?.?out|deadline|\bhang|time limit|progress", re.IGNORECASE)
 
 
 class Step(NamedTuple):
@@ -84,6 +84,7 @@ class _Trial(Generic[R]):
         self._warnings: dict[Hashable, int] = {}  # the index of the finding for each damage or cause
         self._own_causes: dict[Hashable, Origin] = {}
         self._planned_facts: list[Fact] = []  # what the clean run has shown about the mishap that is being tried
+        self._service: Service | None = None  # of the broker that gets that mishap
         self._has_random_names = self._accepts_redelivery = False
         self._passes_again: bool | None = None  # the result of the last control run
 
@@ -107,6 +108,7 @@ class _Trial(Generic[R]):
             # Only the mishaps that the user has left out have no explanation.
             verdict.is_exempt = not verdict.left_out and verdict.not_shaken in (NO_CLIENT, ALL_LEFT_OUT)
         for number, (broker, named, numbered) in enumerate(todo, 1):
+            self._service = plans[broker].service
             feeder = (plans[broker].doubts or {}).get(named)
             self._planned_facts = [Fact.OWN_CLIENT] if feeder and (feeder.is_likely or feeder.is_sole) else []
             try:
@@ -148,8 +150,10 @@ class _Trial(Generic[R]):
 
     def _row(self, result: R, state: MishapState) -> Row:
         if self._accepts_redelivery and name_of(state.text) == "evict-after-commit" and state.has_only_redelivered:
+            if not result.passed and Fact.UNCHECKED in (state.facts or ()):
+                return Row(set(), Ruling.DOUBT, Doubt.NOT_CHECKED)
             return Row(set(), Ruling.ALLOWED, "evict-before-commit is left out")
-        return decide(self._verdict.service, result.passed, [*(state.facts or ()), *self._planned_facts])
+        return decide(self._service, result.passed, [*(state.facts or ()), *self._planned_facts])
 
     def _needs_proof(self, result: R) -> bool:
         if not ((state := result.state) and state.reached):
@@ -233,10 +237,10 @@ class _Trial(Generic[R]):
                 findings[index] = findings[index]._replace(others=(*findings[index].others, text))
 
     def _damage_of(self, result: R) -> list[Damage]:
-        """Returns the run's damage. A check that could not be made is noted as left out instead."""
+        """Returns the run's damage. A check that could not be made is noted as left out instead, once for a test."""
         for each in result.damage:
-            if each.kind == NOT_CHECKED and (line := f"{each.text} {each.advice}") not in self._verdict.left_out:
-                self._verdict.left_out.append(line)
+            if each.kind == NOT_CHECKED and not any(line.endswith(each.advice) for line in self._verdict.left_out):
+                self._verdict.left_out.append(f"{each.text} {each.advice}")
         return [each for each in result.damage if each.kind != NOT_CHECKED]
 
 
@@ -244,10 +248,13 @@ def _cause_of(result: R) -> Hashable | None:
     """Returns what two failures must share to be explained only once. One assertion can fail for many reasons."""
     if (state := result.state) is None:
         return None
-    if not result.cause or _TIMEOUT.search(f"{result.cause} {result.error}"):  # Any problem can end at one timeout.
-        return tuple((each, state.excuse) for each in result.damage if each.kind != NOT_CHECKED) or None
-    kinds = frozenset(damage.kind for damage in result.damage)
-    return result.cause, kinds, Fact.UNFINISHED in (state.facts or ()), state.excuse
+    damage = [each for each in result.damage if each.kind != NOT_CHECKED]
+    if not result.cause:
+        return tuple((each, state.excuse) for each in damage) or None
+    facts = state.facts or ()
+    # Any problem can end at one timeout, so only what the broker saw can link the failures under two mishaps.
+    seen = frozenset(each.kind for each in damage) or Fact.REDELIVERED in facts or name_of(state.text)
+    return result.cause, seen, Fact.UNFINISHED in facts, state.excuse
 
 
 def _why_not_shaken(plans: Sequence[MishapPlan]) -> str:

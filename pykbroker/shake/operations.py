@@ -124,7 +124,7 @@ def examine(mishap: Mishap, run: Evidence) -> tuple[list[checks.Damage], set[Fac
     times = mishap.seconds, mishap.reached_at, min(recorder.ended_at or MACHINE.monotonic(), closed_at)
     what = mishap.spec.name, mishap.reached_tick, mishap.evicted_groups, mishap.awaits_retry
     facts = facts_of(run, Strike(*what, *times, recorder.progress, kit.part(ShakenWaits).is_used), damage)
-    doubts = mishap.DOUBT, Doubt.CUT_BATCH if mishap.is_batch_cut else None
+    doubts = mishap.doubt, Doubt.CUT_BATCH if mishap.is_batch_cut else None
     return damage, facts | {Fact[doubt.name] for doubt in doubts if doubt}
 
 
@@ -138,7 +138,11 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
     found = Findings([run.gap], []) if run.gap else findings(run, checks.groups_that_left(run, mishap.evicted_groups))
     others = [each.text for each in damage if not each.text.startswith(tuple(found.damage))]
     _, ruling, reason = decide(run.history.declared, False, facts)
-    is_handled = Fact.FINAL_ERROR in facts and not facts & {Fact.LOST, Fact.DROPPED, Fact.UNCHECKED}
+    # These keep the released meaning of two fields, which is narrower than a doubt.
+    is_safe = Fact.FINAL_ERROR in facts and not facts & {Fact.LOST, Fact.DROPPED, Fact.UNCHECKED}
+    has_kept_input = mishap.spec.name == "write-unconfirmed" and Fact.UNFINISHED in facts
+    is_handled = is_safe and (mishap.spec.name == "write-failed" or has_kept_input)
+    is_unproven = reason == Doubt.NO_TRANSACTIONS and not all(map(run.has_committed_all, run.service_groups))
     return state._replace(
         remedy=_remedy(mishap, damage, facts),
         records=[*mishap.findings(), *found.damage, *others, *found.unfinished],
@@ -146,7 +150,7 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
         is_batch_cut=mishap.is_batch_cut,
         excuse=str(reason) if ruling in (Ruling.WARNING, Ruling.DOUBT) else None,
         has_reacted_correctly=ruling is Ruling.ALLOWED or (is_handled and ruling is Ruling.DOUBT),
-        dismissal=str(reason) if ruling is Ruling.DOUBT else None,
+        dismissal=str(reason) if ruling is Ruling.DOUBT and not is_unproven else None,
         has_only_redelivered=Fact.REDELIVERED in facts and all(each.kind == checks.WRITTEN_TWICE for each in damage),
         facts=sorted(map(str, facts)),
     )

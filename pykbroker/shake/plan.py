@@ -6,7 +6,7 @@ from typing import NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
-from pykbroker.project.service import Service, matches
+from pykbroker.project.service import NAME_KEYS, Service, matches
 from pykbroker.shake.inference import Feeder, feeder_of
 from pykbroker.shake.mishaps import NAMES, RUN_ORDER, is_on_by_default
 from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec
@@ -29,7 +29,7 @@ class MishapPlan(NamedTuple):
     `not_shaken` says why no mishap can be tried. `left_out` says why single ones are missing.
     `accepts_redelivery`: the test leaves out evict-before-commit, and so accepts the duplicates of evict-after-commit.
     `doubts` has the entries of `mishaps` that may hit the test's own producer. `service` is declared or inferred.
-    `used_names` are its names and globs that the run has used.
+    `used_names` are its names and globs that the run has used, such as "groups=billing-*".
     """
 
     mishaps: list[str]
@@ -50,7 +50,7 @@ async def plan_mishaps(
 
     An entry of `leave_out` is a name, optionally with `topic=` or `group=`. `also` names mishaps that are off by
     default, or that `left_out` would list. "all" adds those that are off by default. `only` leaves out all other
-    mishaps than those that it names.
+    mishaps than its entries, which are like those of `leave_out`.
     """
     check_selection(leave_out, also, only)
     kit = kit_of(cluster)
@@ -61,13 +61,14 @@ async def plan_mishaps(
     if plan.not_shaken:
         return plan
     exceptions, also, has_any = [parse_exception(entry) for entry in leave_out or ()], also or [], bool(only)
+    chosen = [parse_exception(entry) for entry in only or ()]
     objections: dict[str, list[str]] = {}
     obstacles: dict[str, list[str]] = {}
     doubts: dict[str, Feeder] = {}
     # A program that calls this operation itself may rely on the released order.
     for name in RUN_ORDER if kit.part(Declaration).has_front_end else NAMES:
         is_on = name in also or "all" in also or is_on_by_default(name, is_declared=not service.is_inferred)
-        if not (name in only if only else is_on):
+        if not (any(each.name == name for each in chosen) if chosen else is_on):
             continue
         kind = kind_of(name)
         for options in kind.plan(history):
@@ -76,7 +77,7 @@ async def plan_mishaps(
             if named is None or numbered is None:
                 continue
             has_any = True
-            if any(_covers(exception, spec) or _covers(exception, numbered) for exception in exceptions):
+            if _covers(exceptions, spec, numbered) or (chosen and not _covers(chosen, spec, numbered)):
                 continue
             if obstacle := kind.obstacle(history, spec):
                 note_use(obstacles.setdefault(obstacle, []), name)
@@ -111,13 +112,17 @@ def _left_out(names: Sequence[str], reason: str) -> str:
 
 def _used_names(service: Service, history: History) -> list[str]:
     groups = {*history.attendance, *history.topics_by_group}.union(*(each.groups for each in history.deliveries))
-    uses = ((service.groups, groups), ((*service.writes, *service.dead_letters), set(history.written)))
-    return [each for patterns, names in uses for each in patterns if any(matches(name, [each]) for name in names)]
+    return [
+        f"{key}={pattern}"
+        for key in NAME_KEYS
+        for pattern in getattr(service, key)
+        if any(matches(name, [pattern]) for name in (groups if key == "groups" else history.written))
+    ]
 
 
-def _covers(exception: Spec, spec: Spec) -> bool:
-    options = (getattr(exception, option) in (None, getattr(spec, option)) for option in NAME_OPTIONS)
-    return exception.name == spec.name and all(options)
+def _covers(entries: Sequence[Spec], *specs: Spec) -> bool:
+    pairs = ((entry, spec) for entry in entries for spec in specs if entry.name == spec.name)
+    return any(all(getattr(entry, key) in (None, getattr(spec, key)) for key in NAME_OPTIONS) for entry, spec in pairs)
 
 
 def _obstacle(kit: LocalCluster) -> str | None:

@@ -75,8 +75,8 @@ def tally_of(verdict: Verdict[Any], notes: Iterable[str] = (), *, test: str | No
 
 
 def is_nothing_shaken(tallies: Mapping[str, Tally]) -> bool:
-    """Returns whether no test has been judged under any mishap."""
-    return not any(tally.reached for tally in tallies.values())
+    """Returns whether no test has been judged under any mishap, and no doubt explains that."""
+    return not any(tally.reached or tally.doubts for tally in tallies.values())
 
 
 def has_failed_to_shake(tallies: Mapping[str, Tally], *, is_strict: bool) -> bool:
@@ -87,7 +87,9 @@ def has_failed_to_shake(tallies: Mapping[str, Tally], *, is_strict: bool) -> boo
     return is_nothing_shaken(tallies) and (is_strict or not all(tally.is_exempt for tally in tallies.values()))
 
 
-def summary(tallies: Mapping[str, Tally], *, is_verbose: bool, is_strict: bool = False) -> list[str]:
+def summary(
+    tallies: Mapping[str, Tally], *, is_verbose: bool, is_strict: bool = False, is_stopped: bool = False
+) -> list[str]:
     """Returns the warnings, doubts and omissions, more details if `is_verbose`, and then the summary line.
 
     The keys are the tests' names. The caller prints the failures.
@@ -103,7 +105,9 @@ def summary(tallies: Mapping[str, Tally], *, is_verbose: bool, is_strict: bool =
     if declaration := _inferred_declaration(tallies):
         lines += [_INFERRED, "", *map(escape_json, declaration.split("\n")), ""]
     if is_nothing_shaken(tallies):
-        lines.append(NOTHING_SHAKEN if has_failed_to_shake(tallies, is_strict=is_strict) else NOTHING_TO_SHAKE)
+        lines.append(
+            NOTHING_SHAKEN if is_stopped or has_failed_to_shake(tallies, is_strict=is_strict) else NOTHING_TO_SHAKE
+        )
     return [*lines, _summary_line(list(tallies.values()), is_verbose)]
 
 
@@ -124,7 +128,11 @@ def _names(tallies: Mapping[str, Tally], *, is_inferred: bool) -> dict[str, list
 def _unused_names(tallies: Mapping[str, Tally]) -> dict[str, list[str]]:
     used = {name for tally in tallies.values() if not tally.service.get("is_inferred") for name in tally.used_names}
     declared = _names(tallies, is_inferred=False)
-    return {key: unused for key, names in declared.items() if (unused := sorted(set(names) - used))}
+    return {
+        key: unused
+        for key, names in declared.items()
+        if (unused := [name for name in names if f"{key}={name}" not in used])
+    }
 
 
 def _inferred_declaration(tallies: Mapping[str, Tally]) -> str | None:
@@ -137,7 +145,7 @@ def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
         tally.verdict == "unstable" or (bool(tally.unstable) and tally.verdict != "broke") for tally in tests
     )
     not_reached = sum(len(tally.not_reached) for tally in tests)
-    not_shaken = sum(tally.not_shaken is not None for tally in tests)
+    not_shaken = sum(tally.verdict == "not-shaken" for tally in tests)
     counts = [
         count(len(tests), "test"),
         count(sum(tally.runs for tally in tests), "run"),
@@ -150,7 +158,7 @@ def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
     additions = []
     if warnings := sum(finding["level"] == "warning" for tally in tests for finding in tally.findings):
         additions.append(count(warnings, "warning"))
-    if partly := sum(bool(tally.left_out) and tally.not_shaken is None for tally in tests):
+    if partly := sum(bool(tally.left_out or tally.not_shaken) and tally.verdict != "not-shaken" for tally in tests):
         additions.append(f"{count(partly, 'test')} shaken only in part")
     if doubts := sum(len(tally.doubts) for tally in tests):
         additions.append(count(doubts, "doubt"))

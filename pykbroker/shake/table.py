@@ -133,5 +133,7 @@ def decide(service: Service | None, has_passed: bool, facts: Iterable[str]) -> R
         repeats = F.MAY_REPEAT if service.duplicates == "allowed" else F.MUST_NOT_REPEAT
         known |= {F.DECLARED, repeats, F.MAY_STOP if service.restarts else F.MUST_NOT_STOP}
     row = next(row for row in TABLE if row.facts <= known)
+    if row.ruling is ALLOWED and F.UNCHECKED in known:  # What is allowed may hide a loss.
+        return Row(row.facts, DOUBT, Doubt.NOT_CHECKED)
     # Kafka itself never cuts a batch, so such a run proves no bug.
     return Row(row.facts, WARNING, Doubt.CUT_BATCH) if row.ruling is BROKE and F.CUT_BATCH in known else row

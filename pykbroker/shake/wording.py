@@ -49,12 +49,16 @@ def _failed_with(result: Result) -> list[str]:
 
 def doubted(mishap: str, result: Result, state: MishapState, doubt: str) -> str:
     headline = f"{mishap}: it {'passed' if result.passed else 'failed'}, but {doubt}."
-    return " ".join([headline, *state.records[:2], *map(str.strip, _failed_with(result))])
+    return " ".join([headline, *_details(result, state)])
+
+
+def _details(result: Result, state: MishapState) -> list[str]:
+    return [*state.records[:2], *map(str.strip, _failed_with(result))]
 
 
 def allowed(mishap: str, result: Result, state: MishapState, key: str) -> str:
     what = "it passed, with damage" if result.passed else "it failed, but only after something"
-    return " ".join([f"{mishap}: {what} that the declaration allows ({key}).", *state.records[:2]])
+    return " ".join([f"{mishap}: {what} that the declaration allows ({key}).", *_details(result, state)])
 
 
 def why_not_reached(state: MishapState | None) -> str:

@@ -5,6 +5,7 @@ import pytest
 from pykbroker.ids import TopicPartition
 from pykbroker.project.service import Service
 from pykbroker.shake.doubt import Doubt
+from pykbroker.shake.mishaps.evict_before_commit import EvictBeforeCommit
 from pykbroker.shake.observation.clean_run import damage_in_clean_run
 from pykbroker.shake.observation.damage import damage_under_mishap
 from pykbroker.shake.observation.facts import Strike, facts_of, reportable
@@ -121,3 +122,24 @@ def test_each_row_can_decide_and_no_failed_test_passes():
         assert decide(None, False, row.facts).ruling is not Ruling.PASSED
         assert row.ruling is not Ruling.DOUBT or isinstance(row.reason, Doubt)
     assert decide(STRICT, False, [Fact.CUT_BATCH]).ruling is Ruling.WARNING
+
+
+def test_no_failure_is_allowed_if_the_records_could_not_be_checked():
+    for row in TABLE:
+        if row.ruling is Ruling.ALLOWED:
+            assert decide(LENIENT, False, {*row.facts, Fact.UNCHECKED}).reason is Doubt.NOT_CHECKED
+
+
+@pytest.mark.parametrize("rest", ["b c c3", "c3"])
+@pytest.mark.parametrize(("again", "expected"), [("parked:a/2", "broke/broke"), ("", "passed/broke")])
+def test_a_dead_letter_that_is_written_twice_is_a_duplicate(rest, again, expected):
+    service = STRICT._replace(dead_letters=("parked",))
+    run = evidence(f"@0 0-3 parked:a/1 @0 0-3 {again} {rest}", f"@0 0-3 parked:a/0 {rest}", service=service)
+    assert rulings(run, EVICTION) == expected
+
+
+@pytest.mark.parametrize(("service", "expected"), [(None, [1, 4]), (LENIENT, [1, 2, 4])])
+def test_a_commit_is_tried_for_each_declared_output(service, expected):
+    history = evidence("@0 0-4 parked:a c1 b c2 c c3 parked:d c4", orders="abcd", service=service).history
+    history.groups, history.commits = ["g"], history.moves
+    assert [options["nth"] for options in EvictBeforeCommit.plan(history)] == expected

@@ -1,7 +1,7 @@
 """pykbroker run --shake for tests that create their own kits. The command is a function in this process."""
 
 import json
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from itertools import count
 from urllib.request import Request, urlopen
 
@@ -181,3 +181,20 @@ def test_progress_is_printed_without_a_terminal(run, monkeypatch):
     monkeypatch.setattr("pykbroker.cli.run.printing.PROGRESS_SECONDS", 0)
     _, errors = run(lambda command: [command.test(topic) for topic in "ab"], *ONE_MISHAP)
     assert errors.startswith("kafka-shake: start 3, 2/2 write-unconfirmed topic=b nth=1 broker=3\n")
+
+
+@pytest.mark.parametrize("is_overlapping", [False, True])
+def test_a_correct_suite_passes_if_every_mishap_misses_because_of_the_order(run, is_overlapping):
+    def script(command: Command) -> None:
+        with ExitStack() as kits:
+            for is_used in (True, False)[:: -1 if command.number else 1]:
+                kit = kits.enter_context(command.kit())
+                if is_used:
+                    command.call("POST", f"{kit['path']}/create_topic", name="bills")
+                    command.write(kit, "bills")
+                if not is_overlapping:
+                    kits.close()
+
+    code, errors = run(script, *ONE_MISHAP, "--shake-strict")
+    assert code == 0, errors
+    assert "doubt: broker=2: kits without a name" in errors

@@ -28,7 +28,7 @@ PLAN = MishapPlan(["a topic=x", "b topic=x"], None, ["a topic=#1", "b topic=#1"]
 IDLE, FAULTY = MishapPlan([], NO_CLIENT, [], []), MishapPlan([], "it injects faults", [], [])
 TWICE = Damage("written-twice", "A record was written twice.", "Deduplicate.")
 FACTS = {"L": ["late"], "C": ["cut_batch"], "E": ["redelivered", "same_output"], "A": ["redelivered"]}
-FACTS |= {letter: ["duplicated", "damaged"] for letter in "DBY"}
+FACTS |= {"X": ["redelivered"]} | {letter: ["duplicated", "damaged"] for letter in "DBY"}
 
 
 class Run(NamedTuple):
@@ -297,3 +297,26 @@ def test_a_source_file_is_not_overwritten_by_the_report(tmp_path):
 def test_a_check_that_could_not_be_made_is_no_finding_but_is_named():
     verdict, _ = judged("PP", judging=Judging(is_strict=True), clean=(Damage("not-checked", "Too many.", "Sorry."),))
     assert (verdict.findings, verdict.left_out) == ([], ["Too many. Sorry."])
+
+
+def test_unchecked_topics_with_random_names_are_named_once():
+    gaps = tuple(Damage("not-checked", f"{topic} is gone.", "Sorry.") for topic in "ab")
+    assert judged("PP", clean=gaps)[0].left_out == ["a is gone. Sorry."]
+
+
+def test_each_broker_is_judged_by_its_own_declaration():
+    plans = (PLAN._replace(service=Service(writes=("x",), duplicates=each)) for each in ("allowed", "forbidden"))
+    verdict, _ = judged("APAAApP", *plans)
+    assert (len(verdict.allowed), found(verdict)) == (1, [("failure", "a topic=x broker=2", False)])
+
+
+def test_a_used_topic_does_not_hide_an_unused_group_of_the_same_name():
+    verdict, _ = judged("PP", PLAN._replace(service=Service(("x",), ("x",)), used_names=["writes=x"]))
+    unused, _ = summary({"test": tally_of(verdict)}, is_verbose=False)
+    assert unused.startswith('No test used these groups of [service]: ["x"]')
+
+
+def test_the_summary_of_a_stopped_run_does_not_contradict_itself():
+    assert NOTHING_TO_SHAKE not in summary({}, is_verbose=False, is_stopped=True)
+    tally = tally_of(judged("FFFpP")[0])._replace(not_shaken="it was stopped")
+    assert summary({"test": tally}, is_verbose=True)[-1].endswith("0 tests not shaken, 1 test shaken only in part")

@@ -310,9 +310,9 @@ def _added(text: str) -> list[str]:
 
 
 def _only(text: str) -> list[str]:
-    from pykbroker.shake.mishaps.text import read_only
+    from pykbroker.shake.mishaps.text import read_entries
 
-    return _selection(read_only, text)
+    return _selection(read_entries, text)
 
 
 def _selection(read: Callable[[list[str]], list[str]], text: str) -> list[str]:

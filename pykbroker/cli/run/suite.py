@@ -40,7 +40,12 @@ class Suite:
         obstacles = {name: self._obstacle(name) for name in sorted(self._expected)}
         trials = {name: self._trial(name, judging) for name, obstacle in obstacles.items() if obstacle is None}
         rounds = Rounds(trials, self._are_related, is_clean=self._is_clean)
-        rounds.play(lambda steps: self._start(steps, f"{len(rounds.verdicts)} of {count(len(trials), 'test')} done"))
+
+        def progress(steps: Round) -> str:
+            done = f"{len(rounds.verdicts)} of {count(len(trials), 'test')} done"
+            return ", ".join([done, *(step.progress for step in steps.values())][:2])
+
+        rounds.play(lambda steps: self._start(steps, progress(steps)))
         self.has_lost_tests, self.unexplained = bool(rounds.lost), list(dict.fromkeys(rounds.unexplained))
         for name, verdict in rounds.verdicts.items():
             if failing := self._expected[name].failing:

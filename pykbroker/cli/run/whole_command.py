@@ -43,7 +43,8 @@ class WholeCommand:
                 steps.throw(error)
         verdict.left_out += left_out
         if places := [place for place in sorted(self._unordered) if plans[place].mishaps]:
-            verdict.left_out.append(f"{_brokers(places)}: {_UNORDERED}")
+            # If every mishap has missed, the order explains it, and a doubt does not fail the run.
+            (verdict.left_out if verdict.reached else verdict.doubts).append(f"{_brokers(places)}: {_UNORDERED}")
         programs = [Path(word).stem for word in self._command]
         if verdict.not_shaken == NO_CLIENT and programs[0] in _NOT_PYTHON:
             verdict.left_out.append(_NO_TEST)

@@ -19,5 +19,5 @@ class AbortedInput(InputMishap):
         return f'A copy of the first record of "{partition.topic}" was written before it, and then aborted.'
 
     @property
-    def DOUBT(self) -> Doubt | None:  # noqa: N802
+    def doubt(self) -> Doubt | None:
         return None if self.history.transaction_timeouts_ms or self.history.transactional_ids else Doubt.NO_TRANSACTIONS

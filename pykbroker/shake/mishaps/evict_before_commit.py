@@ -14,6 +14,7 @@ from pykbroker.coordinator.group.classic.clients import is_franz_go
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.shake.inference import roles_of
 from pykbroker.shake.mishaps.mishap import Mishap, ordinal
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.observation.recorder import COMMITS, owners
@@ -33,7 +34,7 @@ class EvictBeforeCommit(Mishap, Fail):
     WHY = "Kafka does this after a long pause or a network failure, and then delivers the uncommitted records again."
     REMEDY = (
         "After a failed commit, keep polling, so that the consumer rejoins its group and gets the uncommitted records "
-        "again."
+        "again. Make the work idempotent, because it is then repeated."
     )
     MISSED = "no member of the group sent that commit"
     _evicted_session: object = None
@@ -43,10 +44,14 @@ class EvictBeforeCommit(Mishap, Fail):
         for group in history.groups:
             commits = history.accepted_commits(group)
             if commits and all(commit.is_by_member for commit in commits):
-                yield {"group": group, "nth": 1}
+                numbers = {1}
                 # A run with transactions takes seconds, because only a heartbeat shows the consumer its removal.
-                if len(commits) > 1 and not commits[-1].is_transactional:
-                    yield {"group": group, "nth": len(commits)}
+                if not commits[-1].is_transactional:
+                    # Each output topic has its own code, so the commit after its first write is tried too.
+                    outputs = roles_of(history).outputs if history.declared else []
+                    firsts = [write.tick for topic in outputs for write in history.accepted_writes(topic)[:1]]
+                    numbers |= {len(commits), *(1 + sum(each.tick < tick for each in commits[:-1]) for tick in firsts)}
+                yield from ({"group": group, "nth": nth} for nth in sorted(numbers))
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         if self.what is not None:

@@ -148,7 +148,7 @@ class Mishap(Rule):
         return False
 
     @property
-    def DOUBT(self) -> Doubt | None:  # noqa: N802
+    def doubt(self) -> Doubt | None:
         """A reason for which the test of a correct program may fail in this run."""
         return None
 

@@ -207,7 +207,7 @@ class MorePartitions(DeliveryMishap):
         return sorted(delivered - committed) if committed else []
 
     @property
-    def DOUBT(self) -> Doubt | None:  # noqa: N802
+    def doubt(self) -> Doubt | None:
         is_partly_read = self.topic not in self.history.subscribed and any(
             all(each.partition != write.partition for each in self.history.deliveries)
             for write in self.history.accepted_writes(self.topic or "")

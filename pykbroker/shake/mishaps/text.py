@@ -27,14 +27,13 @@ def check_selection(
     leave_out: Iterable[str] | None, also: Iterable[str] | None = None, only: Iterable[str] | None = None
 ) -> None:
     """Raises ValueError for an invalid entry of the mishaps to leave out, to add, or to try alone."""
-    for entry in leave_out or ():
+    for entry in (*(leave_out or ()), *(only or ())):
         parse_exception(entry)
     check_names(name for name in also or () if name != "all")
-    check_names(only or ())
 
 
-def read_left_out(values: Iterable[str]) -> list[str]:
-    """Returns the entries in the values of --shake-except. Raises ValueError."""
+def read_entries(values: Iterable[str]) -> list[str]:
+    """Returns the entries in the values of --shake-except or --shake-only. Raises ValueError."""
     check_selection(entries := split_entries(values))
     return entries
 
@@ -42,12 +41,6 @@ def read_left_out(values: Iterable[str]) -> list[str]:
 def read_added(values: Iterable[str]) -> list[str]:
     """Returns the names in the values of --shake-also. Raises ValueError."""
     check_selection(None, names := split_entries(values))
-    return names
-
-
-def read_only(values: Iterable[str]) -> list[str]:
-    """Returns the names in the values of --shake-only. Raises ValueError."""
-    check_names(names := split_entries(values))
     return names
 
 
@@ -61,7 +54,9 @@ def parse_exception(entry: str) -> Spec:
     spec = parse(entry)
     if (spec.nth, spec.seconds, spec.order) != (None, None, None):
         kept = spec._replace(nth=None, seconds=None, order=None).text
-        raise ValueError(f"a mishap is left out for a whole topic or group: write {kept!r} instead of {entry!r}")
+        raise ValueError(
+            f"a mishap is chosen or left out for a whole topic or group: write {kept!r} instead of {entry!r}"
+        )
     return spec
 
 

@@ -80,5 +80,5 @@ class TransactionalInput(InputMishap):
         return f'A commit marker followed {place} "{self._topic}", as if the topic were written in transactions.'
 
     @property
-    def DOUBT(self) -> Doubt | None:  # noqa: N802
+    def doubt(self) -> Doubt | None:
         return Doubt.OWN_CLIENT if self._topic and is_only_checked(self.history, self._topic) else None

@@ -1,6 +1,7 @@
 """Observes a run from the broker's side, with or without a mishap.
 
 history     what the clients have written, received and committed; recorder and membership fill it from their requests
+readers     which group a fetching connection belongs to
 settling    the wait until the clients have reacted
 evidence    the history together with the stored records and offsets, which inspection reads
 baseline    what the clean run has done, for comparison

@@ -21,8 +21,8 @@ RETURN_SECONDS = 20.0  # the time that a consumer gets to return after a mishap.
 ABSENT_SECONDS = 3.0  # A consumer that is away for this much longer than in the clean run was not closed by the test.
 AFTER_RETRY = "Enable idempotence in the producer and leave retries to it, or let the consumers accept duplicates."
 AFTER_REDELIVERY = (
-    "At-least-once delivery allows this. If the consumers of the output cannot accept duplicates, commit the offsets "
-    "in a transaction with the output, or skip input that was processed already."
+    "At-least-once delivery repeats input. Commit the offsets in a transaction with the output, or skip input that was "
+    'processed already. If duplicates do no harm, declare duplicates = "allowed" in [service].'
 )
 AFTER_ABORT = "Set isolation.level=read_committed in the consumer."
 AFTER_LEAVING = (
@@ -65,12 +65,13 @@ def _written_twice(run: Evidence) -> list[Damage]:
         return []  # The input itself has more records, for example because the test's own producer has retried.
     # If the run has output, the test has written the other topics.
     topics = run.outputs or [topic for topic in run.stored if run.history.written[topic]]
-    topics = list(filter(declared.writes_to, run.stored)) if declared else topics
+    topics = run.roles.outputs if declared else topics
     failed = {(sent.write.partition.topic, sent.content) for sent in run.sent if sent.write.error}
     copies = [records for topic in topics for records in run.copies(topic)]
     if retried := [each for each in copies if (each[0].topic, (each[0].key, each[0].value)) in failed]:
         return damage_of(WRITTEN_TWICE, about_copies(run, retried), AFTER_RETRY)
-    if not run.outputs or any(run.copies(topic) for topic in run.inputs if topic not in topics):
+    has_output = run.outputs or (declared and any(map(declared.is_dead_letter, topics)))
+    if not has_output or any(run.copies(topic) for topic in run.inputs if topic not in topics):
         return []
     if run.redelivered:
         texts = about_copies(run, copies) if copies else _more_than_clean(run)

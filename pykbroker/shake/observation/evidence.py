@@ -206,8 +206,10 @@ class Evidence:
         if topic in self.history.written_by_test or not self.history.written[topic] or topic not in self.stored:
             return []
         equal: dict[object, list[Record]] = defaultdict(list)
+        # The headers of a dead letter describe the attempt, such as its time and its stack trace.
+        is_dead_letter = self.history.declared and self.history.declared.is_dead_letter(topic)
         for record in self.stored[topic].written:
-            equal[record.key, record.value, tuple(record.headers)].append(record)
+            equal[record.key, record.value, () if is_dead_letter else tuple(record.headers)].append(record)
         clean = Counter(self.clean_topics.get(topic, ()))
         most = max(clean.values(), default=1)  # for values with random parts
         return [records for records in equal.values() if len(records) > clean.get(checksum(records[0]), most)]

@@ -10,7 +10,7 @@ from pykbroker.config.errors import ConfigError
 from pykbroker.project.reader import read_project_service
 from pykbroker.project.service import Service
 from pykbroker.shake.judge import Judging
-from pykbroker.shake.mishaps.text import read_added, read_left_out, read_only
+from pykbroker.shake.mishaps.text import read_added, read_entries
 from pykbroker.shake.report import (
     Tally,
     failures_of,
@@ -50,9 +50,9 @@ class Shaker:
         self._tallies: dict[str, Tally] = {}
         self._line = ProgressLine(config)
         selection = Selection(
-            _read(config, "except", read_left_out),
+            _read(config, "except", read_entries),
             _read(config, "also", read_added),
-            _read(config, "only", read_only),
+            _read(config, "only", read_entries),
             _service(config, project),
         )
         self._stage = Stage(Judging(self._is_strict), selection, self._line.show_step)
@@ -224,10 +224,13 @@ class Shaker:
             session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)
-    def pytest_terminal_summary(self, terminalreporter: "TerminalReporter") -> Generator[None, Any, None]:
+    def pytest_terminal_summary(
+        self, terminalreporter: "TerminalReporter", exitstatus: int
+    ) -> Generator[None, Any, None]:
         yield
         if self._has_summary:
-            lines = summary(self._tallies, is_verbose=self._config.getoption("verbose") > 0, is_strict=self._is_strict)
+            is_verbose, is_stopped = self._config.getoption("verbose") > 0, exitstatus == pytest.ExitCode.INTERRUPTED
+            lines = summary(self._tallies, is_verbose=is_verbose, is_strict=self._is_strict, is_stopped=is_stopped)
         else:
             lines = warnings_of(self._tallies)
         if self._report_error:

@@ -82,7 +82,7 @@ controller.quota.window.num int = 11 1.. low
   Samples kept for the quota on topic changes.
 controller.quota.window.size.seconds int = 1 1.. low
   Length of a sample for the quota on topic changes.
-controller.socket.timeout.ms int = 30000 inert (request.timeout.ms counts)
+controller.socket.timeout.ms int = 30000 inert (request.timeout.ms applies instead)
   Socket timeout of channels to the controller.
 cordoned.log.dirs list = [] per-broker
   Log directories that get no new replicas; * means all.
@@ -98,7 +98,7 @@ delegation.token.max.lifetime.ms long = 604800000 1..
   Longest life of a delegation token, renewals included.
 delegation.token.secret.key password = null
   Secret with which delegation tokens are signed; the same on all nodes.
-delete.records.purgatory.purge.interval.requests int = 1 inert (finished waits are dropped at once)
+delete.records.purgatory.purge.interval.requests int = 1 inert (a delayed request is removed as soon as it completes)
   Finished waiting DeleteRecords requests kept before a clean-up.
 delete.topic.enable boolean = true high
   Whether topics may be deleted.
@@ -110,7 +110,7 @@ errors.deadletterqueue.topic.name.prefix string = dlq. cluster-wide
   What the name of every dead-letter topic begins with; empty: any name will do.
 fetch.max.bytes int = 57671680 1024..
   Most bytes of one fetch response, whatever the client asks for.
-fetch.purgatory.purge.interval.requests int = 1000 inert (finished waits are dropped at once)
+fetch.purgatory.purge.interval.requests int = 1000 inert (a delayed request is removed as soon as it completes)
   Finished waiting fetches kept before a clean-up.
 follower.fetch.last.tiered.offset.enable boolean = false cluster-wide inert (no tiered storage)
   Whether a new follower may start behind the last tiered offset.
@@ -232,7 +232,7 @@ group.streams.max.size int = max 1..
   Most members of a streams group.
 group.streams.max.standby.replicas int = 2 0..
   Largest streams.num.standby.replicas a group may ask for.
-group.streams.max.warmup.replicas int = 20 0.. internal inert (the sticky assignor makes none)
+group.streams.max.warmup.replicas int = 20 0.. internal inert (the sticky assignor creates no warm-up replicas)
   Largest streams.num.warmup.replicas a group may ask for.
 group.streams.min.assignment.interval.ms int = 0 0..
   Smallest streams.assignment.interval.ms a group may ask for.
@@ -244,7 +244,7 @@ group.streams.min.task.offset.interval.ms int = 15000 1.. internal
   Smallest streams.task.offset.interval.ms a group may ask for.
 group.streams.num.standby.replicas int = 0 0..
   Standby replicas of each task of a streams group.
-group.streams.num.warmup.replicas int = 2 0.. internal inert (the sticky assignor makes none)
+group.streams.num.warmup.replicas int = 2 0.. internal inert (the sticky assignor creates no warm-up replicas)
   Most tasks of a streams group that warm up on their next member at once.
 group.streams.rack.aware.assignment.tags list = [] low
   Client tags over which the standby replicas of a task are spread.
@@ -258,7 +258,7 @@ initial.broker.registration.timeout.ms int = 60000
   A broker that cannot register for so long stops.
 inter.broker.listener.name string = null
   Listener that brokers use among themselves.
-internal.metadata.delete.delay.millis long = 60000 low internal inert (they are deleted at once)
+internal.metadata.delete.delay.millis long = 60000 low internal inert (old metadata files are deleted immediately)
   Wait before replaced files of the metadata log are deleted.
 internal.metadata.log.segment.bytes int = null low internal
   Segment size of the metadata log, without lower limit.
@@ -408,7 +408,7 @@ num.network.threads int = 3 1.. cluster-wide high inert (one event loop, no pool
   Threads that read and write sockets, per listener.
 num.partitions int = 1 1..
   Partitions of a topic whose creator names no number.
-num.recovery.threads.per.data.dir int = 2 1.. cluster-wide high inert (one thread recovers all)
+num.recovery.threads.per.data.dir int = 2 1.. cluster-wide high inert (one thread recovers all logs)
   Threads per log directory for recovery at start and flushing at stop.
 num.replica.alter.log.dirs.threads int = null high inert (one event loop, no pools of threads)
   Threads that move replicas between log directories.
@@ -440,7 +440,7 @@ producer.id.expiration.check.interval.ms int = 600000 1.. low internal
   Time between searches for expired producer ids.
 producer.id.expiration.ms int = 86400000 1.. cluster-wide low
   State of an idle producer id is kept for so long.
-producer.purgatory.purge.interval.requests int = 1000 inert (finished waits are dropped at once)
+producer.purgatory.purge.interval.requests int = 1000 inert (a delayed request is removed as soon as it completes)
   Finished waiting produces kept before a clean-up.
 queued.max.request.bytes long = -1
   Bytes of requests in memory at which reading stops; -1: no limit but pykbroker's own.
@@ -524,7 +524,7 @@ replica.lag.time.max.ms long = 30000 high
   A follower that has not caught up for so long leaves the ISR.
 replica.selector.class string = null
   Class that picks the replica a consumer reads from.
-replica.socket.receive.buffer.bytes int = 65536 high inert (the system sizes it)
+replica.socket.receive.buffer.bytes int = 65536 high inert (the operating system chooses the size)
   Receive buffer of a follower's socket.
 replica.socket.timeout.ms int = 30000 high
   Socket timeout of a follower.
@@ -556,21 +556,21 @@ sasl.login.callback.handler.class class = null inert (no Java classes are loaded
   SASL callback handler of logins.
 sasl.login.class class = null inert (no Java classes are loaded)
   Class that logs in.
-sasl.login.connect.timeout.ms int = null low inert (nodes log in with what stands in their settings, which does not run out)
+sasl.login.connect.timeout.ms int = null low inert (nodes authenticate with the credentials in their settings, which do not expire)
   Connect timeout of the login provider.
-sasl.login.read.timeout.ms int = null low inert (nodes log in with what stands in their settings, which does not run out)
+sasl.login.read.timeout.ms int = null low inert (nodes authenticate with the credentials in their settings, which do not expire)
   Read timeout of the login provider.
-sasl.login.refresh.buffer.seconds short = 300 per-broker inert (nodes log in with what stands in their settings, which does not run out)
+sasl.login.refresh.buffer.seconds short = 300 per-broker inert (nodes authenticate with the credentials in their settings, which do not expire)
   Seconds before its end at which a credential is refreshed at the latest.
-sasl.login.refresh.min.period.seconds short = 60 per-broker inert (nodes log in with what stands in their settings, which does not run out)
+sasl.login.refresh.min.period.seconds short = 60 per-broker inert (nodes authenticate with the credentials in their settings, which do not expire)
   Least seconds between refreshes of a credential.
-sasl.login.refresh.window.factor double = 0.8 per-broker inert (nodes log in with what stands in their settings, which does not run out)
+sasl.login.refresh.window.factor double = 0.8 per-broker inert (nodes authenticate with the credentials in their settings, which do not expire)
   Share of a credential's life after which it is refreshed.
-sasl.login.refresh.window.jitter double = 0.05 per-broker inert (nodes log in with what stands in their settings, which does not run out)
+sasl.login.refresh.window.jitter double = 0.05 per-broker inert (nodes authenticate with the credentials in their settings, which do not expire)
   Random part of the time of refresh.
-sasl.login.retry.backoff.max.ms long = 10000 low inert (nodes log in with what stands in their settings, which does not run out)
+sasl.login.retry.backoff.max.ms long = 10000 low inert (nodes authenticate with the credentials in their settings, which do not expire)
   Longest wait between tries to log in.
-sasl.login.retry.backoff.ms long = 100 low inert (nodes log in with what stands in their settings, which does not run out)
+sasl.login.retry.backoff.ms long = 100 low inert (nodes authenticate with the credentials in their settings, which do not expire)
   First wait between tries to log in.
 sasl.mechanism.controller.protocol string = GSSAPI high
   SASL mechanism towards controllers.
@@ -638,9 +638,9 @@ sasl.server.max.receive.size int = 524288
   Largest SASL message that is accepted before authentication.
 security.inter.broker.protocol string = PLAINTEXT {PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL}
   Security protocol between brokers, if inter.broker.listener.name is not set.
-security.providers string = null low inert (OpenSSL does it, not Java)
+security.providers string = null low inert (TLS uses OpenSSL instead of Java providers)
   Java security providers.
-server.max.startup.time.ms long = max 0.. internal inert (a start is never given up)
+server.max.startup.time.ms long = max 0.. internal inert (the start has no time limit)
   A start that takes longer fails.
 share.coordinator.append.linger.ms int = -1 -1..
   How long the share coordinator gathers records; -1: by load (pykbroker: not at all).
@@ -668,7 +668,7 @@ share.coordinator.threads int = 1 1.. inert (one event loop, no pools of threads
   Threads of the share coordinator.
 share.coordinator.write.timeout.ms int = 5000 1.. high
   Longest wait of a write of share state for its replicas.
-share.fetch.purgatory.purge.interval.requests int = 1000 inert (finished waits are dropped at once)
+share.fetch.purgatory.purge.interval.requests int = 1000 inert (a delayed request is removed as soon as it completes)
   Finished waiting share fetches kept before a clean-up.
 socket.connection.setup.timeout.max.ms long = 30000
   Longest wait for an outgoing connection after repeated failures.
@@ -698,7 +698,7 @@ ssl.engine.factory.class class = null per-broker low inert (no Java classes are 
   Class that makes TLS engines.
 ssl.key.password password = null per-broker
   Password of the private key.
-ssl.keymanager.algorithm string = SunX509 per-broker inert (OpenSSL does it, not Java)
+ssl.keymanager.algorithm string = SunX509 per-broker inert (TLS uses OpenSSL instead of Java providers)
   Algorithm of the Java key manager.
 ssl.keystore.certificate.chain password = null per-broker
   Certificate chain as PEM text.
@@ -714,11 +714,11 @@ ssl.principal.mapping.rules string = DEFAULT low
   Rules that map a certificate's name to a principal.
 ssl.protocol string = TLSv1.3 per-broker inert (ssl.enabled.protocols counts)
   TLS protocol of the context.
-ssl.provider string = null per-broker inert (OpenSSL does it, not Java)
+ssl.provider string = null per-broker inert (TLS uses OpenSSL instead of Java providers)
   Java security provider for TLS.
-ssl.secure.random.implementation string = null per-broker low inert (OpenSSL does it, not Java)
+ssl.secure.random.implementation string = null per-broker low inert (TLS uses OpenSSL instead of Java providers)
   Source of random numbers for TLS.
-ssl.trustmanager.algorithm string = PKIX per-broker inert (OpenSSL does it, not Java)
+ssl.trustmanager.algorithm string = PKIX per-broker inert (TLS uses OpenSSL instead of Java providers)
   Algorithm of the Java trust manager.
 ssl.truststore.certificates password = null per-broker
   Trusted certificates as PEM text.

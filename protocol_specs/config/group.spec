@@ -48,7 +48,7 @@ streams.initial.rebalance.delay.ms int = 3000 0.. < group.streams.initial.rebala
   Wait for further members before the first assignment.
 streams.num.standby.replicas int = 0 0.. < group.streams.num.standby.replicas
   Standby replicas of each task.
-streams.num.warmup.replicas int = 2 0.. internal inert (the sticky assignor makes none) < group.streams.num.warmup.replicas
+streams.num.warmup.replicas int = 2 0.. internal inert (the sticky assignor creates no warm-up replicas) < group.streams.num.warmup.replicas
   Most tasks of the streams group that warm up on their next member at once.
 streams.rack.aware.assignment.tags list = [] low < group.streams.rack.aware.assignment.tags
   Client tags over which the standby replicas of a task are spread.

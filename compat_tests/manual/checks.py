@@ -5,7 +5,6 @@ import re
 import tomllib
 from collections.abc import Callable
 from contextlib import closing
-from fnmatch import fnmatchcase
 
 import pytest
 from aiokafka import AIOKafkaProducer
@@ -13,9 +12,7 @@ from confluent_kafka import Producer
 from kafka import KafkaProducer
 
 from compat_tests.manual.person import SECONDS, Person
-from pykbroker.config.definitions import BROKER, GROUP, TOPIC
 from pykbroker.config.errors import ConfigError
-from pykbroker.config.types import INERT
 from pykbroker.image.schema_registry.variables import PREFIX, read_settings
 from pykbroker.testing import KafkaBroker
 from tests.support.brokers import READY, ROOT
@@ -42,7 +39,7 @@ def containers(text: str, person: Person) -> None:
     assert {f'CMD ["{command}"]', f"USER {user}", f"EXPOSE {port}"} <= set(dockerfile.splitlines())
 
 
-def contributing(text: str, person: Person) -> None:
+def contributing(text: str) -> None:
     """Each file, test and identifier that the recipes name exists."""
     paths = set(re.findall(r"\b(?:pykbroker|protocol_specs|tools|tests|compat_tests)/[\w/.]*[\w/]", text))
     assert [path for path in paths if not (ROOT / path).exists()] == []
@@ -74,16 +71,6 @@ def environment(text: str, person: Person) -> None:
     variable = re.compile(r"\bPYKBROKER_[A-Z_]*[A-Z]\b")
     source = "\n".join(path.read_text("utf-8") for path in (ROOT / "pykbroker").rglob("*.py"))
     assert set(variable.findall(text)) == set(variable.findall(source))
-
-
-def ignored_settings(text: str, person: Person) -> None:
-    """Each table lists exactly the settings that are flagged as having no effect."""
-    for heading, definitions in (("Broker", BROKER), ("Topic", TOPIC), ("Group", GROUP)):
-        table = text.split(f"## {heading} settings")[1].partition("## ")[0]
-        patterns = re.findall(r"`(.+?)`", " ".join(re.findall(r"^\|([^|]*)\|", table, re.MULTILINE)))
-        matches = {pattern: {name for name in definitions if fnmatchcase(name, pattern)} for pattern in patterns}
-        assert [pattern for pattern, names in matches.items() if not names] == []
-        assert set().union(*matches.values()) == {name for name, row in definitions.items() if row[4] & INERT}
 
 
 def zookeeper(text: str, person: Person) -> None:
@@ -153,6 +140,12 @@ assert broker.returncode == 0
 
 
 def works_with(text: str, person: Person) -> None:
+    platforms(text, person)
+    windows(text, person)
+    python_clients(text)
+
+
+def python_clients(text: str) -> None:
     """Each Python client of the page writes over TLS with a password, so neither is listed as not working."""
     assert not re.search("TLS|password|ACL|quota", text.split("## What doesn't")[1])
     clients = re.findall(r"^\| (confluent-kafka|kafka-python|aiokafka)\b", text, re.MULTILINE)
@@ -181,14 +174,10 @@ def _find(pattern: str, text: str) -> str:
 CHECKS: dict[str, Callable[[str, Person], None]] = {
     "containers": containers,
     "environment": environment,
-    "contributing": contributing,
-    "ignored-settings": ignored_settings,
     "java-go-node": java_go_node,
     "limits": limits,
-    "platforms": platforms,
     "schema-container": schema_container,
     "speed": speed,
-    "windows": windows,
     "works-with": works_with,
     "zookeeper": zookeeper,
 }

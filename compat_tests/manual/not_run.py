@@ -73,7 +73,7 @@ NOT_RUN = (
         "tools/dist.py::build_compiled_wheel",
     ),
     NotRun(
-        "windows",
+        "works-with",
         "py -m venv",
         "needs PowerShell or cmd; under Wine the broker is tested, but not these lines",
         "compat_tests/windows/test_windows.py::test_ctrl_c_stops_the_broker_gracefully",

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from compat_tests.manual.checks import CHECKS
+from compat_tests.manual.checks import CHECKS, contributing
 from compat_tests.manual.not_run import NOT_RUN, NotRun
 from compat_tests.manual.page import PAGES, Block, blocks, does_something
 from compat_tests.manual.person import KAFKA_TOOLS, Person
@@ -94,6 +94,13 @@ def follow(page: Path, home: Path) -> None:
 @pytest.mark.parametrize("page", [with_marks(page) for page in PAGES])
 def test_the_instructions_of_a_page_work(page: Path, tmp_path: Path) -> None:
     follow(page, tmp_path)
+
+
+def test_the_recipes_for_contributors_work(tmp_path: Path) -> None:
+    text = (ROOT / "tools" / "README.md").read_text("utf-8").partition("\n## Contributing\n")[2].partition("\n## ")[0]
+    (page := tmp_path / "contributing.md").write_text(text, "utf-8")
+    follow(page, tmp_path)
+    contributing(text)
 
 
 def blocks_of(name: str) -> list[Block]:

@@ -32,10 +32,17 @@ def expected() -> dict[str, str]:
 
 def reference_pages() -> dict[str, str]:
     """Returns the reference pages, the project schema and the public names. The generated modules must be current."""
-    from tools.generate import command_reference, kit_reference, mishap_reference, project_reference, public_surface
+    from tools.generate import (
+        command_reference,
+        ignored_reference,
+        kit_reference,
+        mishap_reference,
+        project_reference,
+        public_surface,
+    )
 
     pages = kit_reference.generate() | command_reference.generate() | project_reference.generate()
-    pages |= mishap_reference.generate()
+    pages |= mishap_reference.generate() | ignored_reference.generate()
     return pages | public_surface.generate()
 
 

@@ -18,7 +18,7 @@ _BROKERS = "`pykbroker serve --brokers 3` starts three brokers: see `pykbroker h
 _CONFIG = """\
 settings are given at the start: see `pykbroker help settings`
   of a running broker: kafka-configs.sh --bootstrap-server localhost:9092"""
-_DATA = "`pykbroker help data` explains where data is stored and how to wipe it; `pykbroker --ephemeral` keeps none"
+_DATA = "`pykbroker help running` explains where data is stored and how to wipe it; `pykbroker --ephemeral` keeps none"
 _FORMAT = "`pykbroker format` does what kafka-storage does; `pykbroker serve` formats a fresh directory by itself"
 _ZOOKEEPER = "no ZooKeeper is needed: `pykbroker` alone starts a broker"
 _CONNECT = "pykbroker has no Kafka Connect; `pykbroker help works-with` lists compatible services"

@@ -42,14 +42,13 @@ LAYERS: list[set[str]] = [
     {"supervisor", "shake"},
     {"web"},
     {"testing"},
-    {"web/all_routes", "web/kit_routes", "web/fresh_kits", "web/openapi"},  # web/site loads them by name
+    {"kit_server"},
     {"cli", "demo", "__main__", "__init__"},
     {"image"},
 ]
 LAYER_OF = {package: layer for layer, packages in enumerate(LAYERS) for package in packages}
 KIT_USERS = {
-    "web/kit_routes.py",
-    "web/fresh_kits.py",
+    "kit_server/fresh_kits.py",
     *(f"cli/run/{name}.py" for name in ("once", "kit_diagnoses", "kits", "named_kits", "reading")),
 }
 CLIENT_USERS = {"cli", "demo", "image"}
@@ -70,7 +69,7 @@ FILE_CYCLES = [
     },
     {"share/share_partition.py", "share/start_offset.py"},
 ]
-TRIO_PLACES = ("network/", "node/", "web/", "cli/", "testing/", "admin/", "shake/", "image/")
+TRIO_PLACES = ("network/", "node/", "web/", "kit_server/", "cli/", "testing/", "admin/", "shake/", "image/")
 TRIO_FILES = {"pending.py"}
 
 

@@ -11,7 +11,7 @@ import pytest
 from pykbroker import testing
 from pykbroker.admin.catalog import catalog
 from pykbroker.admin.operation import INTERNAL_OPERATIONS
-from pykbroker.web.openapi import document
+from pykbroker.kit_server.openapi import document
 from tests.support.http_broker import served
 
 ROOT = Path(__file__).resolve().parent.parent

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.web.port import HttpPort
 
+PAGE_SITE = "pykbroker.kit_server.site"
 _VARIABLE = "PYKBROKER_HTTP_TOKEN"
 _USUAL_PORT = 9080
 
@@ -34,7 +35,8 @@ def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort | None":
     if options.http_port != "off":
         is_chosen = options.http_port is not None
         try:
-            ports.listen_for_page(options.http_port if is_chosen else _usual_port(options, config), is_chosen=is_chosen)
+            port = options.http_port if is_chosen else _usual_port(options, config)
+            ports.listen_for_page(PAGE_SITE, port, is_chosen=is_chosen)
         except StartError as error:
             if is_chosen:
                 ports.close()

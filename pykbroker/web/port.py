@@ -25,7 +25,6 @@ if TYPE_CHECKING:
 LOG = logging.getLogger("pykbroker.http")
 MAX_CONNECTIONS = 384  # further clients wait in the backlog
 MAX_STREAMS = 128  # event streams never end, so they may take only a part of the connections
-PAGE_SITE = "pykbroker.web.site"
 REGISTRY_SITE = "pykbroker.web.registry.own_site"
 _RETRY_DELAY = 5.0  # seconds after a failure
 
@@ -72,12 +71,12 @@ class HttpPort:
         self.page: Page | None = None
         self.registry_url: str | None = None
 
-    def listen_for_page(self, port: int, *, is_chosen: bool) -> None:
-        """Opens the page's port. Raises StartError.
+    def listen_for_page(self, site: str, port: int, *, is_chosen: bool) -> None:
+        """Opens the page's port, which serves the module `site`. Raises StartError.
 
         `is_chosen` means that the user has named the port. Otherwise a free port is used if `port` is taken.
         """
-        url = self._listen(PAGE_SITE, bind if is_chosen else _bind_or_free, port, "--http-port")
+        url = self._listen(site, bind if is_chosen else _bind_or_free, port, "--http-port")
         self.page, self._is_chosen = Page(url, self._token), is_chosen
 
     def listen_for_registry(self, port: int) -> None:

@@ -10,9 +10,9 @@ import pytest
 
 from pykbroker.admin.local.project import kit_project
 from pykbroker.admin.topics import describe_topic, topics
+from pykbroker.kit_server.fresh_kits import FreshKits, KitHook, KitOptions
+from pykbroker.kit_server.kit_projects import KitProjects
 from pykbroker.testing import ConfigError, KafkaBroker, KafkaError
-from pykbroker.web.fresh_kits import FreshKits, KitHook, KitOptions
-from pykbroker.web.kit_projects import KitProjects
 from pykbroker.web.messages import HttpError
 from tests.cli.test_run import CALL, started
 from tests.support.brokers import ROOT

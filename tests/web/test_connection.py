@@ -9,8 +9,8 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
+from pykbroker.kit_server.fresh_kits import FreshKits, KitOptions
 from pykbroker.web import connection
-from pykbroker.web.fresh_kits import FreshKits, KitOptions
 from pykbroker.web.messages import STREAM, Response
 
 GET = b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"

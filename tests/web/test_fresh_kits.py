@@ -4,9 +4,9 @@ import pytest
 import trio
 
 from pykbroker import system
+from pykbroker.kit_server import fresh_kits
+from pykbroker.kit_server.fresh_kits import FreshKits, KitOptions, KitTestResult
 from pykbroker.node.shared_server import BrokerFailure
-from pykbroker.web import fresh_kits
-from pykbroker.web.fresh_kits import FreshKits, KitOptions, KitTestResult
 from pykbroker.web.messages import HttpError
 
 

@@ -375,7 +375,7 @@ def test_without_a_leader_reads_work_and_writes_fail(monkeypatch):
 
 
 def test_registry_imports_neither_the_web_api_nor_a_schema_format():
-    code = "import sys, pykbroker.web.site, pykbroker.admin.registry; print(*sys.modules)"
+    code = "import sys, pykbroker.kit_server.site, pykbroker.admin.registry; print(*sys.modules)"
     loaded = set(subprocess.check_output([sys.executable, "-c", code], text=True).split())
     assert not loaded & {f"pykbroker.{name}" for name in ("web.api", "testing", "schemas.avro", "schemas.protobuf")}
 

@@ -21,10 +21,10 @@ from pykbroker.cli import commands as program
 from pykbroker.cli.client import arguments
 from pykbroker.diagnostics.diagnosis import rule_names
 from pykbroker.image import scripts
+from pykbroker.kit_server import openapi
 from pykbroker.registry import rest
 from pykbroker.shake import mishaps
 from pykbroker.testing import containers, plugin, registry_url  # noqa: F401  # registry_url registers an operation
-from pykbroker.web import openapi
 from pykbroker.web.api import metrics
 from pykbroker.web.api.metrics.table import Table
 from tools.generate.command_reference import help_of

@@ -4,8 +4,8 @@ import threading
 
 from pykbroker.admin.local.options import Options
 from pykbroker.admin.report import diagnoses, shortened
+from pykbroker.kit_server.fresh_kits import KitObserver, KitTestResult
 from pykbroker.testing.thread_link import ThreadLink
-from pykbroker.web.fresh_kits import KitObserver, KitTestResult
 
 _MAX_LINES = 50
 

@@ -202,8 +202,8 @@ def _setup(options: Namespace) -> "Setup":
     from pykbroker.cli.own_broker import schema_registration
     from pykbroker.cli.run.once import Setup
     from pykbroker.config.parse import given
+    from pykbroker.kit_server.kit_projects import KitProjects
     from pykbroker.project.location import NO_PROJECT, PROJECT_VARIABLE
-    from pykbroker.web.kit_projects import KitProjects
 
     chosen = given(None, {}, options.settings, keeps_old_values=True)  # the kit replaces them, and lists them
     settings = {name: setting.value for name, setting in chosen.items()}

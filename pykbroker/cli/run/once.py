@@ -13,10 +13,13 @@ from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options
 from pykbroker.admin.notices.operations import labelled, notices
 from pykbroker.admin.report import diagnoses
+from pykbroker.cli.http_port import PAGE_SITE
 from pykbroker.cli.run import variables
 from pykbroker.cli.run.kit_diagnoses import KitDiagnoses
 from pykbroker.cli.run.watchdog import NO_COMMAND, watchdog
 from pykbroker.config.sources import java_options
+from pykbroker.kit_server.fresh_kits import KitDefaults, KitHook, KitObserver
+from pykbroker.kit_server.kit_projects import KitProjects
 from pykbroker.log.descriptors import lower_limit, raise_limit
 from pykbroker.network.listener import BindError, bind
 from pykbroker.node.shared_server import BrokerFailure
@@ -25,9 +28,7 @@ from pykbroker.system.scratch import make_scratch_folder
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.text.addresses import split_address
 from pykbroker.web.diagnostics.private_port import open_private_port
-from pykbroker.web.fresh_kits import KitDefaults, KitHook, KitObserver
-from pykbroker.web.kit_projects import KitProjects
-from pykbroker.web.port import PAGE_SITE, REGISTRY_SITE, Page, port_error, serve_forever
+from pykbroker.web.port import REGISTRY_SITE, Page, port_error, serve_forever
 
 _HOST = "127.0.0.1"
 

@@ -6,8 +6,8 @@ from typing import Generic, TypeVar
 
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options
+from pykbroker.kit_server.fresh_kits import KitTestResult
 from pykbroker.testing.thread_link import ThreadLink
-from pykbroker.web.fresh_kits import KitTestResult
 
 T = TypeVar("T")
 

@@ -8,9 +8,9 @@ from pykbroker.cli.run.go_output import GoOutput
 from pykbroker.cli.run.kits import ShakenKit
 from pykbroker.cli.run.matching import Names
 from pykbroker.cli.run.rounds import Status
+from pykbroker.kit_server.fresh_kits import KitTestResult
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
-from pykbroker.web.fresh_kits import KitTestResult
 
 
 class Reported(NamedTuple):

@@ -26,10 +26,10 @@ def main(arguments: list[str]) -> int:
     from pykbroker.admin.local.options import Options
     from pykbroker.cli.run.once import Setup, serving
     from pykbroker.config.errors import ConfigError
+    from pykbroker.kit_server.kit_projects import KitProjects
     from pykbroker.log.descriptors import raise_limit
     from pykbroker.node.shared_server import StartError
     from pykbroker.observability import line_writer, log_setup
-    from pykbroker.web.kit_projects import KitProjects
 
     log_setup.configure(options.log_level)
     line_writer.unblock()  # the test process may never read standard error

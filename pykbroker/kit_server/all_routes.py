@@ -1,10 +1,10 @@
 """The routes of --http-port, except the registry's. Import this in a worker thread."""
 
 from pykbroker.admin.cluster import Cluster
+from pykbroker.kit_server.fresh_kits import FreshKits, KitHook
+from pykbroker.kit_server.kit_routes import KitRoutes
 from pykbroker.web.api.endpoint import endpoints
 from pykbroker.web.diagnostics.routes import diagnostic_routes
-from pykbroker.web.fresh_kits import FreshKits, KitHook
-from pykbroker.web.kit_routes import KitRoutes
 from pykbroker.web.page_routes import page_routes
 from pykbroker.web.partial import marking_partial
 

@@ -5,12 +5,12 @@ from functools import partial
 from pykbroker.admin.catalog import catalog
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.json_values import shape_of, to_json
+from pykbroker.kit_server.fresh_kits import FreshKit, FreshKits, KitOptions, KitTestResult
+from pykbroker.kit_server.kit_records import response_with_decoded
+from pykbroker.kit_server.openapi import document
 from pykbroker.text import json_text
 from pykbroker.text.near_names import closest
-from pykbroker.web.fresh_kits import FreshKit, FreshKits, KitOptions, KitTestResult
-from pykbroker.web.kit_records import response_with_decoded
 from pykbroker.web.messages import HttpError, Request, Response, Route, json_response
-from pykbroker.web.openapi import document
 from pykbroker.web.statuses import with_status
 
 catalog()  # fills the catalog's caches now, because this module is imported in a worker thread

@@ -23,12 +23,12 @@ from pykbroker.admin.report import report
 from pykbroker.config.definitions import BROKER, Row
 from pykbroker.config.known_names import KAFKA_TIMING, KAFKA_VERSION
 from pykbroker.config.values import checked_release, definitions_for
+from pykbroker.kit_server.kit_projects import KitProjects, UsedProject
 from pykbroker.node.shared_server import StartError
 from pykbroker.testing.registry_url import schema_registry_url
 from pykbroker.testing.remote.call import Call
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.text.near_names import most_similar
-from pykbroker.web.kit_projects import KitProjects, UsedProject
 from pykbroker.web.messages import HttpError
 
 if TYPE_CHECKING:

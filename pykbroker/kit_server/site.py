@@ -13,7 +13,7 @@ from pykbroker.web.registry.service import RegistryService
 from pykbroker.web.routing import Serve, server
 
 if TYPE_CHECKING:
-    from pykbroker.web.all_routes import AllRoutes
+    from pykbroker.kit_server.all_routes import AllRoutes
 
 
 class _LazyRoutes:
@@ -25,7 +25,7 @@ class _LazyRoutes:
     async def _load(self) -> "AllRoutes":
         if self._loaded is None:
             async with self._loading:
-                module = await trio.to_thread.run_sync(import_module, "pykbroker.web.all_routes")
+                module = await trio.to_thread.run_sync(import_module, "pykbroker.kit_server.all_routes")
                 self._loaded = self._loaded or module.AllRoutes(self._cluster)
         return self._loaded
 

@@ -8,8 +8,8 @@ from pykbroker.admin.catalog import Entry
 from pykbroker.admin.json_values import Schema, shape_of
 from pykbroker.admin.operation import DEPRECATED_OPERATIONS
 from pykbroker.diagnostics.event import Event
+from pykbroker.kit_server.fresh_kits import FreshKit, KitOptions, KitTestReport, KitTestResult
 from pykbroker.web.api.endpoint import Endpoint, endpoints
-from pykbroker.web.fresh_kits import FreshKit, KitOptions, KitTestReport, KitTestResult
 from pykbroker.web.messages import STREAM
 
 _TEXT = {"type": "string"}

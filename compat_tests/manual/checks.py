@@ -84,7 +84,7 @@ def zookeeper(text: str, person: Person) -> None:
 
 def java_go_node(text: str, person: Person) -> None:
     """Each package reads the variables that the page names, and the command that they start ends with its input."""
-    variables = set(re.findall(r"`(PYKBROKER\w*)`", text))
+    variables = set(re.findall(r"`(PYKBROKER\w*)`", text.partition("### Finding the broker")[2]))
     assert variables
     for language, pattern in (("java", "src/main/**/*.java"), ("go", "*.go"), ("node", "lib/*.js")):
         source = "\n".join(path.read_text("utf-8") for path in (ROOT / "pykbroker" / "sdk" / language).glob(pattern))
@@ -174,7 +174,7 @@ def _find(pattern: str, text: str) -> str:
 CHECKS: dict[str, Callable[[str, Person], None]] = {
     "containers": containers,
     "environment": environment,
-    "java-go-node": java_go_node,
+    "run": java_go_node,
     "limits": limits,
     "schema-container": schema_container,
     "speed": speed,

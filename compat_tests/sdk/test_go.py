@@ -72,6 +72,8 @@ def test_the_package_has_our_version_and_no_dependency(project: Project, package
 
 def test_the_page_works(module: Project) -> None:
     module.follow("go")
+    module.clone.rename(module.clone.with_name("gone"))  # as on a colleague's machine
+    module.run("go", "list", "-deps", "-test", "./...")
 
 
 def test_a_failed_test_prints_the_diagnoses(lifecycle: Project) -> None:

@@ -1,6 +1,9 @@
 """Discovery files: one for each running pykbroker, with its private port and token.
 
 A lock shows that the process is alive. It is held on a second file, because a locked file cannot be read on Windows.
+
+The private port is read-only and on 127.0.0.1, and only the user can read the file. A broker that cannot write the file
+runs without that port.
 """
 
 import json

@@ -1,4 +1,10 @@
-"""Runs a user's command in the foreground, with this process's standard streams, terminal and signals."""
+"""Runs a user's command in the foreground, with this process's standard streams, terminal and signals.
+
+The command inherits open descriptors, and ignored or blocked signals except SIGPIPE, SIGXFSZ and SIGCHLD. A signal to
+the process group reaches it directly. A signal to this process alone is passed on after 0.1 s, to the command and its
+descendants. SIGUSR1, SIGUSR2 and SIGWINCH go only to the command. After a signal, its remaining children get up to 5 s
+to clean up. Ctrl-Z suspends this process too.
+"""
 
 import errno
 import os

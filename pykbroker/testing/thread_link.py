@@ -1,4 +1,7 @@
-"""Runs a kit in a thread of the caller's process."""
+"""Runs a kit in a thread of the caller's process.
+
+The brokers neither use nor seed the global `random` generator, which belongs to the test.
+"""
 
 import atexit
 import logging

@@ -1,4 +1,12 @@
-"""The rule that responds with an error, in the same response field as Kafka would."""
+"""The rule that responds with an error, in the same response field as Kafka would.
+
+Without a filter, the error is in the top-level field or in every entry. With `topic`, `partition` or `group`, it is
+only in the matching entries, but heartbeats, DescribeLogDirs and ListPartitionReassignments always fail as a whole.
+
+- Fetch, ShareFetch and ShareAcknowledge have it in the partitions, unless it is about the session, group or member.
+- Metadata has it in the topics, or in the selected partition. REBOOTSTRAP_REQUIRED is in the top-level field.
+- Produce with acks=0 has no response, so the connection is closed.
+"""
 
 from copy import copy
 from typing import Any

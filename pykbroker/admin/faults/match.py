@@ -1,4 +1,8 @@
-"""Which requests a fault applies to."""
+"""Which requests a fault applies to.
+
+`topic` also matches a topic id, and a topic in a fetch session. In requests about configs, `topic` and `group` select
+the resource. A filter for a field that the API lacks raises ValueError.
+"""
 
 from typing import NamedTuple, TypedDict
 

@@ -1,4 +1,8 @@
-"""The list of the clients' requests. Each process keeps the requests to its own brokers."""
+"""The list of the clients' requests. Each process keeps the requests to its own brokers.
+
+A failed SASL authentication counts as a request's error, and so does a failed acknowledgement in ShareFetch. A
+request's `topics` are names, even if its body has only ids.
+"""
 
 import heapq
 from collections import Counter, deque

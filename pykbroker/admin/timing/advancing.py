@@ -1,4 +1,8 @@
-"""Advances the brokers' clock, and runs all work that has become due."""
+"""Advances the brokers' clock, and runs all work that has become due.
+
+Retention deletes whole segments. A record's age is the time since it arrived, plus the age that its timestamp had then.
+Compaction is due after segment.ms or max.compaction.lag.ms.
+"""
 
 import trio
 

@@ -1,6 +1,13 @@
 """Keeps an advance of the clock from expiring healthy group members.
 
 A client schedules its heartbeats in real time, so the timers that wait for a healthy member are postponed.
+
+In every type of group, a session expires if the member's connection is closed, cut off or blocked by a held request, or
+if `hold`, `fail` or `disconnect` applies to all its heartbeats. A rebalance times out for a member that has sent two
+heartbeats without taking part, or whose JoinGroup or SyncGroup a fault blocks.
+
+A paused process with an open connection counts as healthy. So does a member that has not contacted the coordinator
+since the coordinator restarted or moved.
 """
 
 from collections.abc import Iterator

@@ -1,4 +1,8 @@
-"""pykbroker run: parses the options, runs the command, and prints the diagnoses if it fails."""
+"""pykbroker run: parses the options, runs the command, and prints the diagnoses if it fails.
+
+If SIGINT has ended the command, this process dies of it too, so that Ctrl-C stops a shell loop. On Windows and as a
+container's first process, it exits with the code instead.
+"""
 
 import os
 import re

@@ -1,4 +1,7 @@
-"""Prints the findings and the progress of --shake and --mishap, and writes the report."""
+"""Prints the findings and the progress of --shake and --mishap, and writes the report.
+
+Without a terminal, a line of progress is printed at most every 10 s.
+"""
 
 import shlex
 import shutil

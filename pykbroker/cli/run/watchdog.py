@@ -1,6 +1,9 @@
 """A process that terminates the command and deletes the brokers' data, even if `pykbroker run` is killed.
 
 It reads its standard input to the end. Each line is the process id of the running command, or 0 after its exit.
+
+The command and its descendants get SIGTERM, and SIGKILL 5 s later. A daemon in its own process group, such as Gradle's,
+keeps running.
 """
 
 import os

@@ -5,12 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.cli.commands import USAGE
+from pykbroker.cli.commands import COMMANDS
 
 ROOT = Path(__file__).resolve().parent.parent
 MANUAL = ROOT / "pykbroker" / "manual"
 PAGES = (ROOT / "README.md", *sorted(MANUAL.glob("*.md")))
-COMMANDS = set(re.findall(r"^(?:usage:|      ) pykbroker \[?([a-z-]+)", USAGE, re.MULTILINE))
 # The files that pin the versions of the tested clients.
 VERSIONS = (
     "tools/requirements.txt",
@@ -20,6 +19,9 @@ VERSIONS = (
 )
 
 pages = pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
+documents = pytest.mark.parametrize(
+    "page", [*PAGES, ROOT / "tools" / "README.md"], ids=lambda page: page.relative_to(ROOT).as_posix()
+)
 
 
 def help_of(command: str) -> str:
@@ -27,13 +29,13 @@ def help_of(command: str) -> str:
     return (MANUAL / "reference-commands.md").read_text("utf-8").partition(f"\n## {command}\n")[2].partition("\n## ")[0]
 
 
-@pages
+@documents
 def test_each_link_target_exists(page: Path) -> None:
     links = re.findall(r"\]\((?!https?:)([^)#]+)", page.read_text())
     assert [link for link in links if not (page.parent / link).exists()] == []
 
 
-@pages
+@documents
 def test_anchors_name_a_heading(page: Path) -> None:
     for file, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#([^)]+)\)", page.read_text()):
         headings = re.findall(r"^#+ (.+)", (page.parent / file if file else page).read_text(), re.MULTILINE)

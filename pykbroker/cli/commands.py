@@ -8,32 +8,29 @@ from pykbroker import __version__
 from pykbroker.system.exit_codes import MISUSED
 
 USAGE = """\
-usage: pykbroker [serve] [options]     run a broker (the default)
-       pykbroker demo                  run an online shop to play with
-       pykbroker run -- COMMAND        run a test command against a temporary broker
-       pykbroker kits                  serve test kits to the Java, Go and Node packages
-       pykbroker open                  open the page in a browser
-       pykbroker topics [TOPIC]        show topics; create, alter and delete them
-       pykbroker produce TOPIC [FILE]  write records: lines, JSON or CSV
-       pykbroker consume TOPIC         print records
-       pykbroker groups [GROUP]        show groups and their lag; reset and delete them
-       pykbroker schemas [SUBJECT]     show schemas; register, check, compare and delete them
-       pykbroker save TOPIC [FILE]     write a topic to a file
-       pykbroker load FILE [TOPIC]     restore a saved topic
-       pykbroker clone DIR             write a project with the topics and schemas of any Kafka
-       pykbroker why [NAME]            diagnose problems, or one group, topic or client
-       pykbroker watch [-v]            print problems as they happen; -v: each request
-       pykbroker cluster COMMAND       show, stop, kill and start brokers of serve --brokers N
-       pykbroker format -c FILE -t ID  format the directories of a node, as kafka-storage does
-       pykbroker info -c FILE          show whether they are formatted, and their ids
-       pykbroker random-uuid           print an id for a cluster
-       pykbroker wire COMMAND          decode, encode and show frames of the Kafka protocol
-       pykbroker dump-log FILE...      show what is in the files of a data directory
-       pykbroker check-dir DIR...      check data directories for corruption
-       pykbroker completion SHELL      set up tab completion for bash, zsh or fish
-       pykbroker help [PAGE]           read the manual
-       pykbroker --version
-Each command has its own help: pykbroker serve --help, pykbroker wire --help."""
+usage: pykbroker [serve] [options], pykbroker COMMAND, or pykbroker --version
+Brokers:
+  serve                      run a broker (the default)
+  demo                       run an online shop to play with
+  cluster                    show, stop and start brokers of serve --brokers N
+  run                        run a test command against a temporary broker
+  kits                       serve test kits to the Java, Go and Node packages
+Topics and records:
+  topics, groups, schemas    show, change and delete them
+  produce, consume           write records from lines, JSON or CSV; print them
+  save, load                 write a topic to a file; restore it
+  clone                      write a project with a cluster's topics and schemas
+Debugging:
+  open                       open the web page in a browser
+  why, watch                 diagnose problems now, or as they happen
+  wire                       decode, encode and show frames of Kafka's protocol
+Data directories:
+  dump-log, check-dir        show their files; check them for corruption
+  format, info, random-uuid  set up a node's directories, as kafka-storage does
+Help:
+  help                       list the pages of the manual; help PAGE shows one
+  completion                 set up tab completion for bash, zsh or fish
+For a command's options, add --help. For the broker's: pykbroker serve --help"""
 COMMANDS = {
     "serve": "cli.serve:main",
     "demo": "demo.main:main",
@@ -70,7 +67,9 @@ def run(given: list[str]) -> int:
         print(f"pykbroker {__version__}")
         return 0
     if given and given[0] in ("--help", "-h"):
-        given = ["help"]
+        from pykbroker.cli.help import print_usage
+
+        return print_usage()
     if not given or given[0].startswith("-"):
         given.insert(0, "serve")
     if given[0] not in COMMANDS:
@@ -79,6 +78,12 @@ def run(given: list[str]) -> int:
         print(f"pykbroker: {about_command(given[0], NAMES)}", file=sys.stderr)
         return MISUSED
     return _command(given[0])(given[1:])
+
+
+def summaries() -> dict[str, str]:
+    """Returns each command's description in USAGE."""
+    rows = (line.strip().partition("  ") for line in USAGE.splitlines() if line.startswith("  "))
+    return {name: summary.strip() for names, _, summary in rows for name in names.split(", ")}
 
 
 def _command(name: str) -> Callable[[list[str]], int]:

@@ -5,6 +5,7 @@ import shlex
 import shutil
 import sys
 from collections.abc import Sequence
+from itertools import accumulate
 from typing import NamedTuple
 
 from pykbroker.cli import commands, markdown
@@ -19,7 +20,35 @@ MAX_WIDTH = 100
 # How many pages to suggest when the search word appears only in their text.
 MAX_SUGGESTED_PAGES = 3
 _SUFFIX = ".md"
-FIRST = ("demo.md", "start.md")
+FIRST = "start.md"
+# The pages that each release has added, oldest first. A prefix that was unique in a release keeps its meaning.
+RELEASED = (
+    (
+        "cluster commands containers data demo faults http inspect limits metrics moving node page running security "
+        "settings speed start testing time why windows works-with"
+    ),
+    "contributing environment platforms reference-commands reference-kit registry run shake upgrading",
+    "files filters go ignored-settings java java-go-node javascript quotas registry-api schema-container zookeeper",
+)
+# Maps the name of a former page to the page that has its content.
+MOVED = {
+    "data": "running",
+    "demo": "start",
+    "environment": "settings",
+    "filters": "commands",
+    "ignored-settings": "reference-ignored-settings",
+    "inspect": "commands",
+    "java-go-node": "run",
+    "metrics": "running",
+    "node": "cluster",
+    "platforms": "works-with",
+    "quotas": "security",
+    "registry-api": "registry",
+    "schema-container": "registry",
+    "time": "faults",
+    "windows": "works-with",
+    "zookeeper": "containers",
+}
 USAGE = """\
 usage: pykbroker help          list the commands and the pages of the manual
        pykbroker help PAGE     read a page; a prefix of its name is enough
@@ -44,14 +73,27 @@ class Page(NamedTuple):
         return next((markdown.plain(part) for part in paragraphs if part and not part.startswith(("#", "<!--"))), "")
 
 
+# This former page is part of a file that is not installed.
+_CONTRIBUTING = Page("contributing", "# Contributing\n\nSee `tools/README.md` in a clone of the repository.")
+
+
+def print_usage() -> int:
+    """Prints the output of `pykbroker --help`, which leaves out the pages so that it fits a screen."""
+    return run_quietly(lambda: _print(commands.USAGE))
+
+
+def _print(text: str) -> int:
+    print(text)
+    return 0
+
+
 def main(arguments: Sequence[str]) -> int:
     return run_quietly(lambda: _run(arguments))
 
 
 def _run(arguments: Sequence[str]) -> int:
     if not arguments:
-        print(overview())
-        return 0
+        return _print(overview())
     if list(arguments) == ["--project-schema"]:
         with open(_PROJECT_SCHEMA, encoding="utf-8") as file:
             sys.stdout.write(file.read())
@@ -73,9 +115,9 @@ def _run(arguments: Sequence[str]) -> int:
 
 
 def read_pages(folder: str = FOLDER) -> list[Page]:
-    """Returns the pages: the introductory ones first, then the others by name. Raises OSError."""
+    """Returns the pages: the introductory one first, then the others by name. Raises OSError."""
     pages = []
-    for name in sorted(os.listdir(folder), key=lambda name: (name not in FIRST, name)):
+    for name in sorted(os.listdir(folder), key=lambda name: (name != FIRST, name)):
         if name.endswith(_SUFFIX):
             with open(os.path.join(folder, name), encoding="utf-8") as file:
                 pages.append(Page(name.removesuffix(_SUFFIX), file.read()))
@@ -101,11 +143,21 @@ def _shortened(text: str, room: int) -> str:
 
 
 def find(wanted: str, pages: Sequence[Page]) -> Page | None:
-    """Returns the page with this name or unique prefix, or None. A path such as `manual/data.md` is accepted too."""
+    """Returns the page with this name, former name or unique prefix, or None. Also accepts `manual/why.md`."""
     name = wanted.lower().rpartition("/")[2].removesuffix(_SUFFIX).replace(" ", "-")
-    exact = [page for page in pages if page.name == name]
-    begun = [page for page in pages if page.name.startswith(name)] if name and name not in commands.NAMES else []
-    return exact[0] if exact else begun[0] if len(begun) == 1 else None
+    by_name = {page.name: page for page in (_CONTRIBUTING, *pages)}
+    if name not in (*by_name, *MOVED, *commands.NAMES):
+        name = _completed(name, list(by_name))
+    return by_name.get(name) or by_name.get(MOVED.get(name, name))
+
+
+def _completed(prefix: str, current: list[str]) -> str:
+    """Returns the only name with this prefix, in the oldest release that has just one. Otherwise returns `prefix`."""
+    for names in (*accumulate(added.split() for added in RELEASED), current):
+        matching = [name for name in names if name.startswith(prefix)]
+        if len(matching) == 1:
+            return matching[0]
+    return prefix
 
 
 def advice(wanted: str, pages: Sequence[Page]) -> str:

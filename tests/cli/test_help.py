@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.cli import commands
 from pykbroker.cli import help as module
 from pykbroker.cli.help import Page, advice, find, main, read_pages
 from pykbroker.cli.main import main as program
@@ -45,7 +46,8 @@ def test_the_summary_is_the_first_paragraph() -> None:
         ("manual/data.md", "data"),
         ("settings list", "settings-list"),
         ("cluster", "cluster"),
-        ("cl", None),
+        ("c", None),
+        ("cli", "clients"),
         ("dtaa", None),
         ("", None),
     ],
@@ -73,12 +75,46 @@ def test_an_unknown_page_name_gets_a_suggestion(wanted: str, expected: str) -> N
     assert advice(wanted, PAGES) == expected
 
 
-@pytest.mark.parametrize("arguments", [["help"], ["--help"], ["-h"]])
-def test_help_lists_commands_and_pages(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    assert program(arguments) == 0
+@pytest.mark.parametrize(
+    ("wanted", "name"),
+    [
+        ("demo", "start"),
+        ("zoo", "containers"),
+        ("manual/data.md", "running"),
+        ("ignored settings", "reference-ignored-settings"),
+        ("fi", "files"),
+        ("f", "faults"),
+        ("ru", "running"),
+        ("run", "run"),
+        ("contrib", "contributing"),
+    ],
+)
+def test_former_names_and_released_prefixes_find_their_page(wanted: str, name: str) -> None:
+    page = find(wanted, read_pages())
+    assert page is not None
+    assert page.name == name
+
+
+def test_every_released_page_is_found() -> None:
+    pages = read_pages()
+    assert [name for name in " ".join(module.RELEASED).split() if find(name, pages) is None] == []
+
+
+@pytest.mark.parametrize("option", ["--help", "-h"])
+def test_the_usage_fits_a_screen_and_has_every_command(option: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert program([option]) == 0
+    lines = capsys.readouterr().out.splitlines()
+    assert len(lines) < 24
+    assert max(map(len, lines)) <= 80
+    assert "pykbroker serve --help" in lines[-1]
+    assert sorted(commands.summaries()) == sorted(commands.NAMES)
+
+
+def test_help_lists_commands_and_pages(capsys: pytest.CaptureFixture[str]) -> None:
+    assert program(["help"]) == 0
     shown = capsys.readouterr().out
     assert shown.startswith("usage: pykbroker [serve]")
-    assert re.search(r"\n  data +Where the records are stored", shown)
+    assert re.search(r"\n  speed +Benchmarks against", shown)
 
 
 @pytest.mark.parametrize(
@@ -103,13 +139,13 @@ def test_help_for_a_command_prints_its_usage(capsys: pytest.CaptureFixture[str])
 
 
 def test_an_unknown_page_is_a_usage_error(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["dtaa"]) == 2
-    assert capsys.readouterr() == ("", "pykbroker help: no page 'dtaa'; did you mean data?\n")
+    assert main(["speeed"]) == 2
+    assert capsys.readouterr() == ("", "pykbroker help: no page 'speeed'; did you mean speed?\n")
 
 
 def test_a_link_to_another_page_becomes_a_help_command() -> None:
-    assert module._link("data", "data.md#wipe-them") == "`pykbroker help data`"
-    assert module._link("where they lie", "data.md") == "where they lie (`pykbroker help data`)"
+    assert module._link("speed", "speed.md#commands") == "`pykbroker help speed`"
+    assert module._link("the figures", "speed.md") == "the figures (`pykbroker help speed`)"
     assert module._link("the map", "../README.md") == "the map"
     assert module._link("the protocol", "https://kafka.apache.org/protocol") == (
         "the protocol (https://kafka.apache.org/protocol)"
@@ -120,11 +156,11 @@ def test_a_link_to_another_page_becomes_a_help_command() -> None:
 
 
 def on_terminal(lines: int, **environ: str) -> str:
-    """Returns what `pykbroker help data` writes to a terminal that is `lines` lines high."""
+    """Returns what `pykbroker help speed` writes to a terminal that is `lines` lines high."""
     ours, its = pty.openpty()
     size = {"LINES": str(lines), "COLUMNS": "80", "TERM": "xterm"}
     process = subprocess.Popen(
-        [sys.executable, "-m", "pykbroker", "help", "data"],
+        [sys.executable, "-m", "pykbroker", "help", "speed"],
         stdin=its, stdout=its, stderr=its, env={**os.environ, **size, **environ},
     )  # fmt: skip
     os.close(its)
@@ -144,22 +180,22 @@ def test_a_page_longer_than_the_screen_uses_the_pager(tmp_path: Path) -> None:
     pager = tmp_path / "pager"
     pager.write_text("#!/bin/sh\necho PAGER $1; /bin/cat\n")
     pager.chmod(0o755)
-    assert on_terminal(20, PAGER=f"{pager} -x").startswith("PAGER -x\r\nData directory\r\n")
+    assert on_terminal(20, PAGER=f"{pager} -x").startswith("PAGER -x\r\nPerformance\r\n")
     assert "PAGER" not in on_terminal(500, PAGER=str(pager))
-    assert "\x1b[1mData directory" in on_terminal(20, PAGER="no-such-pager")
+    assert "\x1b[1mPerformance" in on_terminal(20, PAGER="no-such-pager")
 
 
 def test_no_color_disables_colours() -> None:
-    assert "\x1b[1mData directory" in on_terminal(500)
+    assert "\x1b[1mPerformance" in on_terminal(500)
     assert "\x1b" not in on_terminal(500, NO_COLOR="1")
 
 
 def test_a_pipe_gets_plain_text() -> None:
     done = subprocess.run(
-        [sys.executable, "-m", "pykbroker", "help", "data"], capture_output=True, timeout=60, check=True,
+        [sys.executable, "-m", "pykbroker", "help", "speed"], capture_output=True, timeout=60, check=True,
         env={**os.environ, "PAGER": "false"},
     )  # fmt: skip
-    assert done.stdout.startswith(b"Data directory\n==============\n")
+    assert done.stdout.startswith(b"Performance\n===========\n")
     assert b"\x1b" not in done.stdout
 
 

@@ -37,8 +37,7 @@ def complete_line() -> int:
     if [*words[first:], begun][0].startswith("-"):
         return commands.run(["serve", "--help"])
     if len(words) <= first:
-        about = dict(re.findall(r"pykbroker \[?([a-z-]+).*?  +(\w.*)", commands.USAGE))
-        return _offer({name: about[name] for name in commands.NAMES})
+        return _offer(commands.summaries())
     os.environ[commands.COMPLETING] = str(first + 1)
     if words[first] == "help":
         from pykbroker.cli.help import read_pages

@@ -16,7 +16,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker
 COMMAND = [sys.executable, "-m", "pykbroker", "demo"]
-MANUAL = (files("pykbroker") / "manual" / "demo.md").read_text(encoding="utf-8")
+MANUAL = (files("pykbroker") / "manual" / "start.md").read_text(encoding="utf-8")
 RED = re.compile(r"\bbad\b")
 
 

@@ -49,7 +49,7 @@ NOT_RUN = (
         "compat_tests/image/test_examples.py::test_the_command_of_the_systemd_unit_works",
     ),
     NotRun(
-        "demo",
+        "start",
         "┌──► billing",
         "a diagram",
         "compat_tests/web/test_demo.py::test_shipping_falls_behind_and_catches_up",

@@ -176,7 +176,7 @@ CHECKS: dict[str, Callable[[str, Person], None]] = {
     "environment": environment,
     "run": java_go_node,
     "limits": limits,
-    "schema-container": schema_container,
+    "registry": schema_container,
     "speed": speed,
     "works-with": works_with,
     "zookeeper": zookeeper,

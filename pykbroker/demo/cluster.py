@@ -1,4 +1,8 @@
-"""Runs the demo's three brokers in a child process, which stops and deletes its data however this process ends."""
+"""Runs the demo's three brokers in a child process, which stops and deletes its data however this process ends.
+
+The brokers ignore KAFKA_* variables. They check retention every second, because puzzle 3 waits for the deletion of
+records that it has backdated by five days.
+"""
 
 import os
 import sys

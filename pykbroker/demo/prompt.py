@@ -1,4 +1,7 @@
-"""Runs the demo: startup, the prompt and shutdown."""
+"""Runs the demo: startup, the prompt and shutdown.
+
+If the commands come from a pipe, the demo ends with the input, with exit code 1 if any command has failed.
+"""
 
 import os
 import re

@@ -1,4 +1,9 @@
-"""Finds the group of a consumer by sending admin requests to the cluster's group coordinators."""
+"""Finds the group of a consumer by sending admin requests to the cluster's group coordinators.
+
+starts_at_end and missed_records need this in a cluster. The leader asks about a second after the fetch, and searches up
+to 200 active groups of each broker. It finds only a consumer that is still a member and has not committed its new
+position.
+"""
 
 import logging
 from collections import defaultdict

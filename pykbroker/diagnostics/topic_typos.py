@@ -1,4 +1,7 @@
-"""State for the rules about misspelt topics: which client created a topic, when it was fetched, similar names."""
+"""State for the rules about misspelt topics: which client created a topic, when it was fetched, similar names.
+
+A difference in digits, in a word of up to three letters, or in a replaced last letter is no typo: orders-2, orders-dlt.
+"""
 
 from typing import NamedTuple
 

@@ -1,4 +1,9 @@
-"""The schema in the body of a request: reads it, parses it, and finds the versions that already have it."""
+"""The schema in the body of a request: reads it, parses it, and finds the versions that already have it.
+
+An Avro schema is also found by its whole text without references, as Java's generated classes send it, and with its
+properties in any order. A look-up matches even if only one side has `confluent:version` in its metadata. A stored
+schema that `validateNewSchemas` would reject can still be read, looked up and registered again.
+"""
 
 from collections.abc import Iterable
 from typing import NamedTuple

@@ -1,6 +1,9 @@
 """The rules of Confluent's registry that look into one format. Each imports its format only when it gets such a schema.
 
 They are not part of parsing, because a schema that breaks them is still usable, and may be registered already.
+
+`validateFields` rejects a field listed in `confluent:reserved`, a name removed from that list, a JSON property that
+starts with `$$`, and a Protobuf type whose file is not imported.
 """
 
 from collections.abc import Mapping

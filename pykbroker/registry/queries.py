@@ -1,4 +1,10 @@
-"""The calls that only read schemas and subjects."""
+"""The calls that only read schemas and subjects.
+
+Lists take `offset` and `limit`. Without `subjectPrefix`, /subjects lists all contexts and /schemas only the default
+one. The prefix `:*:` means all contexts. A filter by association finds nothing, except with `lifecycle=NONE`.
+`format=resolved` puts referenced Avro types into the text, `format=serialized` returns a Protobuf descriptor, and
+`referenceFormat=qualified` adds the context to references.
+"""
 
 from collections.abc import Iterator
 

@@ -2,6 +2,9 @@
 
 Calls are decided concurrently, each on a state that does not change meanwhile. A decision is written only if the topic
 still ends where that state does.
+
+Up to four registrations or checks run concurrently, and reads do not wait for them. If the topic is unreadable, known
+schemas are still found, but lists, `latest` and unknown schemas get status 500, not 404.
 """
 
 import json

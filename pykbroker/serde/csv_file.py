@@ -1,4 +1,12 @@
-"""Reads CSV as spreadsheets and data tools save it. Each row becomes an object of strings, named by the header."""
+"""Reads CSV as spreadsheets and data tools save it. Each row becomes an object of strings, named by the header.
+
+Spaces and tabs around an unquoted cell are removed, and empty rows are skipped. An unnamed first column becomes the
+field "". A repeated name is numbered (`note_2`), with a warning. With `header_row`, given column names replace the
+header's.
+
+A comment (`# `, `// `) between rows is left out if the file starts with one, or if it has only one cell. With
+`header_row`, a row such as `# 1,a` is a record.
+"""
 
 import re
 import sys

@@ -1,4 +1,7 @@
-"""Guesses the delimiter and the header of a CSV file from its first lines, and reports guesses that may be wrong."""
+"""Guesses the delimiter and the header of a CSV file from its first lines, and reports guesses that may be wrong.
+
+Except in a .tsv file, the delimiter is whichever of tab, `;`, `|` and `,` fits the table's first 100 rows best.
+"""
 
 import re
 from collections.abc import Collection

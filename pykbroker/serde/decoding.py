@@ -1,6 +1,9 @@
 """Decodes and encodes keys and values, for all front ends.
 
 Call these functions in a worker thread, because one value can take a second.
+
+The schema is named in the prefix, or in the header `__key_schema_id` or `__value_schema_id`. A field that cannot be
+converted is shown raw, and an unknown Protobuf field by its number.
 """
 
 import json

@@ -1,4 +1,7 @@
-"""Selects records by the fields of their decoded values, as in `customer.id = 7 and price > 10`."""
+"""Selects records by the fields of their decoded values, as in `customer.id = 7 and price > 10`.
+
+Its notices go to standard error in consume, to `notices` over HTTP, and into the kit's TimeoutError or else a warning.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
@@ -19,7 +22,7 @@ Decode = Callable[[bool], Decoded]  # returns the key for true and the value for
 
 
 class FieldFilter:
-    """Conditions that must all hold. manual/filters.md describes them.
+    """Conditions that must all hold. manual/commands.md describes them.
 
     A filter remembers what it saw in the records, so use one for each search, and show its notices() to the user.
     """

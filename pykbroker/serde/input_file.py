@@ -1,4 +1,8 @@
-"""Reads the input of `pykbroker produce`, or a project's records file: as lines, or as JSON or CSV rows."""
+"""Reads the input of `pykbroker produce`, or a project's records file: as lines, or as JSON or CSV rows.
+
+The extensions .jsonl, .ndjson, .json, .csv and .tsv choose the format, and a .json file may have JSON lines. With a key
+field or a schema, other input is JSON or CSV, depending on its first line.
+"""
 
 import os
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,4 +1,7 @@
-"""Reads JSON lines and JSON documents. Each value is cut from the file's text, so its spelling does not change."""
+"""Reads JSON lines and JSON documents. Each value is cut from the file's text, so its spelling does not change.
+
+An item of a list loses only the white space between its tokens, or its quotes if it is a string.
+"""
 
 import io
 import json

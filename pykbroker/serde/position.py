@@ -1,4 +1,7 @@
-"""Positions in a partition as people type them: start, end, 1200, -10, 5m, 14:00, 2026-03-01T14:00."""
+"""Positions in a partition as people type them: start, end, 1200, -10, 5m, 14:00, 2026-03-01T14:00.
+
+A local time that daylight saving skips or repeats gets the UTC offset from before the change, with a warning.
+"""
 
 import re
 import time

@@ -1,4 +1,10 @@
-"""Reads a schema as users save or paste it, for all front ends: its encoding, its format, and a REST body around it."""
+"""Reads a schema as users save or paste it, for all front ends: its encoding, its format, and a REST body around it.
+
+Encodings are detected as for CSV, and Avro and Protobuf may have comments. Unless the suffix is .avsc or .proto, the
+content decides the format. A .json file that fits Avro and JSON Schema is JSON Schema, but the test kit takes it for
+Avro, with a warning. A sample record with a field such as `minimum` only gets a warning. Of a REST body, the
+references, metadata and rules are used, but not `subject`, `version` and `id`.
+"""
 
 import posixpath
 import re

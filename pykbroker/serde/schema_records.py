@@ -1,4 +1,12 @@
-"""Turns the rows of a file into records that are encoded with schemas, for all front ends."""
+"""Turns the rows of a file into records that are encoded with schemas, for all front ends.
+
+The line `null` is a tombstone. If the schema allows null, it is that value with -K or `--input lines`, and in a pipe
+that does not start with an object or a list, but never in a .json or .jsonl file. With -k or -K, a plain 7 is read like
+a CSV cell if a JSON Schema allows it as a string.
+
+A single list is one value if the schema accepts it, and otherwise each item is. If both fit, the list is split, with a
+warning. A JSON Schema without a type splits only a list of objects.
+"""
 
 import re
 from collections.abc import Callable, Iterator

@@ -1,4 +1,9 @@
-"""Splits a file into lines of text, in the encoding in which it was saved."""
+"""Splits a file into lines of text, in the encoding in which it was saved.
+
+UTF-8, UTF-16 and UTF-32 are detected. Other CSV or JSON is read as Windows-1252, and other plain text is unchanged.
+Lines end with LF, CRLF or CR, but a lone CR is data in plain text whose lines mostly end with LF. A Markdown fence is
+removed, and a binary file is rejected. `--input lines` does neither, and does not warn about the encoding.
+"""
 
 import codecs
 import io

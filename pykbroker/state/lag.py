@@ -6,6 +6,8 @@
 - It is unknown in a partition without a leader. It is also unknown without an offset, because the consumers'
   auto.offset.reset then decides what they read.
 - The lag of a group is the sum of its known lags, together with the number of partitions that the sum leaves out.
+
+Only a partition's last 64 batches are searched for its last record. Records of an open transaction count as lag.
 """
 
 from collections.abc import Iterable, Iterator, Mapping

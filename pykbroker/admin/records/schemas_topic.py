@@ -1,4 +1,9 @@
-"""The registry's Store for the topic `_schemas` of our own cluster, and the broker calls that implement it."""
+"""The registry's Store for the topic `_schemas` of our own cluster, and the broker calls that implement it.
+
+Separate nodes use the inter-broker listener. Without READ and WRITE on the topic, only its leader serves the registry.
+Without DESCRIBE on the cluster, a node can miss another registry, and responds from an old state until it learns that
+the topic was created or has a new leader.
+"""
 
 import logging
 from collections.abc import Iterator, Sequence

@@ -1,4 +1,8 @@
-"""Reads --config and finds the bootstrap servers. Accepts Java, librdkafka and kafka-python setting names."""
+"""Reads --config and finds the bootstrap servers. Accepts Java, librdkafka and kafka-python setting names.
+
+If neither the file nor --bootstrap has an address, a warning names the broker that is used. A misspelt
+`bootstrap.servers` is an error. A YAML file is read as properties, with a warning.
+"""
 
 import os
 import re

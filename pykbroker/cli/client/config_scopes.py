@@ -1,4 +1,9 @@
-"""Finds the connection settings that a framework's file gives to one producer, consumer, channel or converter."""
+"""Finds the connection settings that a framework's file gives to one producer, consumer, channel or converter.
+
+An entry for all clients takes precedence. Otherwise produce and load prefer a producer's entry, and consume and save a
+consumer's. Security settings under a prefix apply only to their own address and kind of client. A warning names an
+entry that loses or has an unknown prefix.
+"""
 
 import re
 from collections.abc import Iterable

@@ -1,4 +1,8 @@
-"""Connects a command to its cluster, and turns the client's errors into readable messages."""
+"""Connects a command to its cluster, and turns the client's errors into readable messages.
+
+A running command follows new leaders, coordinators and addresses, and renews its SASL session. It fails if an ACL
+begins to deny it.
+"""
 
 from argparse import Namespace
 from collections.abc import Iterator

@@ -1,4 +1,7 @@
-"""pykbroker groups: a replacement for kafka-consumer-groups."""
+"""pykbroker groups: a replacement for kafka-consumer-groups.
+
+On a terminal, the trend of a group without members is shown even without --trend.
+"""
 
 import sys
 import time

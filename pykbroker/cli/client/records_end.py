@@ -1,4 +1,7 @@
-"""Finds where the records of partitions end. Kafka has no request for that, so the last batches are fetched."""
+"""Finds where the records of partitions end. Kafka has no request for that, so the last batches are fetched.
+
+The fetch has the client id `pykbroker-cli-lag`. If ACLs deny it or it takes more than 3 s, markers count as lag.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

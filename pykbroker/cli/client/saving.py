@@ -1,4 +1,9 @@
-"""pykbroker save and load: export a topic to a file and import it again, in the test kit's format."""
+"""pykbroker save and load: export a topic to a file and import it again, in the test kit's format.
+
+With a registry, save reads the topic twice, to find its schemas. A failed save leaves an existing file unchanged. By
+default, load compresses only records that exceed `max.message.bytes`. It skips and reports a config that the broker
+rejects, and warns of a file that has schema ids but no schemas.
+"""
 
 import os
 import sys

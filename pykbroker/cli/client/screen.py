@@ -1,4 +1,7 @@
-"""Output and prompts of the commands. Results go to standard output, notices and prompts to standard error."""
+"""Output and prompts of the commands. Results go to standard output, notices and prompts to standard error.
+
+JSON output always escapes control characters and Unicode direction marks.
+"""
 
 import re
 import sys

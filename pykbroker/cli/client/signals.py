@@ -1,4 +1,7 @@
-"""Makes SIGTERM and SIGHUP stop a command as Ctrl-C does, so that it cleans up and reports its progress."""
+"""Makes SIGTERM and SIGHUP stop a command as Ctrl-C does, so that it cleans up and reports its progress.
+
+After its clean-up the command dies of the signal, so Ctrl-C also stops a shell loop.
+"""
 
 import os
 import signal

@@ -1,4 +1,8 @@
-"""pykbroker topics: a replacement for kafka-topics, and for kafka-configs on topics."""
+"""pykbroker topics: a replacement for kafka-topics, and for kafka-configs on topics.
+
+The metadata lists a dead broker until its session expires, or while there is no controller. The command waits --timeout
+seconds for that broker, prints what the others report, and exits with 1.
+"""
 
 import time
 from argparse import Namespace

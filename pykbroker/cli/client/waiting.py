@@ -1,4 +1,8 @@
-"""Prints what a command is waiting for, if the wait lasts for several seconds."""
+"""Prints what a command is waiting for, if the wait lasts for several seconds.
+
+After 2 s, the line names the brokers or the controller that do not respond. If all respond, it is printed after 10 s.
+The error of a command that gives up names the same cause.
+"""
 
 import threading
 import time

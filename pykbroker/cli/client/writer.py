@@ -1,4 +1,9 @@
-"""Writes records to a topic, in order and with bounded memory."""
+"""Writes records to a topic, in order and with bounded memory.
+
+The producer is idempotent. It retries until a partition has made no progress for 30 s or --timeout, whichever is
+longer. Records without a key go to partitions whose leader is reachable, including added ones. If the topic is deleted,
+writing continues in a new topic of that name, and load then fails. The error for a rejected record has its line number.
+"""
 
 import time
 from argparse import Namespace

@@ -1,4 +1,8 @@
-"""pykbroker schemas check: finds out whether the registry would accept schema files, and changes nothing."""
+"""pykbroker schemas check: finds out whether the registry would accept schema files, and changes nothing.
+
+Nothing is compared if the subject is new, has the level NONE, or has no version in the file's compatibility group.
+Warnings name similar subjects, a read-only subject, and compatible changes that alter the meaning of records.
+"""
 
 import re
 from collections import defaultdict

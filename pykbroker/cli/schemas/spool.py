@@ -1,4 +1,7 @@
-"""Keeps the records that `produce` has encoded while it checked a file, so that they are not encoded a second time."""
+"""Keeps the records that `produce` has encoded while it checked a file, so that they are not encoded a second time.
+
+The temporary file holds up to 256 MiB. If the records do not fit, the input is read twice.
+"""
 
 import struct
 import sys

@@ -4,6 +4,9 @@ variables    turns SCHEMA_REGISTRY_* into settings, and rejects those that must 
 server       waits for Kafka, opens the listeners and stops on a signal
 store        reads and writes the registry's topic through Kafka's protocol
 writer_lock  the group membership that makes this process the topic's only writer
+
+The registry ignores stray KAFKA_* variables. If they configure a whole broker, the container is taken for the registry
+only if its host name, or its service name in SCHEMA_REGISTRY_HOST_NAME, ends in `registry`.
 """
 
 import re

@@ -1,6 +1,9 @@
 """Reads schema files, resolves their imports among each other, and orders them in the same way on every machine.
 
 An import never leads out of the folder. Every problem is a FileError that names the file.
+
+The subject of an imported file is its import path (Protobuf), its full name (Avro) or its path in the folder (JSON
+Schema). JSON that is no schema is skipped, unless a `$ref` points into it.
 """
 
 import os

@@ -1,6 +1,8 @@
 """Registers exported schemas in another registry, with their ids and versions where it can.
 
 To choose an id, it sets the mode IMPORT for one subject during one request. It never changes the registry's own mode.
+
+An existing subject keeps its latest version, so a schema that it lacks goes to the subject SUBJECT-loaded-HASH.
 """
 
 import hashlib

@@ -2,6 +2,9 @@
 
 Each type gets its writer when the first value needs it. A record or a collection looks up the writers of its parts
 only when it is written, so recursive types need no special case.
+
+A decimal is never rounded. Bytes may be a string with one character for each byte. An omitted field gets its default,
+or null if it is nullable.
 """
 
 from collections.abc import Callable, Mapping

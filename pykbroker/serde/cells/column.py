@@ -1,4 +1,8 @@
-"""Reads the cells of one column as values for Schema.encode()."""
+"""Reads the cells of one column as values for Schema.encode().
+
+`="007"` is read as 007, with a warning. A JSON Schema's string with the format `date` or `date-time` is converted to
+ISO 8601. If it has two readings, it stays text, with a warning.
+"""
 
 import re
 from collections.abc import Callable

@@ -1,4 +1,8 @@
-"""Chooses among the readings of a cell such as 1,234 or 01/03/2026. It never guesses silently."""
+"""Chooses among the readings of a cell such as 1,234 or 01/03/2026. It never guesses silently.
+
+The first 1,000 rows are the evidence, and the column's own cells come first. Another column never turns 52.520 into
+52520 without a warning.
+"""
 
 from collections.abc import Callable, Mapping
 from typing import TypeVar

@@ -1,4 +1,10 @@
-"""Reads the numbers of one column, and chooses its decimal mark."""
+"""Reads the numbers of one column, and chooses its decimal mark.
+
+Without evidence or an option, 1,234 is an error. 1.000 for an integer or a shorter decimal has a decimal point, with a
+warning, but is an error among integers such as 100. 1.234 for a fraction has a decimal point, but is an error if
+another column has a decimal comma. Percentages, mixed currencies and excess digits are errors. So is 1.23457E+11 for an
+integer, because a spreadsheet has dropped digits, whereas 1.25E+11 only gets a warning.
+"""
 
 import math
 import re

@@ -1,4 +1,7 @@
-"""Parses numbers as spreadsheets write them: 1.234,5, 1 234.5, 12,34,567, (5.00), 12 €, 12%."""
+"""Parses numbers as spreadsheets write them: 1.234,5, 1 234.5, 12,34,567, (5.00), 12 €, 12%.
+
+It also accepts `12,-`, and `$ -` for zero.
+"""
 
 import re
 import unicodedata

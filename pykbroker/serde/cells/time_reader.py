@@ -1,4 +1,12 @@
-"""Reads the dates and times of one column, and chooses their order, calendar, unit and time zone."""
+"""Reads the dates and times of one column, and chooses their order, calendar, unit and time zone.
+
+Without evidence or an option, these are errors: 01/03/2026, the year 2569 outside an ISO date, `listopada`, a zone such
+as CST, and a time of day for a date. These get a warning: 02.03.2026 (day first), a two-digit year, and a time that
+daylight saving repeats or skips (the offset from before the change).
+
+A named zone accepts only its English abbreviation for that season. An offset applies to every abbreviation, with a
+warning if the file has several.
+"""
 
 import re
 from datetime import date, datetime, timedelta, timezone

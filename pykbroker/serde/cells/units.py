@@ -1,4 +1,8 @@
-"""Reads a plain number in a date or time field: days or seconds since 1970, Excel's serial date, or 20260301."""
+"""Reads a plain number in a date or time field: days or seconds since 1970, Excel's serial date, or 20260301.
+
+Without an option, a doubtful number has the field's unit, with a warning. A leading zero is an error, and so is a whole
+column that is evidently in another unit. A number in JSON is stored as it is, with a warning if the date is unlikely.
+"""
 
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal

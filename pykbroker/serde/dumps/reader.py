@@ -1,4 +1,8 @@
-"""Recognizes a dump, and reads the records of one topic from it."""
+"""Recognizes a dump, and reads the records of one topic from it.
+
+Each partition is ordered by offset. Decoded records are rejected. kafka-ui's export files do not show whether they were
+decoded, so they are loaded as text, with a warning. Damage by jq or PowerShell gets a warning too.
+"""
 
 import heapq
 import re

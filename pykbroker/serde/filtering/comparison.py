@@ -1,4 +1,15 @@
-"""Compares the values of a field with a literal, each in its own type."""
+"""Compares the values of a field with a literal, each in its own type.
+
+A literal that cannot be read in that type is unequal, and gives a notice. Null and Booleans may be in any case. Every
+digit of a number counts, but for a 32-bit float the literal is rounded first. A timestamp also equals Avro's stored
+number, and Debezium's times are recognized by `connect.name`. A duration may be `2m` or `PT1H`. Enums are ordered by
+Avro's symbols or by Protobuf's numbers, which are valid literals too. Bytes are hex, UTF-8 text, or what --decode
+prints.
+
+Two texts that are both ISO 8601 times, numbers or UUIDs are compared as such, but a quoted "1.10", 01234 and 1E3 equal
+only the same text. Other text is ordered alphabetically. A key or header without a schema is text. Binary data of 2, 4
+or 8 bytes is also a big-endian integer, as Java's serializers write it.
+"""
 
 import operator
 import re

@@ -1,4 +1,7 @@
-"""Finds the values at a path in a typed value."""
+"""Finds the values at a path in a typed value.
+
+A Protobuf field is also found by its JSON name.
+"""
 
 import re
 from collections.abc import Iterable, Iterator

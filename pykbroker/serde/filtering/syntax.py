@@ -1,4 +1,7 @@
-"""Parses the text of a filter."""
+"""Parses the text of a filter.
+
+`==` is another spelling of `=`, and `<>` of `!=`.
+"""
 
 import json
 import re

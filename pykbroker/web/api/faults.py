@@ -1,4 +1,8 @@
-"""The endpoints below /api/faults, with which the page switches faults on and off."""
+"""The endpoints below /api/faults, with which the page switches faults on and off.
+
+A fault costs CPU time for each request only while it is on. In contrast, a kit call such as POST /api/fail starts a
+recording that lasts until the process exits. The requests of all brokers count together towards a fault's limit.
+"""
 
 # ruff: noqa: A002  # `id` is the public name of the parameter
 

@@ -1,4 +1,7 @@
-"""The endpoints of the Schemas view. Those that only read never create the topic _schemas."""
+"""The endpoints of the Schemas view. Those that only read never create the topic _schemas.
+
+A subject with only deleted versions is not listed, but the link from a record still opens it.
+"""
 
 from collections.abc import Callable, Sequence
 from itertools import groupby

@@ -1,6 +1,10 @@
 """The current state of the controllers, brokers and partitions, for `pykbroker why`.
 
 Rules report a problem only after it has lasted for a while. Until then, `why` must not say that nothing is wrong.
+
+It reports nodes that do not respond within 3 s, an election, stopped brokers with replicas, and partitions without a
+running leader. It also reports a voter's address at which another node or listener responds, a
+`controller.quorum.voters` that differs from the leader's, and controllers that have lost their data.
 """
 
 from typing import NamedTuple

@@ -1,4 +1,7 @@
-"""The notes of `pykbroker why`. A note is not a problem, so it is no event and does not change the exit code."""
+"""The notes of `pykbroker why`. A note is not a problem, so it is no event and does not change the exit code.
+
+A note suggests --kafka-timing if a member has just missed its group's short first rebalance.
+"""
 
 import os
 from collections.abc import Iterator

@@ -1,4 +1,8 @@
-"""The notes of `pykbroker why` on injected faults and on groups that lag. Either may be intended."""
+"""The notes of `pykbroker why` on injected faults and on groups that lag. Either may be intended.
+
+A group gets a note if it has unread records and no members, as with assign(), or if the page shows it in red. Trends
+are known only if the page was open in the last 15 minutes.
+"""
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.registry import Faults

@@ -1,6 +1,9 @@
 """Decides which settings and topic configs a clone gets. It validates them as a broker of its release does.
 
 A note never has the value of an unknown config, because that may be a credential.
+
+It keeps the settings that clients notice, such as size limits, session timeouts and topic defaults. It leaves out
+replication, tiered storage and a vendor's configs.
 """
 
 import re

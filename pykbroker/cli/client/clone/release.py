@@ -1,4 +1,7 @@
-"""Finds a cluster's release from its ApiVersions responses, because no request returns the release itself."""
+"""Finds a cluster's release from its ApiVersions responses, because no request returns the release itself.
+
+If no release or several match, a note says which one was chosen.
+"""
 
 from collections.abc import Iterable
 

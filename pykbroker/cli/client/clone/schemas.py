@@ -1,4 +1,8 @@
-"""Copies schemas from the source's registry, or from its topic `_schemas`."""
+"""Copies schemas from the source's registry, or from its topic `_schemas`.
+
+Versions, references and ids are kept. With --topics, it copies only the subjects that are named after those topics, are
+used by the copied records, or match --subjects.
+"""
 
 from collections.abc import Collection
 from fnmatch import fnmatchcase

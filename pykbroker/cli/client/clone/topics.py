@@ -1,4 +1,8 @@
-"""Declares the topics of a clone, and writes their records as saved topics."""
+"""Declares the topics of a clone, and writes their records as saved topics.
+
+A topic with records gets `retention.ms = -1` if retention would delete them as the clone ages. Size and timestamp
+limits that would reject them are lifted too.
+"""
 
 import hashlib
 import re

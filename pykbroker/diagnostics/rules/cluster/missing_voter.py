@@ -1,4 +1,7 @@
-"""A voter has not fetched from the active controller for longer than a restart takes."""
+"""A voter has not fetched from the active controller for longer than a restart takes.
+
+Only the active controller's node reports this, and only if it is also a broker.
+"""
 
 from pykbroker.diagnostics import quorum_texts
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule

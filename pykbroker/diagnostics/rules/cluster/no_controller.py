@@ -1,4 +1,7 @@
-"""This node has had no contact with an active controller for longer than an election takes."""
+"""This node has had no contact with an active controller for longer than an election takes.
+
+The rule waits 5 s longer than `controller.quorum.fetch.timeout.ms`, and names the voters that do not respond.
+"""
 
 from math import inf
 

@@ -1,4 +1,7 @@
-"""A follower has deleted records, because an unclean election chose a leader that lacks them."""
+"""A follower has deleted records, because an unclean election chose a leader that lacks them.
+
+Only followers report this, for an hour: as an error if they know that the records were committed, or else as a warning.
+"""
 
 from pykbroker.diagnostics.events.replicas import ReplicaTruncated
 from pykbroker.diagnostics.rule import Finding, Findings, Rule

@@ -1,4 +1,7 @@
-"""An application generates a new group.id on every run, and so reads its topic from the beginning each time."""
+"""An application generates a new group.id on every run, and so reads its topic from the beginning each time.
+
+The rule needs a custom client.id that uses three random group ids within 10 minutes.
+"""
 
 import re
 

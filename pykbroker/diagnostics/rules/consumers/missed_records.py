@@ -1,4 +1,7 @@
-"""A group fetches records that retention has deleted. An old commit alone is no evidence: clients read ahead."""
+"""A group fetches records that retention has deleted. An old commit alone is no evidence: clients read ahead.
+
+The problem stays active while the consumer waits on the empty partition.
+"""
 
 from typing import NamedTuple
 

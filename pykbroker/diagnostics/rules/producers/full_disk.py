@@ -1,4 +1,7 @@
-"""The disk of a data directory is full, or will be within an hour."""
+"""The disk of a data directory is full, or will be within an hour.
+
+The forecast needs less than 20 % to be free, and more than the free space to have been written in the last hour.
+"""
 
 from pykbroker.diagnostics.events.disks import DiskFilling, DiskFull, StoredTopic
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule

@@ -1,4 +1,7 @@
-"""A producer writes to an auto-created topic without consumers, while a topic with a similar name has consumers."""
+"""A producer writes to an auto-created topic without consumers, while a topic with a similar name has consumers.
+
+The same broker must have created the topic, lead it, and serve the consumer of the other topic.
+"""
 
 from pykbroker.diagnostics.batches import stored_batches
 from pykbroker.diagnostics.recent import Recent

@@ -1,4 +1,7 @@
-"""Nearly all records of a topic go to one partition because they have the same key."""
+"""Nearly all records of a topic go to one partition because they have the same key.
+
+The rule needs one key in 90 % of at least 1,000 records, for a minute.
+"""
 
 from dataclasses import dataclass
 

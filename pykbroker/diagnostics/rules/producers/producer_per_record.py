@@ -1,4 +1,7 @@
-"""A program creates a producer for each record."""
+"""A program creates a producer for each record.
+
+The rule needs more than 20 connections in 10 s, with one record each.
+"""
 
 import re
 from collections import deque

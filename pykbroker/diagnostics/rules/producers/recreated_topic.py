@@ -1,4 +1,7 @@
-"""A client's Metadata request creates a topic again that was deleted shortly before."""
+"""A client's Metadata request creates a topic again that was deleted shortly before.
+
+The rule applies for 15 minutes. For a client that connected after the deletion, it applies for one, at level info.
+"""
 
 from pykbroker.diagnostics.events.topics import TopicsAutoCreated, TopicsDeleted
 from pykbroker.diagnostics.recent import Recent

@@ -1,4 +1,7 @@
-"""Two producers send one key to different partitions of a topic, because their partitioners differ."""
+"""Two producers send one key to different partitions of a topic, because their partitioners differ.
+
+One broker must lead both partitions, and one producer must use a known hash: murmur2, CRC32 or FNV-1a.
+"""
 
 from dataclasses import dataclass, field
 from itertools import islice

@@ -1,6 +1,10 @@
 """Computes a group's lag and health.
 
 A healthy consumer's lag rises between commits, so a group is judged by its lag at its last commit.
+
+The page shows a group in red if an active warning names it, its topic is missing, its offset is past the end, or it has
+no members while records arrive. It is also red if its lag grows and a commit leaves records older than 10 s unread, or
+if it has unread records and no commit for 45 s.
 """
 
 from collections.abc import Mapping

@@ -1,4 +1,8 @@
-"""GET /api/flow: selects the clients, topics and groups that the overview shows."""
+"""GET /api/flow: selects the clients, topics and groups that the overview shows.
+
+It prefers those with problems, and then the busiest. The rate of a consumer that never commits is estimated from the
+bytes that it fetches.
+"""
 
 from collections.abc import Container, Mapping
 from heapq import nsmallest

@@ -1,4 +1,7 @@
-"""Samples the brokers while clients request the results, and for 15 minutes after the last request."""
+"""Samples the brokers while clients request the results, and for 15 minutes after the last request.
+
+It samples once a second, or as rarely as every 20 s for very large brokers.
+"""
 
 import trio
 

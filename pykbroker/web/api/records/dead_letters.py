@@ -1,4 +1,9 @@
-"""Guesses the topic and partition that a dead letter came from, by the conventions of common frameworks."""
+"""Guesses the topic and partition that a dead letter came from, by the conventions of common frameworks.
+
+It knows the headers of Connect, Streams, Spring and Quarkus, and names such as orders.DLT, orders-dlq and
+dead-letter-orders. A record goes back to the partition in its headers, or else to that of the newest record with its
+key.
+"""
 
 import re
 

@@ -1,4 +1,8 @@
-"""The endpoints that send a stored record again. The broker copies it, so the page never needs all of its bytes."""
+"""The endpoints that send a stored record again. The broker copies it, so the page never needs all of its bytes.
+
+Unless a partition is given, a copy keeps its partition in its own topic. In another topic its key chooses one, as in
+Java's client. An edit that does not fit the schema is rejected with the field's path.
+"""
 
 import re
 from collections.abc import Callable

@@ -1,4 +1,7 @@
-"""The endpoint that writes the records of a file."""
+"""The endpoint that writes the records of a file.
+
+A saved topic is never encoded again, whichever schema is selected.
+"""
 
 from collections.abc import Iterator
 from importlib import import_module

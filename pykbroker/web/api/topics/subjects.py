@@ -1,4 +1,8 @@
-"""Relates topics to subjects by the serializers' naming strategies, and lists the schemas for a new record."""
+"""Relates topics to subjects by the serializers' naming strategies, and lists the schemas for a new record.
+
+The list has the latest schemas of TOPIC-value, TOPIC-key and TOPIC-RecordName, and those of the newest 100 records,
+with an entry for each Protobuf message. A schema that allows only huge values, or is very intricate, gets no example.
+"""
 
 from collections.abc import Iterator
 from itertools import islice

@@ -33,10 +33,10 @@ def containers(text: str, person: Person) -> None:
     assert f"ExecStart={venv}/bin/pykbroker --data-dir {data}\n" in unit
     assert f"EnvironmentFile=-{settings}\n" in unit
     assert f"FROM {_find('the base image `(.+?)`', text)}\n" in dockerfile
-    command, user, port = re.findall(
-        r"\| command, user, port \| `(.+?)`, `(.+?)` \(\d+\), ([\d ]+) \|", text.replace(" and ", " ")
-    )[0]
+    command, user = _find("The image runs `(.+?)`", text), _find(r"as `(\w+)` \(1000\)", text)
+    port = _find(r"exposes (\d+ and \d+)", text).replace(" and ", " ")
     assert {f'CMD ["{command}"]', f"USER {user}", f"EXPOSE {port}"} <= set(dockerfile.splitlines())
+    zookeeper(text.partition("\n## ZooKeeper\n")[2].partition("\n## ")[0], person)
 
 
 def contributing(text: str) -> None:
@@ -67,10 +67,11 @@ def _refusal(person: Person, options: str) -> str:
 
 
 def environment(text: str, person: Person) -> None:
-    """The page lists exactly the PYKBROKER_* variables that the source names."""
+    """The page and the table of internal variables list exactly the PYKBROKER_* variables that the source names."""
     variable = re.compile(r"\bPYKBROKER_[A-Z_]*[A-Z]\b")
     source = "\n".join(path.read_text("utf-8") for path in (ROOT / "pykbroker").rglob("*.py"))
-    assert set(variable.findall(text)) == set(variable.findall(source))
+    internal = (ROOT / "tools/README.md").read_text("utf-8").partition("\n## Internal variables\n")[2]
+    assert set(variable.findall(text + internal.partition("\n## ")[0])) == set(variable.findall(source))
 
 
 def zookeeper(text: str, person: Person) -> None:
@@ -173,11 +174,10 @@ def _find(pattern: str, text: str) -> str:
 
 CHECKS: dict[str, Callable[[str, Person], None]] = {
     "containers": containers,
-    "environment": environment,
     "run": java_go_node,
     "limits": limits,
     "registry": schema_container,
+    "settings": environment,
     "speed": speed,
     "works-with": works_with,
-    "zookeeper": zookeeper,
 }

@@ -55,7 +55,7 @@ NOT_RUN = (
         "compat_tests/web/test_demo.py::test_shipping_falls_behind_and_catches_up",
     ),
     NotRun(
-        "metrics",
+        "running",
         "scrape_configs:",
         "needs Prometheus",
         "tests/web/metrics/test_scrape.py::test_only_health_and_ready_need_no_token",

@@ -196,7 +196,7 @@ SCENES: dict[tuple[str, str], Callable[[Person], AbstractContextManager[None]]] 
     ("commands", "$ pykbroker groups\n"): running_groups,
     ("commands", "$ pykbroker save "): a_staging_cluster,
     ("project", "pykbroker clone "): a_cluster_to_clone,
-    ("metrics", "$ curl "): a_lag_of_three,
+    ("running", "$ curl "): a_lag_of_three,
     ("security", "Refused connection "): the_log_of_two_failed_connections,
     ("why", "$ pykbroker why\n"): a_group_that_starts_at_the_end,
 }

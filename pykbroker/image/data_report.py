@@ -1,4 +1,8 @@
-"""Logs at each start where the data is, what it survives, and which other data is not used."""
+"""Logs at each start where the data is, what it survives, and which other data is not used.
+
+If an unused volume seems meant for the data, `pykbroker why` adds a note. A node that starts empty also names the other
+data directories on its volumes.
+"""
 
 import os
 import re

@@ -1,4 +1,9 @@
-"""Creates the directories and scripts of the images that this one replaces. The Dockerfile runs it once, as root."""
+"""Creates the directories and scripts of the images that this one replaces. The Dockerfile runs it once, as root.
+
+Kafka's scripts are in /usr/bin, /opt/kafka/bin and /opt/bitnami/kafka/bin, and `sh` is bash. Commands that a user
+appends to Confluent's `configure` or `ensure` run before the broker starts. The properties files of clients, log4j and
+Connect have only a comment.
+"""
 
 import shutil
 from itertools import product

@@ -1,4 +1,10 @@
-"""Decides which service a container runs, if its command does not say so."""
+"""Decides which service a container runs, if its command does not say so.
+
+ZooKeeper's variables, host name or advertised address mark a container as ZooKeeper, unless it has process.roles or
+zookeeper.connect. So does a zookeeper.connect that names the container itself; zookeeper.why_wanted() has the
+exceptions. With no such sign, neither of those settings and no settings file, the container runs both a broker and
+ZooKeeper on port 2181, without the admin server, and logs that.
+"""
 
 import sys
 from collections.abc import Mapping

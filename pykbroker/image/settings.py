@@ -1,4 +1,11 @@
-"""Applies the defaults and listener settings of the replaced images to the environment."""
+"""Applies the defaults and listener settings of the replaced images to the environment.
+
+CLUSTER_ID is used as it is, including quotes, and has the default of Apache's image. With zookeeper.connect or
+ALLOW_PLAINTEXT_LISTENER, a broker without listener settings advertises its container's address instead of localhost.
+
+Bitnami's server.properties, kafka_jaas.conf and certs are read from /bitnami/kafka/config or /opt/bitnami/kafka/config,
+and wurstmeister's server.properties from /opt/kafka/config.
+"""
 
 import os
 import re

@@ -1,4 +1,8 @@
-"""Runs the broker, ZooKeeper or the schema registry in this process, as the script's name and the environment ask."""
+"""Runs the broker, ZooKeeper or the schema registry in this process, as the script's name and the environment ask.
+
+Once clients can connect, a broker logs `Transitioning from RECOVERY to RUNNING` and `Kafka Server started`. With
+zookeeper.connect it also logs `[KafkaServer id=N] started`. kafka-server-start accepts -daemon and --override.
+"""
 
 import os
 import signal

@@ -3,6 +3,13 @@
 Kafka leaves this to `kafka-storage format`. New nodes ask each other with DescribeCluster (KIP-919). A node joins the
 cluster that any response names. If there is none, the node with the lowest id creates it: it generates the cluster id,
 and in a dynamic quorum it becomes the first voter.
+
+A node waits for half of initial.broker.registration.timeout.ms. Outside a container, it does not wait if no host name
+resolves. A static quorum then still needs a majority. A first voter that has lost meta.properties joins like a new
+node.
+
+If KAFKA_INITIAL_CONTROLLERS lists several nodes, their addresses are added to the bootstrap servers. Its directory ids
+are not used, because they would hide that a node was emptied.
 """
 
 import logging

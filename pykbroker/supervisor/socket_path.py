@@ -1,4 +1,7 @@
-"""The Unix socket or port file in the data directory, through which `pykbroker cluster` reaches the supervisor."""
+"""The Unix socket or port file in the data directory, through which `pykbroker cluster` reaches the supervisor.
+
+Only its owner can use it. It is a socket on Linux. On other systems it holds a loopback port and a secret.
+"""
 
 import os
 import socket

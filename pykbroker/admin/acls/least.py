@@ -1,4 +1,11 @@
-"""Reduces recorded checks to the least ACLs, and formats them as a table and as kafka-acls commands. Sans-I/O."""
+"""Reduces recorded checks to the least ACLs, and formats them as a table and as kafka-acls commands. Sans-I/O.
+
+Read, Write, Delete and Alter imply Describe, and AlterConfigs implies DescribeConfigs. If Kafka accepts an ACL on the
+topic or on the cluster, the topic's is listed, so an idempotent producer needs only Write on its topic.
+
+A listing needs no ACL, because Kafka only filters the response, and a note names what would be hidden. Nothing is
+listed for authorized operations, for the settings of a newly created topic, or for requests of the brokers and the kit.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Set

@@ -1,4 +1,8 @@
-"""Java's system properties (`-Dname=value`), from the variables that Kafka's scripts and the JVM read."""
+"""Java's system properties (`-Dname=value`), from the variables that Kafka's scripts and the JVM read.
+
+Quotes around a value are removed in the JVM's own three variables. In the others they are part of the value, as with
+Kafka's scripts, unless the value is a path or has a space. JAVA_DEBUG_OPTS counts only if KAFKA_DEBUG is set.
+"""
 
 import logging
 import os

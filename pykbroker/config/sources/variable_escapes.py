@@ -3,6 +3,10 @@ r"""Decides whether backslashes in the value of a `KAFKA_*` variable are escapes
 Kafka's images copy the value into a properties file, so Java removes one level of escapes. Users also write literal
 backslashes, as in `C:\kafka\data`, or `\w` in a rule. The value is unescaped if every backslash is a plausible escape
 and the result makes sense for the setting. If both readings are plausible, a warning names the chosen one.
+
+Escapes include a backslash at the end of a line, a Unicode escape, escaped quotes around a JAAS value, a doubled
+backslash in a rule or password, and a line break in PEM text. A store whose password really has two backslashes still
+opens.
 """
 
 import os

@@ -12,6 +12,10 @@ missing                             the scripts that have no replacement
 command                             what they share: the parser, the connection and the reporting of errors
 
 Each script's module is imported only when it runs, because health checks start a script every few seconds.
+
+As in Kafka, the word after an option is its value even if it starts with a dash, and a list may end with its separator.
+If the broker rejects them, kafka-topics and kafka-configs raise segment.bytes to 1 MiB, and leave out
+message.format.version, message.timestamp.difference.max.ms and message.downconversion.enable, each with a warning.
 """
 
 import sys

@@ -2,6 +2,9 @@
 
 The broker reaches the controller through a loopback port, which this module relays to ZooKeeper's client port. So only
 that port must be reachable, and the stand-in can check the broker's data before the controller changes it.
+
+A single broker joins too, because it cannot know whether more will follow. If broker.id is unset or -1, the broker
+keeps the id in its data directory, or gets one from 1001 upwards.
 """
 
 import socket

@@ -4,6 +4,9 @@ Java trusts every certificate in a trust store, whether it is a root CA, an inte
 ignores its expiry and purpose. It also accepts SHA-1 and RSA keys of 1024 bits. Python has no verification callback, so
 matching Java takes two steps. First, context.py relaxes OpenSSL's checks. After the handshake, `PeerRules` rejects the
 peers that OpenSSL has accepted but Java would not.
+
+A trusted certificate that issues others needs CA:TRUE, and keyCertSign if it has a key usage, unless it is of X.509
+version 1. A node warns about RSA-1024 and SHA-1 in its own or a peer's certificate, and about RSASSA-PSS in its own.
 """
 
 import datetime

@@ -8,6 +8,8 @@ With their default settings, these clients fail if a member joins shortly after 
 
 A second rebalance can harm other clients too, depending on their settings. Their remedy is --kafka-timing, so do not
 add clients here.
+
+The listed clients get one wait of 3 s. Kafka waits another 3 s if a second member has joined, but pykbroker does not.
 """
 
 from typing import TYPE_CHECKING, Final

@@ -9,6 +9,9 @@ librdkafka 2.16 fails in two ways if the interval is short:
 
 So these consumers get Kafka's interval, and keep new partitions for that long. The response to a join must not
 wait for further members instead: a consumer that is closed meanwhile never leaves its group.
+
+A group's first member gets its partitions immediately, and further members after 5 to 10 s, as in Kafka. A user accepts
+the risk by setting group.consumer.heartbeat.interval.ms and group.consumer.min.heartbeat.interval.ms.
 """
 
 from typing import TYPE_CHECKING

@@ -39,10 +39,11 @@ def reference_pages() -> dict[str, str]:
         mishap_reference,
         project_reference,
         public_surface,
+        route_reference,
     )
 
     pages = kit_reference.generate() | command_reference.generate() | project_reference.generate()
-    pages |= mishap_reference.generate() | ignored_reference.generate()
+    pages |= mishap_reference.generate() | ignored_reference.generate() | route_reference.generate()
     return pages | public_surface.generate()
 
 

@@ -22,7 +22,7 @@ _INTRODUCTION = """\
 
 Every class, method and pytest fixture of `pykbroker.testing`, with its signature.
 
-For examples, see [testing](testing.md), [faults](faults.md) and [time](time.md)."""
+For examples, see [testing](testing.md) and [faults](faults.md)."""
 # The titles of the classes from which KafkaBroker inherits its methods.
 _SECTIONS: dict[type, str] = {
     inspection.TopicMethods: "Topics and records",

@@ -11,14 +11,16 @@ from pykbroker import testing
 from pykbroker.cli import commands as program
 from pykbroker.cli.help import find, read_pages
 from pykbroker.testing import Fault, KafkaBroker
-from tools.generate import command_reference, ignored_reference, kit_reference, project_reference
+from tools.generate import command_reference, ignored_reference, kit_reference, project_reference, route_reference
 
 pytestmark = pytest.mark.slow
 ROOT = Path(__file__).resolve().parents[3]
 
 
 @pytest.mark.parametrize(
-    "generator", [kit_reference, ignored_reference, command_reference], ids=["kit", "ignored", "commands"]
+    "generator",
+    [kit_reference, ignored_reference, command_reference, route_reference],
+    ids=["kit", "ignored", "commands", "routes"],
 )
 def test_the_page_is_current(generator: ModuleType) -> None:
     page = (ROOT / generator.PAGE).read_text("utf-8")

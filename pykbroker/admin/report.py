@@ -17,7 +17,7 @@ from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.registry_rejections import RegistryRejections
 from pykbroker.admin.topics import describe_topics, topic_names
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.state.lag import Lag, Position, positions
+from pykbroker.state.lag import Lag, PartitionProgress, positions
 from pykbroker.state.model import Topic
 
 _MAX_NAMED = 12  # names in one sentence
@@ -81,7 +81,7 @@ async def _about_group(cluster: Cluster, name: str) -> str:
     return "\n  ".join([head, *await about_members(cluster, name), *rows])
 
 
-def about_position(position: Position) -> str:
+def about_position(position: PartitionProgress) -> str:
     partition, offset, offsets, _ = position
     if offsets is None:
         return f"partition {partition} without a leader"

@@ -11,7 +11,7 @@ from pykbroker.admin.timing.timeouts import wait_for
 from pykbroker.admin.topics import describe_topics, no_such_topic, topic_id
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.state.lag import Position, partition_lag, positions
+from pykbroker.state.lag import PartitionProgress, partition_lag, positions
 
 
 @operation
@@ -23,7 +23,7 @@ async def wait_until_consumed(
     A group without members has only the topics with committed offsets, so name the topic if its consumers have closed.
     """
 
-    async def read_positions() -> list[Position]:
+    async def read_positions() -> list[PartitionProgress]:
         if (described := await describe_group(cluster, group)) is None:
             return []
         names = described.topics if topic is None else [topic]
@@ -56,7 +56,7 @@ async def wait_until_consumed(
     await settle(cluster)
 
 
-async def _are_fetched(cluster: Cluster, name: str, late: list[Position]) -> bool:
+async def _are_fetched(cluster: Cluster, name: str, late: list[PartitionProgress]) -> bool:
     """Returns whether the group's members have fetched these partitions to the end."""
     if (group := await describe_group(cluster, name, share_offsets=False)) is None:
         return False

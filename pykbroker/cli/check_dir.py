@@ -16,7 +16,7 @@ from pykbroker.text.escaping import escape_text
 
 if TYPE_CHECKING:
     from pykbroker.log.inspection.batches import FoundBatch
-    from pykbroker.log.inspection.report import Finding, Report
+    from pykbroker.log.inspection.report import LogFinding, Report
     from pykbroker.raft.inspection.data_check import DataCheck
 
 DESCRIPTION = """\
@@ -87,7 +87,7 @@ class _Printer:
         self._progress = progress
         self._is_json = is_json
 
-    def show(self, finding: "Finding") -> None:
+    def show(self, finding: "LogFinding") -> None:
         self._progress.clear()
         fields = {**finding._asdict(), "severity": finding.severity.value}
         print(as_json(fields) if self._is_json else escape_text(str(finding)))

@@ -8,7 +8,7 @@ from struct import Struct
 from pykbroker.record.batch import CODEC_MASK, LOG_APPEND_TIME_BIT
 from pykbroker.record.compression import DEFAULT_LIMIT, Codec, compress, lz4_header_checksum
 from pykbroker.record.damage import TooLargeDecompressed
-from pykbroker.record.reader import Record
+from pykbroker.record.reader import BatchRecord
 from pykbroker.record.varints import wrap_int64
 
 _OVERHEAD = Struct(">qi")
@@ -33,7 +33,7 @@ def message(
     return out
 
 
-def plain_set(magic: int, attributes: int, records: Iterable[Record], limit: int, shift: int = 0) -> bytearray:
+def plain_set(magic: int, attributes: int, records: Iterable[BatchRecord], limit: int, shift: int = 0) -> bytearray:
     """Encodes uncompressed messages with the timestamp type of `attributes`, and subtracts `shift` from their offsets.
 
     Raises TooLargeDecompressed above `limit` bytes.
@@ -48,7 +48,7 @@ def plain_set(magic: int, attributes: int, records: Iterable[Record], limit: int
 
 
 def compressed_set(
-    magic: int, attributes: int, records: Iterable[Record], append_time: int | None, limit: int = DEFAULT_LIMIT
+    magic: int, attributes: int, records: Iterable[BatchRecord], append_time: int | None, limit: int = DEFAULT_LIMIT
 ) -> bytearray:
     """Wraps `records` (at least one) in one compressed message with the codec and timestamp type of `attributes`.
 
@@ -59,7 +59,7 @@ def compressed_set(
     first = last = next(rest)
     newest = first.timestamp
 
-    def tracked() -> Iterator[Record]:
+    def tracked() -> Iterator[BatchRecord]:
         nonlocal last, newest
         for last in chain((first,), rest):
             newest = max(newest, last.timestamp)

@@ -29,7 +29,7 @@ MAX_RECORD_BYTES = 0x7FFFFFFF
 _SIZE_OF_SIZE = 5
 
 
-class Record(NamedTuple):
+class BatchRecord(NamedTuple):
     """One record. `timestamp` in milliseconds, -1 when there is none; `sequence` -1 without a producer id."""
 
     offset: int
@@ -53,7 +53,7 @@ class RecordPrefix(NamedTuple):
 
 def iterate_records(
     buf: Buffer, pos: int = 0, *, max_decompressed: int = DEFAULT_LIMIT, largest: int = MAX_RECORD_BYTES
-) -> Iterator[Record]:
+) -> Iterator[BatchRecord]:
     """Iterates over the records of the batch at `pos`. `largest` limits each record of a compressed v2 batch.
 
     Raises CorruptBatch, InvalidRecord, Undecompressable or TooLargeDecompressed, possibly after some records.
@@ -71,9 +71,9 @@ def iterate_records(
     return iterate_payload(header, data, largest if header.codec else MAX_RECORD_BYTES)
 
 
-def iterate_legacy(buf: Buffer, pos: int, size: int, max_decompressed: int) -> Iterator[Record]:
+def iterate_legacy(buf: Buffer, pos: int, size: int, max_decompressed: int) -> Iterator[BatchRecord]:
     for offset, timestamp, key, value in legacy.iterate_messages(buf, pos, size, max_decompressed):
-        yield Record(offset, timestamp, key, value, [], -1)
+        yield BatchRecord(offset, timestamp, key, value, [], -1)
 
 
 def decompress_records(header: BatchHeader, payload: Buffer, largest: int, limit: int = DEFAULT_LIMIT) -> Buffer:
@@ -111,7 +111,7 @@ def _too_large(size: int | str, largest: int) -> InvalidRecord:
     return InvalidRecord(f"Invalid record size: {size} exceeds the configured maximum record size of {largest}.")
 
 
-def iterate_payload(header: BatchHeader, payload: Buffer, largest: int = MAX_RECORD_BYTES) -> Iterator[Record]:
+def iterate_payload(header: BatchHeader, payload: Buffer, largest: int = MAX_RECORD_BYTES) -> Iterator[BatchRecord]:
     """Yields the records of a v2 batch from its decompressed payload. Raises InvalidRecord."""
     count = header.record_count
     if count < 0 or count * MIN_RECORD_SIZE > len(payload):
@@ -155,7 +155,7 @@ def iterate_prefixes(header: BatchHeader, data: bytes, value_bytes: int) -> Iter
 
 def _read_record(
     header: BatchHeader, data: bytes, pos: int, append_time: int | None, largest: int
-) -> tuple[Record, int]:
+) -> tuple[BatchRecord, int]:
     length, pos = read_varint(data, pos)
     if length > largest:
         raise _too_large(length, largest)
@@ -173,7 +173,7 @@ def _read_record(
         )
     sequence = -1 if header.base_sequence < 0 else increment_sequence(header.base_sequence, offset_delta)
     timestamp = wrap_int64(header.base_timestamp + timestamp_delta) if append_time is None else append_time
-    return Record(header.base_offset + offset_delta, timestamp, key, value, headers, sequence), end
+    return BatchRecord(header.base_offset + offset_delta, timestamp, key, value, headers, sequence), end
 
 
 def _read_bytes(data: bytes, pos: int, end: int) -> tuple[bytes | None, int]:

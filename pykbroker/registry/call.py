@@ -10,7 +10,7 @@ from pykbroker.registry import subjects
 from pykbroker.registry.content import LATEST, number_in
 from pykbroker.registry.contracts import Json
 from pykbroker.registry.errors import Code, RegistryError
-from pykbroker.registry.records import Record, Version
+from pykbroker.registry.records import RegistryRecord, Version
 from pykbroker.registry.state import State
 
 T = TypeVar("T")
@@ -30,7 +30,7 @@ class Decision(NamedTuple):
     """
 
     body: Any
-    records: Sequence[Record] = ()
+    records: Sequence[RegistryRecord] = ()
     hazards: Sequence[SchemaHazard] = ()
     is_mode: bool = False
     warnings: Sequence[str] = ()  # are logged when the records are written

@@ -10,17 +10,17 @@ from typing import Final
 
 from pykbroker.record.batch import pack_header, unpack_header
 from pykbroker.record.reader import iterate_records
-from pykbroker.registry.store import Position, Tail
+from pykbroker.registry.store import Tail, TailPosition
 
 _FIRST_PRODUCER_ID: Final = 2**62  # the controller counts from 0, and never gets this far
 
 
-def claiming(batch: bytes, position: Position) -> bytes:
+def claiming(batch: bytes, position: TailPosition) -> bytes:
     """Returns the batch with the producer id for `position`."""
     return as_producer(batch, producer_id_at(position), 0)
 
 
-def producer_id_at(position: Position) -> int:
+def producer_id_at(position: TailPosition) -> int:
     """Returns the producer id for a topic's offset. All releases in a cluster must derive the same id."""
     return _FIRST_PRODUCER_ID + int.from_bytes(sha256(position.topic_id.encode()).digest()[:7]) + position.offset
 

@@ -67,10 +67,10 @@ def _check_fields(schema: Schema) -> None:
 def top_level_fields(schema: Schema) -> list[str]:
     """Returns the field names that `confluent:reserved` applies to."""
     if schema.TYPE == AVRO:
-        from pykbroker.schemas.avro.model import Record
+        from pykbroker.schemas.avro.model import RecordSchema
 
         root = cast("AvroSchema", schema).root
-        return list(root.fields) if isinstance(root, Record) else []
+        return list(root.fields) if isinstance(root, RecordSchema) else []
     if schema.TYPE == JSON:
         document = cast("JsonSchema", schema).document.root
         properties = document.get("properties") if isinstance(document, dict) else None

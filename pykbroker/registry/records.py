@@ -25,7 +25,7 @@ _USUAL_KEY: Final = re.compile(
 )
 
 
-class Record(NamedTuple):
+class RegistryRecord(NamedTuple):
     key: bytes
     value: bytes | None
 
@@ -67,17 +67,17 @@ class Version(NamedTuple):
         return Key(SCHEMA, self.subject, self.version)
 
 
-def schema_record(version: Version) -> Record:
+def schema_record(version: Version) -> RegistryRecord:
     place = {"subject": version.subject, "version": version.version, "id": version.id}
     return _record(version.key, {**place, **version.content.members(), "deleted": version.is_deleted})
 
 
-def subject_record(kind: str, subject: str | None, members: Json) -> Record:
+def subject_record(kind: str, subject: str | None, members: Json) -> RegistryRecord:
     """Returns a record of the kind DELETE_SUBJECT, CLEAR_SUBJECT, CONFIG or MODE."""
     return _record(Key(kind, subject), members if subject is None else {"subject": subject, **members})
 
 
-def context_record(context: str) -> Record:
+def context_record(context: str) -> RegistryRecord:
     return _record(Key(CONTEXT, context), {"tenant": _TENANT, "context": context})
 
 
@@ -114,8 +114,8 @@ def read_version(key: Key, value: Json, timestamp: int) -> Version:
     return Version(key.name or "", key.version, value["id"], content, value.get("deleted") is True, timestamp)
 
 
-def _record(key: Key, value: Json) -> Record:
-    return Record(key.encode(), _to_bytes(compact_json(value)))
+def _record(key: Key, value: Json) -> RegistryRecord:
+    return RegistryRecord(key.encode(), _to_bytes(compact_json(value)))
 
 
 def _to_bytes(text: str) -> bytes:

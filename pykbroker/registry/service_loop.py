@@ -27,7 +27,7 @@ from pykbroker.registry.errors import OVERTAKEN, Code, RegistryError
 from pykbroker.registry.rest import RawSchema, Reply, decide, may_compare
 from pykbroker.registry.settings import READONLY
 from pykbroker.registry.state import DEFAULT_LEVEL, Registered, State
-from pykbroker.registry.store import Batch, Overtaken, Position, Store, StoreUnavailable, Tail, TargetT, TopicView
+from pykbroker.registry.store import Batch, Overtaken, Store, StoreUnavailable, Tail, TailPosition, TargetT, TopicView
 from pykbroker.serde.record import NewRecord
 
 T = TypeVar("T")
@@ -79,7 +79,7 @@ class Registry:
         self._other_threads = trio.CapacityLimiter(_MAX_THREADS)
         self._state = State(default_level)
         self._readers: dict[trio.Event, State] = {}  # each event is set when its reader has finished
-        self._position = Position()
+        self._position = TailPosition()
         self._view = TopicView("", 0)
         self._is_loaded = False
         self._doubt: Exception | None = None  # why the state may be out of date
@@ -117,7 +117,7 @@ class Registry:
         function: Callable[[State], T],
         threads: trio.CapacityLimiter,
         may_be_old: Callable[[T], bool] = lambda _: False,
-    ) -> tuple[T, Position]:
+    ) -> tuple[T, TailPosition]:
         """Returns the result of `function`, and the position of the state that it has read.
 
         `may_be_old` returns whether a result is valid even if other nodes have written more.
@@ -179,7 +179,7 @@ class Registry:
             except _STORE_ERRORS as error:
                 raise self._store_error("write to", error) from error
 
-    async def _write_at(self, basis: Position, decision: Decision, deadline: float) -> bool:
+    async def _write_at(self, basis: TailPosition, decision: Decision, deadline: float) -> bool:
         """Writes the decision if the topic ends at `basis`. Returns whether it does."""
         async with self._lock:
             if self._position == basis:
@@ -216,12 +216,17 @@ class Registry:
                 raise RegistryError(Code.STORE_FAILED, f"{message}. Delete the topic, or create it again with one")
             if view.partitions == 0:
                 if self._position.topic_id:
-                    self._state, self._position = State(self._default_level), Position()
+                    self._state, self._position = State(self._default_level), TailPosition()
                 break
             if (tail := view.tail) is None:
                 return False
             if tail.is_restart:
-                self._state, self._position, self._is_loaded, end = State(self._default_level), Position(), False, None
+                self._state, self._position, self._is_loaded, end = (
+                    State(self._default_level),
+                    TailPosition(),
+                    False,
+                    None,
+                )
             if tail.records:
                 await self._replay(tail.records, tail.position)
             self._position, self._view = tail.position, view._replace(tail=tail._replace(records=[]))
@@ -231,7 +236,7 @@ class Registry:
         self._is_loaded = True
         return True
 
-    async def _replay(self, records: Sequence[_Row], position: Position) -> None:
+    async def _replay(self, records: Sequence[_Row], position: TailPosition) -> None:
         """Applies the records to the state, or to a copy if a slow call is still reading the state."""
         readers = [finished for finished, state in self._readers.items() if state is self._state]
         with trio.move_on_after(_READER_TIMEOUT):
@@ -241,7 +246,7 @@ class Registry:
             self._state = await in_thread(self._state.copy)
         await in_thread(partial(self._apply, records, position))
 
-    def _apply(self, records: Sequence[_Row], position: Position) -> None:
+    def _apply(self, records: Sequence[_Row], position: TailPosition) -> None:
         skipped = []
         for offset, key, value, timestamp in records:
             try:

@@ -6,7 +6,7 @@ from pykbroker.registry import subjects
 from pykbroker.registry.call import Call, Decision
 from pykbroker.registry.contracts import Json, check_rule_names, read_metadata, read_rule_set
 from pykbroker.registry.errors import Code, RegistryError, subject_not_found
-from pykbroker.registry.records import CLEAR_SUBJECT, CONFIG, MODE, Key, Record, subject_record
+from pykbroker.registry.records import CLEAR_SUBJECT, CONFIG, MODE, Key, RegistryRecord, subject_record
 from pykbroker.registry.state import State
 
 LEVEL: Final = "compatibilityLevel"
@@ -46,7 +46,7 @@ def check_writable(state: State, scope: str | None) -> None:
         raise RegistryError(Code.NOT_PERMITTED, f"{what} is in read-only mode. Set the mode READWRITE with PUT /mode")
 
 
-def removal(state: State, subject: str) -> list[Record]:
+def removal(state: State, subject: str) -> list[RegistryRecord]:
     """Returns the records that remove the subject's own mode and config."""
     kinds = [kind for kind, settings in ((MODE, state.modes), (CONFIG, state.configs)) if subject in settings]
     return [record for kind in kinds for record in state.tombstones(Key(kind, subject))]

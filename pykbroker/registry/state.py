@@ -13,7 +13,7 @@ from pykbroker.registry.content import LATEST, Content, is_number
 from pykbroker.registry.contracts import Json, read_metadata, read_rule_set
 from pykbroker.registry.errors import Code, RegistryError, subject_not_found, version_not_found
 from pykbroker.registry.parsing import Parser
-from pykbroker.registry.records import Key, Record, Version
+from pykbroker.registry.records import Key, RegistryRecord, Version
 from pykbroker.registry.spellings import Form, SpellingIndex, spelled
 from pykbroker.schemas.base import Schema
 
@@ -93,9 +93,9 @@ class State:
         if value is not None and key_bytes != key.encode():
             self._other_spellings.setdefault(key, set()).add(key_bytes)
 
-    def tombstones(self, key: Key) -> list[Record]:
+    def tombstones(self, key: Key) -> list[RegistryRecord]:
         """Returns a tombstone for each spelling of the key. Otherwise compaction would bring an old value back."""
-        return [Record(data, None) for data in (*sorted(self._other_spellings.get(key, ())), key.encode())]
+        return [RegistryRecord(data, None) for data in (*sorted(self._other_spellings.get(key, ())), key.encode())]
 
     def _replay_subject(self, key: Key, value: Json) -> None:
         if key.kind == records.CONFIG:

@@ -6,7 +6,7 @@ from typing import NamedTuple, Protocol, Self, TypeVar
 from pykbroker.diagnostics.events.schemas import SchemaHazard
 
 
-class Position(NamedTuple):
+class TailPosition(NamedTuple):
     """How far a reader has read. The records read so far are invalid if the topic's id or log start offset changes."""
 
     topic_id: str = ""
@@ -22,7 +22,7 @@ class Tail(NamedTuple):
 
     records: list[tuple[int, bytes | None, bytes | None, int]]
     is_restart: bool
-    position: Position
+    position: TailPosition
     end: int
     log_end: int
     is_compacted: bool
@@ -93,7 +93,7 @@ class Store(Protocol[TargetT, BatchT_contra]):
 
     topic: str
 
-    async def view(self, position: Position, *, for_write: bool) -> TopicView:
+    async def view(self, position: TailPosition, *, for_write: bool) -> TopicView:
         """Reads some records from `position` on. `log_end` and `is_compacted` need to be exact only `for_write`."""
 
     async def other_registry(self) -> str | None:

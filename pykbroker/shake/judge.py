@@ -12,7 +12,7 @@ from pykbroker.shake.operations import MishapState
 from pykbroker.shake.plan import ALL_LEFT_OUT, NO_CLIENT, MishapPlan
 from pykbroker.shake.table import Fact, Row, Ruling, decide
 from pykbroker.shake.target import name_of, with_broker
-from pykbroker.shake.verdict import Finding, Level, Origin, R, Verdict
+from pykbroker.shake.verdict import Level, Origin, R, ShakeFinding, Verdict
 from pykbroker.text.words import count
 
 FAILURES_NEEDED = 3
@@ -95,7 +95,7 @@ class _Trial(Generic[R]):
         verdict.used_names = [name for plan in plans for name in plan.used_names or ()]
         self._accepts_redelivery = any(plan.accepts_redelivery for plan in plans)
         if damage := self._damage_of(self._clean):
-            verdict.findings.append(Finding(self._warning, None, wording.damaged(damage, None), self._clean))
+            verdict.findings.append(ShakeFinding(self._warning, None, wording.damaged(damage, None), self._clean))
         todo = [
             (broker, named, numbered)
             for broker, plan in enumerate(plans)
@@ -213,7 +213,7 @@ class _Trial(Generic[R]):
         if row.ruling is Ruling.WARNING:
             self._warn([row.reason], text, lines, result, origin)
         else:
-            self._verdict.findings.append(Finding("failure", text, lines, result, origin))
+            self._verdict.findings.append(ShakeFinding("failure", text, lines, result, origin))
         if state.is_batch_cut:
             self._verdict.unstable.append(f"{text}: it failed, but a producer's batch was cut")
         elif cause is not None:
@@ -232,7 +232,7 @@ class _Trial(Generic[R]):
         findings, new_index = self._verdict.findings, len(self._verdict.findings)
         for index in {self._warnings.setdefault(cause, new_index) for cause in causes}:
             if index == new_index:
-                findings.append(Finding(self._warning, text, lines, run, origin))
+                findings.append(ShakeFinding(self._warning, text, lines, run, origin))
             else:
                 findings[index] = findings[index]._replace(others=(*findings[index].others, text))
 

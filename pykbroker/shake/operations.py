@@ -7,7 +7,7 @@ from typing import NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.effect import Effects
 from pykbroker.admin.faults.match import Match
-from pykbroker.admin.faults.registry import Fault
+from pykbroker.admin.faults.registry import ClusterFault
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
 from pykbroker.admin.shaken_waits import ShakenWaits
@@ -89,7 +89,7 @@ async def inject_mishap(cluster: Cluster, text: str) -> MishapState:
     injected, kind = kit.part(ShakenRun), kind_of(spec.name)
     if injected.mishap is not None:
         raise ValueError(f"a broker has one mishap only, and this one has {injected.mishap.spec.text!r}")
-    fault = Fault(kit, kind, f"mishap {spec.text}", Match(kind.KEYS), **spec._asdict())
+    fault = ClusterFault(kit, kind, f"mishap {spec.text}", Match(kind.KEYS), **spec._asdict())
     await fault.inject()
     mishap = kit.part(Effects).installed[fault.id]
     assert isinstance(mishap, Mishap)

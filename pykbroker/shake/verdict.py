@@ -44,7 +44,7 @@ class Origin(NamedTuple):
     mishap: str
 
 
-class Finding(NamedTuple, Generic[R]):
+class ShakeFinding(NamedTuple, Generic[R]):
     """`mishap` is the text that replays it, or None for the clean run. `run` has passed if only damage was seen.
 
     `lines` are a headline and its explanation. If `same_as` is set, the cause is explained there, and not again.
@@ -75,7 +75,7 @@ class Verdict(Generic[R]):
     """
 
     runs: int = 1
-    findings: list[Finding[R]] = field(default_factory=list)
+    findings: list[ShakeFinding[R]] = field(default_factory=list)
     unstable: list[str] = field(default_factory=list)
     not_reached: list[str] = field(default_factory=list)
     not_shaken: str | None = None
@@ -88,13 +88,13 @@ class Verdict(Generic[R]):
     used_names: list[str] = field(default_factory=list)
 
     @property
-    def failures(self) -> list[Finding[R]]:
+    def failures(self) -> list[ShakeFinding[R]]:
         return [finding for finding in self.findings if finding.level == "failure"]
 
-    def names_to_accept(self, failure: Finding[R]) -> list[str]:
+    def names_to_accept(self, failure: ShakeFinding[R]) -> list[str]:
         """Returns the names of all mishaps with the failure's cause, or none unless it is the last with that cause."""
 
-        def origin(finding: Finding[R]) -> Origin | str | None:
+        def origin(finding: ShakeFinding[R]) -> Origin | str | None:
             first = finding.same_as
             is_own = first and any(each.mishap == first.mishap and not each.same_as for each in self.failures)
             return first.mishap if first and is_own else first or finding.mishap

@@ -43,7 +43,7 @@ def exporter_lag(offset: int, high_watermark: int | None) -> int | None:
     return None if high_watermark is None else high_watermark - offset
 
 
-class Position(NamedTuple):
+class PartitionProgress(NamedTuple):
     """A group's progress in one partition. `offset` is None without a commit, and `offsets` without a leader."""
 
     partition: TopicPartition
@@ -57,14 +57,16 @@ class Position(NamedTuple):
         return not may_have_records(self.offsets) if self.lag is None else self.lag == 0
 
 
-def positions(group: Group, topics: Mapping[str, Topic], names: Iterable[str] | None = None) -> Iterator[Position]:
+def positions(
+    group: Group, topics: Mapping[str, Topic], names: Iterable[str] | None = None
+) -> Iterator[PartitionProgress]:
     """Yields the group's position in every partition of its topics, or of `names`. Skips topics that do not exist."""
     for topic in filter(None, map(topics.get, group.topics if names is None else names)):
         share_lags = group.share_lags.get(topic.name, {})
         for number, partition in topic.partitions.items():
             offset = group.offset(topic.name, number)
             lag = partition_lag(offset, partition.offsets, share_lags.get(number))
-            yield Position(TopicPartition(topic.name, number), offset, partition.offsets, lag)
+            yield PartitionProgress(TopicPartition(topic.name, number), offset, partition.offsets, lag)
 
 
 def may_have_records(offsets: Offsets | None) -> bool:

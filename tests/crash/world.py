@@ -20,7 +20,7 @@ from pykbroker.log.directory.checkpoints import CLEANER_OFFSET
 from pykbroker.log.directory.log_copy import CopyError
 from pykbroker.log.directory.log_dir import LogDirError
 from pykbroker.log.directory.offset_checkpoints import OFFSET_OF, CheckpointWrite
-from pykbroker.log.inspection.report import Finding, Report, Severity
+from pykbroker.log.inspection.report import LogFinding, Report, Severity
 from pykbroker.log.log_manager import LogDirectory, LogManager
 from pykbroker.log.retention import deletable_segments
 from pykbroker.log.unified_log import UnifiedLog
@@ -365,7 +365,7 @@ class CrashSimulation:
             return
         for model in self.models.values():
             model.flushed(model.written)
-        findings: list[Finding] = []
+        findings: list[LogFinding] = []
         folders = [str(self.root / "one"), str(self.root / "two")]
         DataCheck(folders, Report(findings.append)).run()
         wrong = [str(one) for one in findings if one.severity is not Severity.NOTE and not self._is_excused(one)]
@@ -375,7 +375,7 @@ class CrashSimulation:
         for log in self.manager.all():
             log.update_high_watermark(log.log_end_offset)
 
-    def _is_excused(self, finding: Finding) -> bool:
+    def _is_excused(self, finding: LogFinding) -> bool:
         """Returns whether a finding of check-dir is expected.
 
         Without the metadata log, check-dir does not know which topics are compacted. Also, as in Kafka, deleted records

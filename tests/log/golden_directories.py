@@ -9,7 +9,7 @@ from pykbroker.config.topic_config import TopicConfig
 from pykbroker.ids import TopicPartition
 from pykbroker.log.log_manager import LogManager
 from pykbroker.log.unified_log import UnifiedLog
-from pykbroker.record.reader import Record, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_records
 from tests.support.topic_logs import NOW, Unsynced, golden_directory, read_all, topic_config
 
 STATES = ["clean", "killed", "torn"]
@@ -63,9 +63,9 @@ class GoldenDirectory:
                 yield name, described
 
 
-def records_of(log: UnifiedLog) -> list[Record]:
+def records_of(log: UnifiedLog) -> list[BatchRecord]:
     """Returns the records of all data batches from the log start offset."""
-    found: list[Record] = []
+    found: list[BatchRecord] = []
     for header, data in read_all(log):
         if not header.is_control:
             found += [record for record in iterate_records(data) if record.offset >= log.log_start_offset]

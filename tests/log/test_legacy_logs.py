@@ -12,7 +12,7 @@ import pytest
 from pykbroker.log.cleaner.legacy_filter import legacy_records
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.record.batch import iterate_frames
-from pykbroker.record.reader import Record
+from pykbroker.record.reader import BatchRecord
 from tests.log.cleaner.cleaners import clean
 from tests.support.golden_data import golden_lines
 from tests.support.topic_logs import NOW, append, batch, open_log
@@ -30,7 +30,7 @@ def stored(directory: Path, data: bytes, **config: Any) -> UnifiedLog:
     return log
 
 
-def records_of(data: bytes) -> list[Record]:
+def records_of(data: bytes) -> list[BatchRecord]:
     return [record for at, size in iterate_frames(data) for record in legacy_records(data[at : at + size])]
 
 

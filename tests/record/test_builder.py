@@ -5,7 +5,7 @@ import pytest
 from pykbroker.protocol.primitives import read_varint, write_varint, write_varlong
 from pykbroker.record.batch import HEADER_SIZE, crc_is_valid, parse_header
 from pykbroker.record.builder import SimpleRecord, append_record, build_batch, empty_batch
-from pykbroker.record.reader import Record, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_records
 
 
 def test_built_batch_is_read_back() -> None:
@@ -14,9 +14,9 @@ def test_built_batch_is_read_back() -> None:
     data = build_batch(records, base_offset=100, leader_epoch=3, producer_id=5, producer_epoch=1, base_sequence=10)
     assert crc_is_valid(data)
     assert list(iterate_records(data)) == [
-        Record(100, 7, b"k", b"v", headers, 10),
-        Record(101, -1, None, None, [], 11),
-        Record(102, 9, b"", b"", [], 12),
+        BatchRecord(100, 7, b"k", b"v", headers, 10),
+        BatchRecord(101, -1, None, None, [], 11),
+        BatchRecord(102, 9, b"", b"", [], 12),
     ]
     header = parse_header(data)
     assert (header.base_timestamp, header.max_timestamp, header.last_offset_delta) == (7, 9, 2)

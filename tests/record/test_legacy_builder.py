@@ -3,10 +3,14 @@
 import pytest
 
 from pykbroker.record.legacy_builder import compressed_set, message
-from pykbroker.record.reader import Record, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_records
 from tests.support.golden_data import golden_lines
 
-RECORDS = [Record(10, 5, b"a", b"1", [], -1), Record(13, 9, None, b"2", [], -1), Record(14, 7, b"c", None, [], -1)]
+RECORDS = [
+    BatchRecord(10, 5, b"a", b"1", [], -1),
+    BatchRecord(13, 9, None, b"2", [], -1),
+    BatchRecord(14, 7, b"c", None, [], -1),
+]
 SINGLE = [
     line
     for line in golden_lines("records/batches.jsonl.gz")

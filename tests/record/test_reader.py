@@ -5,7 +5,7 @@ import pytest
 from pykbroker.record.batch import HEADER_SIZE, BatchHeader, pack_header, parse_header
 from pykbroker.record.builder import build_batch
 from pykbroker.record.damage import CorruptBatch, InvalidRecord, TooLargeDecompressed
-from pykbroker.record.reader import Record, iterate_payload, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_payload, iterate_records
 from tests.support.golden_data import golden_lines
 
 
@@ -22,7 +22,7 @@ RECORD = bytes.fromhex("10 00 00 00 02 6b 02 76 00".replace(" ", ""))
 
 
 def test_record_is_decoded() -> None:
-    assert list(iterate_records(batch_of(RECORD))) == [Record(10, 1000, b"k", b"v", [], -1)]
+    assert list(iterate_records(batch_of(RECORD))) == [BatchRecord(10, 1000, b"k", b"v", [], -1)]
 
 
 def test_batch_is_read_from_the_middle_of_a_buffer() -> None:

@@ -14,7 +14,7 @@ import pytest
 
 from pykbroker.admin import registry as running
 from pykbroker.admin.local.options import Options
-from pykbroker.admin.records.schemas_topic import Position, read_tail
+from pykbroker.admin.records.schemas_topic import TailPosition, read_tail
 from pykbroker.admin.records.write import target_of, target_or_create, write_all
 from pykbroker.admin.topics import create_topic
 from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
@@ -353,7 +353,7 @@ def test_write_that_loses_a_race_with_another_writer_leaves_no_record():
         run(overtake_next_write)
         assert "another client wrote" in send(url, "POST /subjects/t/versions", {"schema": '"long"'})[1]["message"]
         # A third record would have the key of the second, and replace it at the next compaction.
-        assert run(lambda cluster: cluster.brokers.call_any(read_tail, Position())).tail.log_end == 2
+        assert run(lambda cluster: cluster.brokers.call_any(read_tail, TailPosition())).tail.log_end == 2
         assert send(url, "GET /schemas/ids/2/schema") == (200, "float")
         assert register(url, "u", '"long"') == 3
 

@@ -1,8 +1,8 @@
 """Faults, and the list of the clients' requests.
 
-A fault has two sides. Its Fault is in the cluster's registry. Its Effect is in each process that runs brokers.
+A fault has two sides. Its ClusterFault is in the cluster's registry. Its Effect is in each process that runs brokers.
 
-registry    Fault, and the operations that list, lift and wait for faults
+registry    ClusterFault, and the operations that list, lift and wait for faults
 effect      Effect, and the broker calls that install and remove it
 counters    how often a fault has matched and fired, shared by all processes
 match       the options that select requests

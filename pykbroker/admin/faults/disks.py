@@ -17,7 +17,7 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.effect import Effect
 from pykbroker.admin.faults.match import Match
 from pykbroker.admin.faults.names import api_keys
-from pykbroker.admin.faults.registry import Fault, Faults, FaultState
+from pykbroker.admin.faults.registry import ClusterFault, Faults, FaultState
 from pykbroker.admin.faults.transport import Delay
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.node import Node
@@ -44,12 +44,12 @@ async def slow_disk(cluster: Cluster, seconds: float, id: int | None = None) -> 
     if not (isinstance(seconds, int | float) and seconds >= 0):
         raise ValueError(f"seconds must be a number, 0 or more, not {seconds!r}")
     description = f"slow_disk({seconds:g}{'' if id is None else f', {id}'})"
-    return await Fault(
+    return await ClusterFault(
         cluster, _SlowDisk, description, Match(api_keys(_WRITING_APIS), broker=id), seconds=seconds
     ).inject()
 
 
-class _FullDiskFault(Fault):
+class _FullDiskFault(ClusterFault):
     """The counter `broken-N` is positive if a write of broker N has failed."""
 
     def __init__(self, cluster: Cluster, number: int | None) -> None:

@@ -7,7 +7,7 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.effect import Effect
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.match import Match
-from pykbroker.admin.faults.registry import Fault, FaultState
+from pykbroker.admin.faults.registry import ClusterFault, FaultState
 from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.leaders import find_partition, find_topic
 from pykbroker.admin.local.node import Node
@@ -37,7 +37,7 @@ async def below_min_isr(cluster: Cluster, topic: str, partition: int | None = No
     return fault.state
 
 
-class _BelowMinIsr(Fault):
+class _BelowMinIsr(ClusterFault):
     def __init__(self, cluster: Cluster, name: str, partition: int | None) -> None:
         """Chooses the replicas that stay in sync. Raises ValueError if the fault is impossible for the topic."""
         self._controller = controller = cluster.controller_for("below_min_isr")

@@ -8,7 +8,7 @@ from pykbroker.admin.faults.answering import OwnAnswer, check_body
 from pykbroker.admin.faults.failing import Fail
 from pykbroker.admin.faults.match import Match, RuleOptions
 from pykbroker.admin.faults.names import EVERY_API, api_keys, error_code
-from pykbroker.admin.faults.registry import Fault, FaultState
+from pykbroker.admin.faults.registry import ClusterFault, FaultState
 from pykbroker.admin.faults.transport import CutOff, Delay, Disconnect, LoseAnswer, Throttle
 from pykbroker.admin.operation import AsyncFunction, operation
 
@@ -16,7 +16,7 @@ F = TypeVar("F", bound=AsyncFunction)
 _MAX_SECONDS = 2**31 // 1000  # a throttle time has 32 bits of milliseconds
 
 
-class RequestFault(Fault):
+class RequestFault(ClusterFault):
     """A fault that has no effect unless a request matches it, so it gets a notice if it never fires."""
 
 

@@ -28,7 +28,7 @@ class FaultState(NamedTuple):
     is_lifted: bool
 
 
-class Fault:
+class ClusterFault:
     """The cluster's record of a fault, which takes effect when inject() is called.
 
     The `arguments` for `effect` must have a JSON form. Raises ValueError if the fault could never fire.
@@ -91,7 +91,7 @@ class Faults:
     """
 
     def __init__(self, cluster: Cluster) -> None:
-        self.all: list[Fault] = []
+        self.all: list[ClusterFault] = []
         self.changing = trio.Lock()
         self._cluster = cluster
         self._cleared = 0
@@ -100,15 +100,15 @@ class Faults:
         if cluster.is_supervised:
             cluster.on_broker_start.append(self._inject_again)
 
-    def get(self, id: int) -> Fault:
+    def get(self, id: int) -> ClusterFault:
         if not 1 <= id <= len(self.all):
             raise ValueError(f"there is no fault with id {id}")
         return self.all[id - 1]
 
-    def since_clear(self) -> list[Fault]:
+    def since_clear(self) -> list[ClusterFault]:
         return self.all[self._cleared :]
 
-    def unlifted(self) -> list[Fault]:
+    def unlifted(self) -> list[ClusterFault]:
         return [fault for fault in self.since_clear() if not fault.is_lifted]
 
     def counter_prefix(self, id: int) -> str | None:

@@ -25,7 +25,7 @@ from pykbroker.metadata.topic_names import PROJECT_TOPIC
 from pykbroker.project.model import RecordsFile
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.registry.claims import as_producer, producer_id_at
-from pykbroker.registry.store import Position
+from pykbroker.registry.store import TailPosition
 from pykbroker.serde.record import NewRecord
 from pykbroker.text import words
 
@@ -54,7 +54,7 @@ async def _load(cluster: Cluster, ledger: Ledger, name: str, records: StartRecor
     if ledger.get(identity, ENDED) == records.digest:
         return None
     ends = await ends_of(cluster, name)
-    progress = Progress(producer_id_at(Position(identity, 0, 0)), [end.offset for end in ends])
+    progress = Progress(producer_id_at(TailPosition(identity, 0, 0)), [end.offset for end in ends])
     plan = f"{records.digest} {len(ends)}"  # with other partitions, the offsets would count other records
     if any(progress.written):
         await ledger.refresh()  # another node may have written those records just now

@@ -24,7 +24,7 @@ from pykbroker.registry.call import Decision
 from pykbroker.registry.claims import claiming
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.state import Registered, State
-from pykbroker.registry.store import Position
+from pykbroker.registry.store import TailPosition
 from pykbroker.registry.transfer import files, registration
 from pykbroker.registry.transfer.calls import Call, in_memory, is_outage
 from pykbroker.serde.batches import fitting_batch
@@ -94,7 +94,7 @@ async def seed(cluster: Cluster, records: Sequence[NewRecord], warn: Warn) -> bo
     await ensure_compacted(cluster, SCHEMAS_TOPIC, warn)
     if [end.offset for end in await ends_of(cluster, SCHEMAS_TOPIC)] != [0]:
         return False
-    topic, start = await target(cluster, SCHEMAS_TOPIC), Position(await identity_of(cluster, SCHEMAS_TOPIC), 0, 0)
+    topic, start = await target(cluster, SCHEMAS_TOPIC), TailPosition(await identity_of(cluster, SCHEMAS_TOPIC), 0, 0)
     limit = min(topic.max_message_bytes, topic.segment_bytes)
     if len(data := fitting_batch(records, topic.now, limit)) > limit:
         return False

@@ -15,7 +15,7 @@ from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, Fetc
 from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
 from pykbroker.record.batch import iterate_batches
 from pykbroker.record.control import ControlType, control_type_of
-from pykbroker.record.reader import Record, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_records
 from pykbroker.state.lag import MAX_SKIPPED_BATCHES, EndSearch
 from pykbroker.state.model import Offsets
 
@@ -67,7 +67,7 @@ class RemoteLog:
         self._check(result.error_code)
         return int(result.offset)
 
-    async def read(self, offset: int, end: int) -> tuple[list[Record], int]:
+    async def read(self, offset: int, end: int) -> tuple[list[BatchRecord], int]:
         """Returns about a megabyte of the records from `offset` to before `end`, and the offset to continue at."""
         if offset >= end:
             return [], offset
@@ -98,7 +98,7 @@ class RemoteLog:
             raise KafkaError(ErrorCode(code), f"the leader of {self._topic}-{self._number} has rejected the request")
 
 
-def _records_of(fetched: Any, offset: int, end: int) -> tuple[list[Record], int]:
+def _records_of(fetched: Any, offset: int, end: int) -> tuple[list[BatchRecord], int]:
     data, records, reached = bytes(fetched.records or b""), [], offset
     upcoming = sorted(fetched.aborted_transactions or (), key=lambda transaction: -transaction.first_offset)
     aborted: set[int] = set()  # producer ids

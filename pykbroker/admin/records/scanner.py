@@ -10,7 +10,7 @@ from typing import NamedTuple
 from pykbroker.protocol.primitives import write_varint
 from pykbroker.record.batch import CURRENT_MAGIC, HEADER_SIZE, MAGIC_OFFSET, BatchHeader, iterate_frames, unpack_header
 from pykbroker.record.compression import decompress
-from pykbroker.record.reader import Record, iterate_payload, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_payload, iterate_records
 from pykbroker.record.varints import read_varint
 from pykbroker.serde.framing import Headers
 from pykbroker.serde.record import name_bytes
@@ -47,7 +47,7 @@ class RecordFilter:
         """Returns False if no record that is encoded in `data` can match."""
         return self._stored_key in data and (not self._text or self._has_text(data))
 
-    def matches(self, record: Record) -> bool:
+    def matches(self, record: BatchRecord) -> bool:
         if self._key is not None and record.key != self._key:
             return False
         return not self._text or self.finds_text(record.key, record.value, record.headers)
@@ -70,7 +70,7 @@ class RecordFilter:
 class Hit(NamedTuple):
     """A record with the header of its batch, which is None in the formats before Kafka 0.11."""
 
-    record: Record
+    record: BatchRecord
     batch: BatchHeader | None
 
 
@@ -135,7 +135,7 @@ class Scanner:
                 break
         return hits
 
-    def _candidates(self, header: BatchHeader | None, batch: bytes, query: Query | None) -> Iterable[Record]:
+    def _candidates(self, header: BatchHeader | None, batch: bytes, query: Query | None) -> Iterable[BatchRecord]:
         if header is not None and (header.is_control or not header.record_count):
             return ()
         if header is None or query is None:
@@ -144,16 +144,16 @@ class Scanner:
         self.work += len(payload)
         return self._decode_some(header, payload, query.filter) if query.filter.may_match(payload) else ()
 
-    def _decode_all(self, batch: bytes) -> list[Record]:
+    def _decode_all(self, batch: bytes) -> list[BatchRecord]:
         records, low, high = list(iterate_records(batch)), self.low, self.high
         self.work += _DECODING_WORK * len(records) + sum([len(record.value or b"") for record in records])
         return [record for record in records[:: self._direction] if low <= record.offset < high]
 
-    def _decode_some(self, header: BatchHeader, payload: bytes, record_filter: RecordFilter) -> Iterator[Record]:
+    def _decode_some(self, header: BatchHeader, payload: bytes, record_filter: RecordFilter) -> Iterator[BatchRecord]:
         starts, single = _starts(payload), header._replace(record_count=1)
         self.work += _RECORD_WORK * len(starts)
 
-        def decode(index: int) -> Record:
+        def decode(index: int) -> BatchRecord:
             self.work += _DECODING_WORK
             return next(iterate_payload(single, payload[starts[index] : starts[index + 1]]))
 

@@ -34,7 +34,7 @@ from pykbroker.protocol.messages.incremental_alter_configs import (
 from pykbroker.protocol.messages.list_groups import ListGroupsRequest
 from pykbroker.registry import claims
 from pykbroker.registry.errors import OVERTAKEN
-from pykbroker.registry.store import Overtaken, Position, StoreUnavailable, Tail, TopicView
+from pykbroker.registry.store import Overtaken, StoreUnavailable, Tail, TailPosition, TopicView
 from pykbroker.state.groups import coordinated_groups
 
 LOG = logging.getLogger("pykbroker.registry")
@@ -67,9 +67,9 @@ class ClusterStore:
         self._cluster = cluster
         self._leader = -1
         self._is_shared = False
-        self._position = Position()  # where the last view has ended
+        self._position = TailPosition()  # where the last view has ended
 
-    async def view(self, position: Position, *, for_write: bool) -> TopicView:
+    async def view(self, position: TailPosition, *, for_write: bool) -> TopicView:
         with _as_store_error():
             if not self._is_shared:
                 view, own = await self._ask_leader(position), self._cluster.brokers.ids
@@ -81,7 +81,7 @@ class ClusterStore:
             self._position = view.tail.position
         return view
 
-    async def _shared_view(self, position: Position, *, for_write: bool) -> TopicView:
+    async def _shared_view(self, position: TailPosition, *, for_write: bool) -> TopicView:
         brokers = self._cluster.brokers
         # Old metadata may lack the topic, or name a deposed leader. A write with acks=all notices that.
         doubt = "" if for_write else await brokers.call_any(metadata_doubt)
@@ -91,7 +91,7 @@ class ClusterStore:
             view = await brokers.call_any(read_remote_tail, view, position)
         return view._replace(is_shared=True, doubt=view.doubt or doubt)
 
-    async def _ask_leader(self, position: Position) -> TopicView:
+    async def _ask_leader(self, position: TailPosition) -> TopicView:
         brokers = self._cluster.brokers
         with suppress(BrokerUnavailable):  # the other brokers know the next leader
             if self._leader >= 0 and (view := await brokers.call(self._leader, read_tail, position)).tail:
@@ -129,7 +129,7 @@ class ClusterStore:
                 return await send(self._cluster, target, batch)
             return await self._claim(target, batch, self._position._replace(offset=batch.offset))
 
-    async def _claim(self, target: Target, batch: Batch, position: Position) -> Appended:
+    async def _claim(self, target: Target, batch: Batch, position: TailPosition) -> Appended:
         """Writes the batch unless another node has written at `position`. Raises Overtaken."""
         try:
             appended = await send(self._cluster, target, batch._replace(data=claims.claiming(batch.data, position)))
@@ -165,7 +165,7 @@ def compaction_request(topic: str) -> IncrementalAlterConfigsRequest:
 
 
 @broker_call
-async def read_tail(local: LocalBroker, position: Position) -> TopicView:
+async def read_tail(local: LocalBroker, position: TailPosition) -> TopicView:
     """Reads a few thousand records from `position` on."""
     broker = local.broker
     view = TopicView(str(broker.cluster_id), len(broker.image.brokers))
@@ -177,7 +177,7 @@ async def read_tail(local: LocalBroker, position: Position) -> TopicView:
     log = partition.log
     if max(log.high_watermark, position.offset) < partition.epoch_start_offset:
         view = view._replace(doubt="its new leader does not know yet which records are committed")
-    start = Position(str(image.id), log.log_start_offset, log.log_start_offset)
+    start = TailPosition(str(image.id), log.log_start_offset, log.log_start_offset)
     if is_restart := position[:2] != start[:2] or position.offset > log.log_end_offset:
         position = start
     records, end = [], log.last_stable_offset
@@ -204,7 +204,7 @@ async def metadata_doubt(local: LocalBroker) -> str:
 
 
 @broker_call
-async def read_remote_tail(local: LocalBroker, view: TopicView, position: Position) -> TopicView:
+async def read_remote_tail(local: LocalBroker, view: TopicView, position: TailPosition) -> TopicView:
     """Adds the tail from a leader that was started separately, or else a doubt if a retry may help."""
     if (image := local.broker.image.topics.get(TOPIC)) is None:
         return view
@@ -218,11 +218,11 @@ async def read_remote_tail(local: LocalBroker, view: TopicView, position: Positi
         return view._replace(doubt=str(error))
 
 
-async def remote_tail(log: RemoteLog, topic_id: str, position: Position, *, is_compacted: bool) -> Tail:
+async def remote_tail(log: RemoteLog, topic_id: str, position: TailPosition, *, is_compacted: bool) -> Tail:
     """Reads some records from `position` on. A client cannot see the records that are not committed."""
     start, end = await log.start(), await log.end()
     if is_restart := position[:2] != (topic_id, start) or position.offset > end:
-        position = Position(topic_id, start, start)
+        position = TailPosition(topic_id, start, start)
     records, offset = await log.read(position.offset, end)
     rows = [(record.offset, record.key, record.value, record.timestamp) for record in records]
     return Tail(rows, is_restart, position._replace(offset=offset), end, end, is_compacted)

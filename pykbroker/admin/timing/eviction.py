@@ -7,7 +7,7 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.failing import Fail
 from pykbroker.admin.faults.match import Match
-from pykbroker.admin.faults.registry import Fault, FaultState
+from pykbroker.admin.faults.registry import ClusterFault, FaultState
 from pykbroker.admin.groups import coordinator_hint
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
@@ -46,7 +46,7 @@ async def evict(cluster: Cluster, group: str, client_id: str) -> FaultState:
         others = ", ".join(map(repr, clients)) or "none: call wait_until_assigned() first"
         raise ValueError(f"group {group!r} has no member with client id {client_id!r}; it has {others}")
     match, code = Match(_JOINS, group=group, client_id=client_id), int(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
-    fault = Fault(cluster, Eviction, f"evict({group!r}, {client_id!r})", match, code=code)
+    fault = ClusterFault(cluster, Eviction, f"evict({group!r}, {client_id!r})", match, code=code)
     # The fault is injected before the client is removed, so that the client cannot rejoin in between.
     await fault.inject()
     fault.counters.add("fired")

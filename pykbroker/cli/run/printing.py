@@ -17,7 +17,7 @@ from pykbroker.cli.run.reported import Reported
 from pykbroker.cli.run.shaken_run import Run
 from pykbroker.shake import report
 from pykbroker.shake.target import with_test
-from pykbroker.shake.verdict import Finding, Verdict
+from pykbroker.shake.verdict import ShakeFinding, Verdict
 from pykbroker.system.terminal import enable_ansi_escapes
 from pykbroker.text.escaping import one_line
 from pykbroker.text.words import listed
@@ -42,7 +42,7 @@ def print_failures(program: str, verdict: Verdict[Any], test: str | None = None)
         print_lines([*lines, *([] if is_explained else _evidence(program, run)), ""])
 
 
-def title_of(kit: str, failures: Iterable[Finding[Any]]) -> str:
+def title_of(kit: str, failures: Iterable[ShakeFinding[Any]]) -> str:
     """Leads with the failed tests, because a shared kit may be named after a correct one."""
     runs = (finding.run for finding in failures if isinstance(finding.run, Reported))
     failed = list(dict.fromkeys(test for run in runs for test in run.failures))

@@ -15,7 +15,7 @@ from pykbroker.cli.run.suite import start_of
 from pykbroker.shake import report, wording
 from pykbroker.shake.table import Ruling, decide
 from pykbroker.shake.target import split_broker, split_test
-from pykbroker.shake.verdict import Finding, Result, Verdict
+from pykbroker.shake.verdict import Result, ShakeFinding, Verdict
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.text.escaping import one_line
 from pykbroker.text.near_names import most_similar
@@ -98,10 +98,10 @@ class _Replay:
             verdict.allowed.append(wording.allowed(self._text, run, run.state, row.reason))
         if not run.passed:
             lines = wording.explanation(wording.REPLAYED, run.state)
-            verdict.findings.append(Finding("failure", self._text, lines, run))
+            verdict.findings.append(ShakeFinding("failure", self._text, lines, run))
         elif run.damage or row.ruling is Ruling.BROKE:
             lines, is_failure = wording.damaged(run.damage, run.state), self._is_strict or row.ruling is Ruling.BROKE
-            verdict.findings.append(Finding("failure" if is_failure else "warning", self._text, lines, run))
+            verdict.findings.append(ShakeFinding("failure" if is_failure else "warning", self._text, lines, run))
         return verdict
 
 

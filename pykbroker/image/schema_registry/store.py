@@ -27,7 +27,7 @@ from pykbroker.protocol.enums import ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Message
 from pykbroker.registry.errors import Code, RegistryError
-from pykbroker.registry.store import Position, TopicView
+from pykbroker.registry.store import TailPosition, TopicView
 from pykbroker.serde.batches import batch_of
 from pykbroker.serde.record import NewRecord
 
@@ -50,7 +50,7 @@ class KafkaStore:
         self._max_message_bytes = 0
         self._settled_join = 0  # the lock's `joins` at the last acknowledged write; 0 after a failed write
 
-    async def view(self, position: Position, *, for_write: bool) -> TopicView:
+    async def view(self, position: TailPosition, *, for_write: bool) -> TopicView:
         return await self._run(partial(self._client.retry, partial(self._view, position, for_write=for_write)))
 
     async def other_registry(self) -> str | None:
@@ -91,7 +91,7 @@ class KafkaStore:
                 raise ConnectionError(f"no connection to Kafka: {error}") from error
             raise KafkaError(error.code, getattr(error, "detail", None)) from error
 
-    def _view(self, position: Position, *, for_write: bool) -> TopicView:
+    def _view(self, position: TailPosition, *, for_write: bool) -> TopicView:
         metadata = self._client.fetch_metadata([self.topic])
         view, [topic] = TopicView(metadata.cluster_id or "", len(metadata.brokers)), metadata.topics
         if topic.error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:

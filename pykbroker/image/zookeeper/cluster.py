@@ -52,7 +52,7 @@ class Member:
     peers: set[int] = field(default_factory=set)
 
     @property
-    def position(self) -> metadata_copy.Position | None:
+    def position(self) -> metadata_copy.CopyPosition | None:
         position = self.request.get("position")
         return None if position is None else (position[0], position[1])
 

@@ -14,7 +14,7 @@ from pykbroker.raft.snapshot import find_snapshots
 from pykbroker.record.batch import iterate_batches
 
 # The epoch of a log's last batch, and the offset after that batch. A newer copy has a greater position.
-Position = tuple[int, int]
+CopyPosition = tuple[int, int]
 # The other files of the log are rebuilt from these.
 _ESSENTIAL = r"\d{20}\.log|\d{20}-\d{10}\.checkpoint|leader-epoch-checkpoint"
 
@@ -24,10 +24,10 @@ class History(NamedTuple):
     is_trimmed: bool  # whether the oldest records have been deleted
 
     @property
-    def position(self) -> Position | None:
+    def position(self) -> CopyPosition | None:
         return max(self.end_offsets.items(), default=None)
 
-    def contains(self, position: Position) -> bool:
+    def contains(self, position: CopyPosition) -> bool:
         """Returns whether a copy that ends at `position` has nothing that this log lacks."""
         epoch, end_offset = position
         if epoch in self.end_offsets:

@@ -40,7 +40,7 @@ from pykbroker.record.batch import (
     parse_header,
 )
 from pykbroker.record.damage import CorruptBatch
-from pykbroker.record.reader import MAX_RECORD_BYTES, Record
+from pykbroker.record.reader import MAX_RECORD_BYTES, BatchRecord
 from pykbroker.system.paths import native
 
 
@@ -280,7 +280,7 @@ class Cleaner:
             kept.append(span)
         return kept
 
-    def _stays_legacy(self, record: Record, keeps_deletes: bool) -> bool:
+    def _stays_legacy(self, record: BatchRecord, keeps_deletes: bool) -> bool:
         if record.offset > self._map.latest_offset:
             return True
         if record.key is None:

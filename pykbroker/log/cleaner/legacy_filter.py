@@ -12,21 +12,21 @@ from pykbroker.record.batch import CODEC_MASK, LOG_APPEND_TIME_BIT, MAGIC_OFFSET
 from pykbroker.record.compression import DEFAULT_LIMIT
 from pykbroker.record.damage import CorruptBatch
 from pykbroker.record.legacy_builder import compressed_set
-from pykbroker.record.reader import Record, iterate_legacy
+from pykbroker.record.reader import BatchRecord, iterate_legacy
 
 _ATTRIBUTES_OFFSET = 17
 _TIMESTAMP = Struct(">q")
 _TIMESTAMP_OFFSET = 18
 
 
-def legacy_records(data: bytes) -> list[Record]:
+def legacy_records(data: bytes) -> list[BatchRecord]:
     """Returns all messages of the set. Raises CorruptBatch, InvalidRecord, Undecompressable, TooLargeDecompressed."""
     if not legacy.crc_is_valid(data, 0, len(data)):
         raise CorruptBatch(f"The message at offset {legacy.last_offset_at(data, 0)} has a wrong checksum")
     return list(iterate_legacy(data, 0, len(data), DEFAULT_LIMIT))
 
 
-def filter_legacy(data: bytes, stays: Callable[[Record], bool]) -> Filtered:
+def filter_legacy(data: bytes, stays: Callable[[BatchRecord], bool]) -> Filtered:
     """Returns the message set with only the records for which `stays` is true.
 
     Raises CorruptBatch, InvalidRecord, Undecompressable, TooLargeDecompressed.
@@ -48,7 +48,7 @@ def _timestamp(data: Buffer) -> int:
     return timestamp
 
 
-def _as_v2_header(data: Buffer, records: list[Record]) -> BatchHeader:
+def _as_v2_header(data: Buffer, records: list[BatchRecord]) -> BatchHeader:
     """Returns a v2 header that describes the legacy message set, for indexing."""
     first, last = records[0].offset, legacy.last_offset_at(data, 0)
     return BatchHeader(

@@ -10,9 +10,9 @@ from pykbroker.protocol.json_form import to_json
 from pykbroker.protocol.metadata_records import parse_record
 from pykbroker.protocol.schema import schemas
 from pykbroker.record.control import ControlType, control_type_of, end_transaction_coordinator_epoch
-from pykbroker.record.reader import Record
+from pykbroker.record.reader import BatchRecord
 
-Decoder = Callable[[Record], Row]
+Decoder = Callable[[BatchRecord], Row]
 # The record format of each internal topic. "metadata" also applies to metadata snapshots.
 DECODED_TOPICS = {
     "__cluster_metadata": "metadata",
@@ -38,7 +38,7 @@ def decoder_of(kind: str) -> Decoder:
     return decode_plain
 
 
-def decode_plain(record: Record) -> Row:
+def decode_plain(record: BatchRecord) -> Row:
     row = {**_printable_field("key", record.key), **_printable_field("value", record.value)}
     if record.headers:
         row["headers"] = [{"name": name, **_printable_field("value", value)} for name, value in record.headers]
@@ -56,13 +56,13 @@ def _printable_field(name: str, data: bytes | None) -> Row:
     return {name: text} if text.isprintable() else {f"{name}_hex": data.hex()}
 
 
-def decode_metadata(record: Record) -> Row:
+def decode_metadata(record: BatchRecord) -> Row:
     """Raises MalformedFrame."""
     message, version = parse_record(record.value or b"")
     return {"type": type(message).__name__, "version": version, "data": redacted_json(message, version)}
 
 
-def decode_coordinator(folder: str, record: Record) -> Row:
+def decode_coordinator(folder: str, record: BatchRecord) -> Row:
     """Decodes a coordinator record. An unknown record type is shown as raw key and value. Raises MalformedFrame."""
     if record.key is None:
         raise MalformedFrame("a coordinator record without key")
@@ -77,7 +77,7 @@ def decode_coordinator(folder: str, record: Record) -> Row:
     return {**row, "version": version, "value": to_json(value, version)}
 
 
-def decode_control(record: Record) -> Row:
+def decode_control(record: BatchRecord) -> Row:
     """Raises KafkaError, MalformedFrame."""
     kind = control_type_of(record.key)
     if kind in (ControlType.COMMIT, ControlType.ABORT):

@@ -8,7 +8,7 @@ from pykbroker.log.inspection.decoding import decode_control, decoder_of, error_
 from pykbroker.log.inspection.output_line import DumpOptions, Row, damage
 from pykbroker.record.compression import Codec
 from pykbroker.record.legacy import parse_message
-from pykbroker.record.reader import Record, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_records
 
 
 def dump_batches(path: str, base_offset: int, records: str, options: DumpOptions) -> Iterator[Row]:
@@ -85,6 +85,6 @@ def _records(batch: FoundBatch, records: str, from_offset: int) -> Iterator[Row]
         yield damage(batch.position, f"record at offset {offset}: {error_message(error)}", offset=offset)
 
 
-def _head(record: Record) -> Row:
+def _head(record: BatchRecord) -> Row:
     row: Row = {"row": "record", "offset": record.offset, "timestamp": record.timestamp}
     return row if record.sequence < 0 else {**row, "sequence": record.sequence}

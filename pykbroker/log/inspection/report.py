@@ -14,7 +14,7 @@ class Severity(Enum):
     NOTE = "note"
 
 
-class Finding(NamedTuple):
+class LogFinding(NamedTuple):
     """One problem found. `position` (in bytes) and `offset` are -1 if they do not apply."""
 
     severity: Severity
@@ -41,7 +41,7 @@ class Report:
 
     PER_FILE_AND_KIND = 20
 
-    def __init__(self, on_finding: Callable[[Finding], None]) -> None:
+    def __init__(self, on_finding: Callable[[LogFinding], None]) -> None:
         self.counts: Counter[Severity] = Counter()
         self.suppressed = 0
         self._on_finding = on_finding
@@ -55,7 +55,7 @@ class Report:
         if self._per_file[path, kind] > self.PER_FILE_AND_KIND:
             self.suppressed += 1
             return
-        self._on_finding(Finding(severity, kind, path, position, offset, message))
+        self._on_finding(LogFinding(severity, kind, path, position, offset, message))
 
     def defect(self, kind: str, path: str, message: str, *, position: int = -1, offset: int = -1) -> None:
         self.add(Severity.DEFECT, kind, path, message, position=position, offset=offset)

@@ -13,7 +13,7 @@ from pykbroker.log.segment import segment_path
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.batch import BatchHeader, Buffer
 from pykbroker.record.control import ControlType, control_type_of, end_transaction_coordinator_epoch
-from pykbroker.record.reader import Record, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_records
 
 logger = getLogger(__name__)
 SUFFIX = ".snapshot"
@@ -99,7 +99,7 @@ class ProducerStateManager:
             entry.first_offset = first_offset
             self._open[header.producer_id] = first_offset
 
-    def append_marker(self, header: BatchHeader, record: Record) -> AbortedTransaction | None:
+    def append_marker(self, header: BatchHeader, record: BatchRecord) -> AbortedTransaction | None:
         """Applies a commit or abort marker. For an abort, returns the entry for the transaction index."""
         control_type = control_type_of(record.key)
         if control_type not in (ControlType.COMMIT, ControlType.ABORT):

@@ -8,7 +8,7 @@ from typing import Any, Final
 from uuid import UUID
 
 from pykbroker.schemas.avro.logical import family
-from pykbroker.schemas.avro.model import NO_DEFAULT, Field, Named, Node, Record, Union
+from pykbroker.schemas.avro.model import NO_DEFAULT, Field, Named, Node, RecordSchema, Union
 from pykbroker.schemas.avro.scalars import Form
 from pykbroker.text.json_text import Number
 
@@ -77,7 +77,7 @@ class Branches:
             return None
         if keys is None or kind == "map":
             return preferred.index(kind), 0
-        if not isinstance(branch, Record):
+        if not isinstance(branch, RecordSchema):
             return (preferred.index(kind), 0) if keys == {"base64"} else None
         self._spend(len(branch.fields))
         missing = [field for name, field in branch.fields.items() if name not in keys]

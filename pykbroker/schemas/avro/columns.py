@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from pykbroker.schemas.avro import encoder
 from pykbroker.schemas.avro.logical import family
-from pykbroker.schemas.avro.model import NO_DEFAULT, Collection, Enum, Node, Record, Union
+from pykbroker.schemas.avro.model import NO_DEFAULT, Collection, Enum, Node, RecordSchema, Union
 from pykbroker.schemas.avro.scalars import Form, ScalarEncoder, mismatch, scalar_encoder
 from pykbroker.schemas.columns import ABSENT, INVALID, CellType, Column, Columns, Kind, plain_name
 
@@ -27,7 +27,7 @@ def columns(root: Node, header: Names[str]) -> Columns:
     shared = {
         branch: sum(plain_name(name) in names for name in branch.fields)
         for branch in branches
-        if isinstance(branch, Record)
+        if isinstance(branch, RecordSchema)
     }
     most = max(shared.values(), default=0)
     maps = [branch for branch in branches if isinstance(branch, Collection) and branch.kind == "map"]
@@ -64,7 +64,7 @@ def _column(branches: list[Node], *, has_default: bool = False) -> Column:
 def _cell_type(node: Node, *, is_choice: bool, must_be_exact: bool) -> CellType:
     kind = _KINDS[family(node) or node.kind]
     unit = "days" if kind == "date" else node.logical.name.rpartition("-")[2] if node.logical and "time" in kind else ""
-    encode_scalar = None if isinstance(node, Record | Collection) else scalar_encoder(node, Form.VALUE)
+    encode_scalar = None if isinstance(node, RecordSchema | Collection) else scalar_encoder(node, Form.VALUE)
     adapt = partial(_if_it_fits, node, encode_scalar, must_be_exact) if is_choice else None
     scale = node.logical.scale if node.logical and kind == "decimal" else None
     return CellType(kind, unit, node.positions if isinstance(node, Enum) else (), adapt, scale)

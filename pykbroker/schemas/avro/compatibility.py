@@ -5,7 +5,7 @@ from itertools import islice
 from typing import Final, NamedTuple
 
 from pykbroker.schemas.avro.model import Enum, Fixed, Named, Node, Union, describe, shorten
-from pykbroker.schemas.avro.resolution import MAX_STEPS, Fault, Link, Pair, TooComplex, resolve
+from pykbroker.schemas.avro.resolution import MAX_STEPS, Link, Pair, ResolutionFault, TooComplex, resolve
 from pykbroker.schemas.base import Incompatibility
 
 MAX_FINDINGS: Final = 100
@@ -108,7 +108,7 @@ def _missing_branch(place: _Place) -> tuple[str, str]:
     return problem, f"The union in {{reader}} needs a branch for {written}: keep that branch, or use a new field."
 
 
-def _explain(fault: Fault, place: _Place) -> tuple[str, str]:
+def _explain(fault: ResolutionFault, place: _Place) -> tuple[str, str]:
     """Returns the problem and the remedy.
 
     The reader may be the old or the new schema, so the remedy suits both cases.

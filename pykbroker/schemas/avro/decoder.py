@@ -9,7 +9,7 @@ from struct import Struct
 from typing import Any, ClassVar, Final, TypeAlias
 
 from pykbroker.schemas.avro.logical import raw_converter
-from pykbroker.schemas.avro.model import Collection, Enum, Fixed, Node, Record, Union, describe
+from pykbroker.schemas.avro.model import Collection, Enum, Fixed, Node, RecordSchema, Union, describe
 from pykbroker.schemas.avro.paths import LimitError, too_deep, within
 from pykbroker.schemas.avro.scalars import FLOAT_FORMATS
 from pykbroker.schemas.base import MAX_VALUE_DEPTH, MAX_VALUE_ITEMS, DataError
@@ -78,7 +78,7 @@ def _reader(node: Node, form: type[Decoder]) -> _Reader:
     if read is None:
         if isinstance(node, Union):
             read = _union_reader(node, form)
-        elif isinstance(node, Record):
+        elif isinstance(node, RecordSchema):
             read = _record_reader(node, form)
         elif isinstance(node, Collection):
             read = _collection_reader(node, form)
@@ -104,7 +104,7 @@ def _union_reader(union: Union, form: type[Decoder]) -> _Reader:
     return read
 
 
-def _record_reader(record: Record, form: type[Decoder]) -> _Reader:
+def _record_reader(record: RecordSchema, form: type[Decoder]) -> _Reader:
     items = len(record.fields) + sum(map(len, record.fields)) // CHARACTERS_PER_ITEM
     fields: list[tuple[str, _Reader]] | None = None
 

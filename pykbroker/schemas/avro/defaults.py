@@ -3,14 +3,23 @@
 from collections.abc import Iterable
 from typing import Any
 
-from pykbroker.schemas.avro.model import INTEGER_RANGES, NO_DEFAULT, Collection, Node, Record, Union, describe, shorten
+from pykbroker.schemas.avro.model import (
+    INTEGER_RANGES,
+    NO_DEFAULT,
+    Collection,
+    Node,
+    RecordSchema,
+    Union,
+    describe,
+    shorten,
+)
 from pykbroker.schemas.avro.printer import json_text
 from pykbroker.schemas.base import MAX_VALUE_DEPTH, MAX_VALUE_ITEMS, SchemaError
 
 _JSON_TYPES = {"null": (type(None),), "boolean": (bool,), "float": (int, float), "double": (int, float)}
 
 
-def check_defaults(records: Iterable[Record]) -> None:
+def check_defaults(records: Iterable[RecordSchema]) -> None:
     """Raises SchemaError for the first default that does not fit its field."""
     checker = _Checker()
     for record in records:
@@ -26,7 +35,9 @@ def check_defaults(records: Iterable[Record]) -> None:
 class _Checker:
     def __init__(self) -> None:
         self._steps = 0
-        self._verdicts: dict[tuple[Record, int], bool] = {}  # whether a value fits a record, by (record, id(value))
+        self._verdicts: dict[
+            tuple[RecordSchema, int], bool
+        ] = {}  # whether a value fits a record, by (record, id(value))
 
     def fits(self, node: Node, value: Any, depth: int) -> bool:
         self._steps += 1
@@ -34,7 +45,7 @@ class _Checker:
             raise SchemaError("A default is too large, is nested too deeply, or contains itself. Simplify it.")
         if isinstance(node, Union):
             return any(self.fits(branch, value, depth) for branch in node.branches)
-        if isinstance(node, Record):
+        if isinstance(node, RecordSchema):
             if (node, id(value)) not in self._verdicts:
                 self._verdicts[node, id(value)] = isinstance(value, dict) and all(
                     self.fits(field.type, value.get(name, field.default), depth + 1)

@@ -12,7 +12,7 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple, TypeAlias
 
 from pykbroker.schemas.avro.branches import CHARACTERS_PER_STEP, Branches, is_optional, reading_steps, sole_branches
-from pykbroker.schemas.avro.model import NO_DEFAULT, Collection, Field, Node, Record, Union, describe, shorten
+from pykbroker.schemas.avro.model import NO_DEFAULT, Collection, Field, Node, RecordSchema, Union, describe, shorten
 from pykbroker.schemas.avro.paths import LimitError, too_deep, within
 from pykbroker.schemas.avro.scalars import Form, mismatch, scalar_encoder, show, utf8, varint
 from pykbroker.schemas.base import MAX_VALUE_DEPTH, MAX_VALUE_ITEMS, DataError
@@ -39,7 +39,7 @@ def _writer(node: Node, form: Form) -> _Writer:
     if write is None:
         if isinstance(node, Union):
             write = _union_writer(node, form)
-        elif isinstance(node, Record):
+        elif isinstance(node, RecordSchema):
             write = _record_writer(node, form)
         elif isinstance(node, Collection):
             write = _collection_writer(node, form)
@@ -63,7 +63,7 @@ def _scalar_writer(node: Node, form: Form) -> _Writer:
     return write
 
 
-def _record_writer(record: Record, form: Form) -> _Writer:
+def _record_writer(record: RecordSchema, form: Form) -> _Writer:
     names, allows_other_keys = frozenset(record.fields), form is Form.DEFAULT
     fields: list[tuple[str, _Writer]] | None = None
 
@@ -248,15 +248,15 @@ class _Encoder:
         """
         shared: dict[int, int] = {}
         for position, branch in enumerate(union.branches if isinstance(value, Mapping) else ()):
-            self._spend(1 + len(branch.fields) if isinstance(branch, Record) else 1)
-            if isinstance(branch, Record):
+            self._spend(1 + len(branch.fields) if isinstance(branch, RecordSchema) else 1)
+            if isinstance(branch, RecordSchema):
                 shared[position] = sum(name in value for name in branch.fields)
         if len(shared) == 1 or any(shared.values()):
             return max(shared, key=shared.__getitem__)
         raise _no_branch(union, value)
 
 
-def _no_field(record: Record, key: Any) -> DataError:
+def _no_field(record: RecordSchema, key: Any) -> DataError:
     names = shorten(", ".join(name[:100] for name, _ in zip(record.fields, range(100), strict=False)))
     problem = DataError(f"the {describe(record)} has no such field; its fields are: {names or 'none'}")
     return within(key if isinstance(key, str) else show(key), problem)

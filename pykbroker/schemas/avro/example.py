@@ -6,7 +6,7 @@ from typing import Any, Final
 from uuid import UUID
 
 from pykbroker.schemas.avro.logical import family
-from pykbroker.schemas.avro.model import Collection, Enum, Fixed, Node, Record, Union
+from pykbroker.schemas.avro.model import Collection, Enum, Fixed, Node, RecordSchema, Union
 from pykbroker.schemas.avro.schema import AvroSchema
 from pykbroker.schemas.base import MAX_VALUE_DEPTH
 from pykbroker.schemas.example import FULL_DEPTH, FULL_PARTS, MAX_PARTS, TEXT, NoExample
@@ -49,7 +49,7 @@ class _Maker:
         is_full = len(outer) < FULL_DEPTH and self._parts < FULL_PARTS
         if isinstance(node, Union):
             return self._union(node, outer, is_full=is_full)
-        if isinstance(node, Record):
+        if isinstance(node, RecordSchema):
             return self._record(node, outer)
         if isinstance(node, Collection):
             item = self.value(node.item, (*outer, node)) if is_full else _ENDLESS
@@ -59,14 +59,16 @@ class _Maker:
 
     def _union(self, union: Union, outer: tuple[Node, ...], *, is_full: bool) -> Any:
         def rank(branch: Node) -> tuple[bool, bool]:
-            return (branch.kind == "null", False) if is_full else (branch.kind != "null", isinstance(branch, Record))
+            return (
+                (branch.kind == "null", False) if is_full else (branch.kind != "null", isinstance(branch, RecordSchema))
+            )
 
         for branch in sorted(union.branches, key=rank):
             if (value := self.value(branch, outer)) is not _ENDLESS:
                 return branch.label, value
         return _ENDLESS
 
-    def _record(self, record: Record, outer: tuple[Node, ...]) -> Any:
+    def _record(self, record: RecordSchema, outer: tuple[Node, ...]) -> Any:
         if record in outer or len(outer) >= MAX_VALUE_DEPTH:
             return _ENDLESS
         members = {}

@@ -10,7 +10,7 @@ from typing import Any
 from pykbroker.schemas.avro.branches import Branches, reading_steps
 from pykbroker.schemas.avro.decoder import CHARACTERS_PER_ITEM, Converter, Decoder
 from pykbroker.schemas.avro.logical import family, raw_converter
-from pykbroker.schemas.avro.model import Collection, Node, Record, Union
+from pykbroker.schemas.avro.model import Collection, Node, RecordSchema, Union
 from pykbroker.schemas.avro.scalars import Form, scalar_encoder
 from pykbroker.schemas.base import DataError
 from pykbroker.schemas.floats import nearest_float, shorten_float
@@ -75,7 +75,7 @@ class JsonDecoder(Decoder):
                 return False
             self._spend(1 + reading_steps(value))
             other = union.branches[candidate]
-            if self._steps > self._max_items or isinstance(other, Record | Collection) or _takes(other, value):
+            if self._steps > self._max_items or isinstance(other, RecordSchema | Collection) or _takes(other, value):
                 return True
         return True
 

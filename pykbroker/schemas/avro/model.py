@@ -93,7 +93,7 @@ class Field:
 
 
 @dataclass(eq=False, repr=False, slots=True, kw_only=True)
-class Record(Named):
+class RecordSchema(Named):
     fields: dict[str, Field] = field(default_factory=dict)
     is_error: bool = False
 

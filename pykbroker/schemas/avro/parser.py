@@ -18,7 +18,7 @@ from pykbroker.schemas.avro.model import (
     Fixed,
     Named,
     Node,
-    Record,
+    RecordSchema,
     Union,
     logical_type,
     shorten,
@@ -49,7 +49,7 @@ class Parser:
         self._json = load(text)
         self._used: dict[tuple[str, str], None] = {}  # names with their enclosing namespaces
         self._definitions: dict[int, Named] = {}  # by the id of their JSON object
-        self._records: list[tuple[Record, list[Any]]] = []
+        self._records: list[tuple[RecordSchema, list[Any]]] = []
         self._declare_all()
 
     def undefined_names(self) -> list[str]:
@@ -86,7 +86,7 @@ class Parser:
                 raise SchemaError(TOO_DEEP)
             elif kind in _ITEM_KEYS:
                 stack.append((source.get(_ITEM_KEYS[kind]), namespace, depth + 1))
-            elif isinstance(named := self._declare(source, namespace), Record):
+            elif isinstance(named := self._declare(source, namespace), RecordSchema):
                 types = [field.get("type") for field in source["fields"] if isinstance(field, dict)]
                 stack += ((inner, named.namespace, depth + 1) for inner in reversed(types))
 
@@ -103,10 +103,10 @@ class Parser:
         earlier = self.declared.get(named.full_name) or (self._imported.get(named.full_name) if self._is_new else None)
         if earlier is None:
             self.declared[named.full_name] = named
-        elif isinstance(named, Record) or definition(named) != definition(earlier):
+        elif isinstance(named, RecordSchema) or definition(named) != definition(earlier):
             raise SchemaError(f"Can't redefine: {shorten(named.full_name)}. Define it once, and then use its name.")
         self._definitions[id(source)] = earlier or named
-        if isinstance(named, Record):
+        if isinstance(named, RecordSchema):
             self._records.append((named, source["fields"]))
         return named
 
@@ -128,7 +128,7 @@ class Parser:
             return Fixed("fixed", name=name, namespace=namespace, size=size)
         if not isinstance(source.get("fields"), list):
             raise SchemaError(f'The "fields" of {place} are missing. Give them as a list.')
-        return Record("record", name=name, namespace=namespace, is_error=kind == "error")
+        return RecordSchema("record", name=name, namespace=namespace, is_error=kind == "error")
 
     def _enum(self, source: dict[str, Any], name: str, namespace: str, place: str) -> Enum:
         symbols, default = source.get("symbols"), _text(source, "default")
@@ -143,7 +143,7 @@ class Parser:
             raise SchemaError(f"The default {_show(default)} of {place} is invalid. Use one of its symbols.")
         return Enum("enum", name=name, namespace=namespace, symbols=symbols, positions=positions, default=default)
 
-    def _field(self, source: Any, record: Record) -> Field:
+    def _field(self, source: Any, record: RecordSchema) -> Field:
         name = _text(source, "name") if isinstance(source, dict) else None
         if name is None:
             raise SchemaError(f'A field of {_place(record)} has no name. Write it as {{"name": ..., "type": ...}}.')
@@ -250,7 +250,7 @@ def _text(source: dict[str, Any], key: str) -> str | None:
     return value if isinstance(value, str) else None
 
 
-def _place(record: Record) -> str:
+def _place(record: RecordSchema) -> str:
     return f"the record {shorten(record.full_name)}"
 
 

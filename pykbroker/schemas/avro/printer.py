@@ -19,7 +19,7 @@ from pykbroker.schemas.avro.model import (
     Fixed,
     Named,
     Node,
-    Record,
+    RecordSchema,
     Union,
 )
 from pykbroker.schemas.base import MAX_VALUE_DEPTH
@@ -97,13 +97,13 @@ class _Printer:
         return {"type": node.kind} | self._properties(node) if node.properties else node.kind
 
     def _named(self, node: Named, namespace: str) -> dict[str, Any]:
-        is_error = isinstance(node, Record) and node.is_error and not self._is_normalized
+        is_error = isinstance(node, RecordSchema) and node.is_error and not self._is_normalized
         result: dict[str, Any] = {"type": "error" if is_error else node.kind, "name": node.name}
         if node.namespace != namespace:
             result["namespace"] = node.namespace
         if node.doc or (node.doc is not None and not self._is_normalized):
             result["doc"] = node.doc
-        if isinstance(node, Record):
+        if isinstance(node, RecordSchema):
             result["fields"] = [self._field(field, node.namespace) for field in node.fields.values()]
         elif isinstance(node, Enum):
             result["symbols"] = node.symbols
@@ -158,7 +158,7 @@ def _typed(node: Node, value: Any, depth: int = 0) -> Any:
         return [_typed(node.item, item, depth + 1) for item in value]
     if isinstance(node, Collection) and isinstance(value, dict):
         return {key: _typed(node.item, item, depth + 1) for key, item in value.items()}
-    if isinstance(node, Record) and isinstance(value, dict):
+    if isinstance(node, RecordSchema) and isinstance(value, dict):
         fields = node.fields
         return {
             key: _typed(fields[key].type, item, depth + 1) if key in fields else item for key, item in value.items()

@@ -7,7 +7,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from pykbroker.schemas.avro.model import NO_DEFAULT, Collection, Enum, Field, Fixed, Named, Node, Record, Union
+from pykbroker.schemas.avro.model import NO_DEFAULT, Collection, Enum, Field, Fixed, Named, Node, RecordSchema, Union
 
 # This is enough to compare two schemas of the maximum size, unless many of their types share a name.
 MAX_STEPS: Final = 500_000
@@ -25,7 +25,7 @@ class TooComplex(Exception):
     """The comparison needs more than MAX_STEPS."""
 
 
-class Fault(NamedTuple):
+class ResolutionFault(NamedTuple):
     """A violated resolution rule.
 
     `code` is Confluent's errorType. `pointer` is a JSON pointer from the compared type to the offending part of the
@@ -54,7 +54,7 @@ class Pair:
 
     reader: Node
     writer: Node
-    faults: list[Fault] = field(default_factory=list)
+    faults: list[ResolutionFault] = field(default_factory=list)
     links: list[Link] = field(default_factory=list)
     parents: list["Pair"] = field(default_factory=list)
     failed_links: int = 0
@@ -123,7 +123,7 @@ class _Resolver:
                 self._link(pair, branch, writer)
         elif reader.kind != writer.kind:
             if writer.kind not in _PROMOTED_FROM.get(reader.kind, ()):
-                pair.faults.append(Fault("TYPE_MISMATCH"))
+                pair.faults.append(ResolutionFault("TYPE_MISMATCH"))
         elif isinstance(reader, Collection) and isinstance(writer, Collection):
             self._link(pair, reader.item, writer.item, "/items" if reader.kind == "array" else "/values", "[]")
         elif isinstance(reader, Named) and isinstance(writer, Named):
@@ -132,24 +132,24 @@ class _Resolver:
     def _examine_named(self, pair: Pair, reader: Named, writer: Named) -> None:
         self._spend(len(reader.aliases))
         if reader.name != writer.name and writer.full_name not in reader.aliases:
-            pair.faults.append(Fault("NAME_MISMATCH", "/name"))
+            pair.faults.append(ResolutionFault("NAME_MISMATCH", "/name"))
         if isinstance(reader, Fixed) and isinstance(writer, Fixed) and reader.size != writer.size:
-            pair.faults.append(Fault("FIXED_SIZE_MISMATCH", "/size"))
+            pair.faults.append(ResolutionFault("FIXED_SIZE_MISMATCH", "/size"))
         elif isinstance(reader, Enum) and isinstance(writer, Enum) and reader.default not in reader.positions:
             self._spend(len(writer.symbols))
             if not writer.positions.keys() <= reader.positions.keys():
-                pair.faults.append(Fault("MISSING_ENUM_SYMBOLS", "/symbols"))
-        elif isinstance(reader, Record) and isinstance(writer, Record):
+                pair.faults.append(ResolutionFault("MISSING_ENUM_SYMBOLS", "/symbols"))
+        elif isinstance(reader, RecordSchema) and isinstance(writer, RecordSchema):
             for position, own in enumerate(reader.fields.values()):
                 self._spend(1 + len(own.aliases))
                 pointer = f"/fields/{position}"
                 matches = {writer.fields[name] for name in (own.name, *own.aliases) if name in writer.fields}
                 if len(matches) > 1:
-                    pair.faults.append(Fault("AMBIGUOUS_FIELD_ALIAS", pointer, own))
+                    pair.faults.append(ResolutionFault("AMBIGUOUS_FIELD_ALIAS", pointer, own))
                 elif matches:
                     self._link(pair, own.type, matches.pop().type, f"{pointer}/type", f".{own.name}")
                 elif own.default is NO_DEFAULT:
-                    pair.faults.append(Fault("READER_FIELD_MISSING_DEFAULT_VALUE", pointer, own))
+                    pair.faults.append(ResolutionFault("READER_FIELD_MISSING_DEFAULT_VALUE", pointer, own))
 
     def _candidates(self, union: Union, writer: Node) -> list[Node]:
         """Returns the branches whose kind and name allow them to read `writer`. An exact match comes first."""

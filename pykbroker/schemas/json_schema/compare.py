@@ -10,7 +10,7 @@ from typing import Final, TypeAlias
 from pykbroker.schemas.base import Incompatibility
 from pykbroker.schemas.json_schema.limits import narrowed_limits
 from pykbroker.schemas.json_schema.nodes import Node
-from pykbroker.schemas.json_schema.reasons import Finding, Inside, explain
+from pykbroker.schemas.json_schema.reasons import Inside, SchemaFinding, explain
 from pykbroker.schemas.json_schema.shapes import COMBINATIONS, Shape, Shapes
 from pykbroker.schemas.json_schema.work import Budget, Call, TooComplex, run
 
@@ -38,7 +38,7 @@ _KINDS: Final = {
     **{kind: f"an {kind}" for kind in ("array", "object", "enum")},
 }
 
-_Findings: TypeAlias = list[Finding | Inside]
+_Findings: TypeAlias = list[SchemaFinding | Inside]
 _Part: TypeAlias = Node | Shape
 
 
@@ -100,7 +100,7 @@ class _Comparison:
         elif reader.kind == "array":
             findings = yield from self._arrays(writer.node, reader.node)
         elif reader.kind == "not" and (yield self._pair(reader.node.child["not"], writer.node.child["not"])):
-            findings = [Finding("NOT_TYPE_EXTENDED", "/not")]
+            findings = [SchemaFinding("NOT_TYPE_EXTENDED", "/not")]
         findings += narrowed_limits(writer, reader, self._budget)
         return findings
 
@@ -122,7 +122,9 @@ class _Comparison:
                 return []
             if self._shapes.of(old).kind == self._shapes.of(new).kind:
                 cause = cause or findings
-        return [Finding("TYPE_CHANGED", reader=self._describe(reader), writer=self._describe(writer), cause=cause)]
+        return [
+            SchemaFinding("TYPE_CHANGED", reader=self._describe(reader), writer=self._describe(writer), cause=cause)
+        ]
 
     def _describe(self, shape: Shape) -> str:
         if shape.kind not in COMBINATIONS:
@@ -135,7 +137,7 @@ class _Comparison:
 
     def _combinations(self, writer: Shape, reader: Shape) -> Call[_Findings]:
         old, new = len(writer.parts), len(reader.parts)
-        shown = Finding("COMBINED_TYPE_CHANGED", reader=self._describe(reader), writer=self._describe(writer))
+        shown = SchemaFinding("COMBINED_TYPE_CHANGED", reader=self._describe(reader), writer=self._describe(writer))
         if not (
             reader.kind in (writer.kind, "anyOf")
             or (old == 1 and (new == 1 or reader.kind == "oneOf"))
@@ -155,7 +157,7 @@ class _Comparison:
             spare = (self._shapes.of(part) for index, part in enumerate(reader.parts) if index not in partners)
             similar = next((shape for shape in spare if shape.kind == lost.kind), None)
             cause = (yield self._pair(lost, similar)) if similar else ()
-            findings.append(Finding("COMBINED_TYPE_SUBSCHEMAS_CHANGED", writer=self._describe(lost), cause=cause))
+            findings.append(SchemaFinding("COMBINED_TYPE_SUBSCHEMAS_CHANGED", writer=self._describe(lost), cause=cause))
         return findings
 
     def _find_partner(self, first: int, writer: Shape, reader: Shape, partners: dict[int, int]) -> Call[None]:
@@ -199,7 +201,7 @@ class _Comparison:
                 findings += yield from self._added_property(writer, name, new[name], name in required)
             else:
                 if name in required and name not in was_required and not _has_default(new[name]):
-                    findings.append(Finding("REQUIRED_ATTRIBUTE_ADDED", f"/required/{name[:1000]}", field))
+                    findings.append(SchemaFinding("REQUIRED_ATTRIBUTE_ADDED", f"/required/{name[:1000]}", field))
                 findings += yield from self._inside(old[name], new[name], pointer, field)
         for name, demand in reader.maps.get("dependentSchemas", {}).items():
             pointer = f"/dependencies/{name[:1000]}"
@@ -208,7 +210,7 @@ class _Comparison:
             else:
                 self._budget.spend(2)
                 findings.append(
-                    Finding("DEPENDENCY_SCHEMA_ADDED", pointer, f".{name[:1000]}", reader="a further schema")
+                    SchemaFinding("DEPENDENCY_SCHEMA_ADDED", pointer, f".{name[:1000]}", reader="a further schema")
                 )
         return findings + (yield from self._undeclared(writer, reader, "Properties", ".*"))
 
@@ -219,10 +221,10 @@ class _Comparison:
         if rule is True:
             kind = "REQUIRED_PROPERTY_WITH_DEFAULT" if is_required else "OPTIONAL_PROPERTY"
             code = f"{'REQUIRED_PROPERTY' if is_missed else kind}_ADDED_TO_OPEN_CONTENT_MODEL"
-            return [] if self._is_empty(added) else [Finding(code, pointer, field)]
+            return [] if self._is_empty(added) else [SchemaFinding(code, pointer, field)]
         findings = (yield from self._covered("PROPERTY_ADDED", rule, added, pointer, field)) if rule else []
         if is_missed:
-            findings.append(Finding("REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL", pointer, field))
+            findings.append(SchemaFinding("REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL", pointer, field))
         return findings
 
     def _arrays(self, writer: Node, reader: Node) -> Call[_Findings]:
@@ -231,7 +233,7 @@ class _Comparison:
         if before and after:
             findings += yield from self._inside(before, after, "/items", "[]")
         elif after:
-            findings.append(Finding("SCHEMA_ADDED", "/items", name="items"))
+            findings.append(SchemaFinding("SCHEMA_ADDED", "/items", name="items"))
         old, new = writer.lists.get("prefixItems", []), reader.lists.get("prefixItems", [])
         for index in range(max(len(old), len(new))):
             self._budget.spend(2)
@@ -243,7 +245,7 @@ class _Comparison:
             elif isinstance(rule := self._rule(writer, "Items"), Node):
                 findings += yield from self._covered("ITEM_ADDED", rule, new[index], pointer, field)
             elif rule and not self._is_empty(new[index]):
-                findings.append(Finding("ITEM_ADDED_TO_OPEN_CONTENT_MODEL", pointer, field))
+                findings.append(SchemaFinding("ITEM_ADDED_TO_OPEN_CONTENT_MODEL", pointer, field))
         return findings + (yield from self._undeclared(writer, reader, "Items", "[]"))
 
     def _removed(self, kind: str, removed: Node, rule: Node | bool, pointer: str, field: str) -> Call[_Findings]:
@@ -251,13 +253,13 @@ class _Comparison:
             return (yield from self._covered(f"{kind}_REMOVED", removed, rule, pointer, field))
         if rule or removed.source is False:
             return []
-        return [Finding(f"{kind}_REMOVED_FROM_CLOSED_CONTENT_MODEL", pointer, field)]
+        return [SchemaFinding(f"{kind}_REMOVED_FROM_CLOSED_CONTENT_MODEL", pointer, field)]
 
     def _covered(self, change: str, writer: Node, reader: Node, pointer: str, field: str) -> Call[_Findings]:
         findings = yield from self._inside(writer, reader, pointer, field)
         return findings and [
             *findings,
-            Finding(f"{change}_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", pointer, field),
+            SchemaFinding(f"{change}_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", pointer, field),
         ]
 
     def _rule(self, node: Node, kind: str, name: str | None = None) -> Node | bool:
@@ -289,7 +291,9 @@ class _Comparison:
             if isinstance(before, Node) and isinstance(after, Node):
                 findings += yield from self._inside(before, after, f"/{keyword}", field)
             elif before and (after is not True or is_new):
-                findings.append(Finding(f"{code}_{'NARROWED' if after else 'REMOVED'}", f"/{keyword}", name=keyword))
+                findings.append(
+                    SchemaFinding(f"{code}_{'NARROWED' if after else 'REMOVED'}", f"/{keyword}", name=keyword)
+                )
         return findings
 
     def _is_empty(self, node: Node) -> bool:

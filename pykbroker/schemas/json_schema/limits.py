@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from pykbroker.schemas.json_schema.nodes import Node
-from pykbroker.schemas.json_schema.reasons import Finding
+from pykbroker.schemas.json_schema.reasons import SchemaFinding
 from pykbroker.schemas.json_schema.shapes import Shape
 from pykbroker.schemas.json_schema.values import exact, identity, is_multiple, is_number, show
 from pykbroker.schemas.json_schema.work import Budget
@@ -27,7 +27,7 @@ _BOUNDS: Final = {
 }
 
 
-def narrowed_limits(writer: Shape, reader: Shape, budget: Budget) -> Iterator[Finding]:
+def narrowed_limits(writer: Shape, reader: Shape, budget: Budget) -> Iterator[SchemaFinding]:
     """Yields a finding for each keyword that accepts less in `reader`. Both shapes are of the same kind."""
     old, new = writer.node.facts, reader.node.facts
     for keyword, code in _BOUNDS.get(reader.kind, {}).items():
@@ -45,7 +45,7 @@ def narrowed_limits(writer: Shape, reader: Shape, budget: Budget) -> Iterator[Fi
     elif reader.kind == "number":
         yield from _multiples(old.get("multipleOf"), new.get("multipleOf"))
         if reader.is_integer and not writer.is_integer:
-            yield Finding("TYPE_NARROWED", reader="an integer", writer="a number")
+            yield SchemaFinding("TYPE_NARROWED", reader="an integer", writer="a number")
     elif reader.kind == "array" and new.get("uniqueItems") and not old.get("uniqueItems"):
         yield _changed("UNIQUE_ITEMS_ADDED", "uniqueItems", old.get("uniqueItems"), True)
     elif reader.kind == "object":
@@ -63,11 +63,11 @@ def _bound(node: Node, keyword: str) -> Any:
     return value if is_number(value) else None  # Confluent ignores the exclusive flags of draft 4
 
 
-def _changed(code: str, keyword: str, before: Any, after: Any) -> Finding:
-    return Finding(code, f"/{keyword}", "", keyword, show(after), "not set" if before is None else show(before))
+def _changed(code: str, keyword: str, before: Any, after: Any) -> SchemaFinding:
+    return SchemaFinding(code, f"/{keyword}", "", keyword, show(after), "not set" if before is None else show(before))
 
 
-def _multiples(before: Any, after: Any) -> Iterator[Finding]:
+def _multiples(before: Any, after: Any) -> Iterator[SchemaFinding]:
     if after is not None and before is None:
         yield _changed("MULTIPLE_OF_ADDED", "multipleOf", before, after)
     elif after is not None and not is_multiple(before, after):
@@ -75,18 +75,20 @@ def _multiples(before: Any, after: Any) -> Iterator[Finding]:
         yield _changed(code, "multipleOf", before, after)
 
 
-def _values(before: list[Any], after: list[Any], keyword: str, budget: Budget) -> Iterator[Finding]:
+def _values(before: list[Any], after: list[Any], keyword: str, budget: Budget) -> Iterator[SchemaFinding]:
     old = {identity(value, budget): value for value in before}
     new = {identity(value, budget) for value in after}
     if lost := [value for key, value in old.items() if key not in new]:
         code = "ENUM_ARRAY_NARROWED" if new <= old.keys() else "ENUM_ARRAY_CHANGED"
-        yield Finding(code, f"/{keyword}", writer=show(lost)[1:-1])
+        yield SchemaFinding(code, f"/{keyword}", writer=show(lost)[1:-1])
 
 
-def _dependencies(before: dict[str, list[str]], after: dict[str, list[str]], budget: Budget) -> Iterator[Finding]:
+def _dependencies(before: dict[str, list[str]], after: dict[str, list[str]], budget: Budget) -> Iterator[SchemaFinding]:
     for name, needed in after.items():
         old = set(before.get(name, ()))
         budget.spend(1 + len(old) + len(needed))
         if added := [each for each in needed if each not in old]:
             change = "ADDED" if not old else "EXTENDED" if old <= set(needed) else "CHANGED"
-            yield Finding(f"DEPENDENCY_ARRAY_{change}", f"/dependencies/{name}", f".{name}", reader=show(added)[1:-1])
+            yield SchemaFinding(
+                f"DEPENDENCY_ARRAY_{change}", f"/dependencies/{name}", f".{name}", reader=show(added)[1:-1]
+            )

@@ -12,7 +12,7 @@ from pykbroker.schemas.json_schema.work import Budget
 MAX_REASONS: Final = 100
 
 
-class Finding(NamedTuple):
+class SchemaFinding(NamedTuple):
     """An incompatible difference. `reader` and `writer` show what the two schemas have, and `name` is a keyword.
 
     `cause` has inner findings, if they explain the difference better than `code` does.
@@ -24,7 +24,7 @@ class Finding(NamedTuple):
     name: str = ""
     reader: str = ""
     writer: str = ""
-    cause: "Sequence[Finding | Inside]" = ()
+    cause: "Sequence[SchemaFinding | Inside]" = ()
 
 
 class Inside(NamedTuple):
@@ -35,7 +35,7 @@ class Inside(NamedTuple):
 
     pointer: str
     field: str
-    findings: "Sequence[Finding | Inside]"
+    findings: "Sequence[SchemaFinding | Inside]"
 
 
 _LENIENT: Final = 'set "compatibilityPolicy": "LENIENT" in the subject\'s config'
@@ -140,7 +140,7 @@ def shorten(path: str) -> str:
     return path if len(path) <= 1000 else f"{path[:400]}...{path[-400:]}"
 
 
-def explain(findings: Sequence[Finding | Inside], budget: Budget) -> list[Incompatibility]:
+def explain(findings: Sequence[SchemaFinding | Inside], budget: Budget) -> list[Incompatibility]:
     """Returns at most MAX_REASONS reasons. A definition that is used in several places is reported for the first."""
     reasons: list[Incompatibility] = []
     for finding in _flatten(findings, "", budget):
@@ -158,7 +158,7 @@ def explain(findings: Sequence[Finding | Inside], budget: Budget) -> list[Incomp
     return reasons
 
 
-def _flatten(findings: Sequence[Finding | Inside], field: str, budget: Budget) -> Iterator[Finding]:
+def _flatten(findings: Sequence[SchemaFinding | Inside], field: str, budget: Budget) -> Iterator[SchemaFinding]:
     seen: set[int] = set()
     stack = [("", field, iter(findings))]
     while stack:
@@ -169,14 +169,14 @@ def _flatten(findings: Sequence[Finding | Inside], field: str, budget: Budget) -
             stack.pop()
             continue
         pointer, field = shorten(pointer + entry.pointer), shorten(field + entry.field)
-        if isinstance(entry, Finding):
+        if isinstance(entry, SchemaFinding):
             yield entry._replace(pointer=pointer, field=field)
         elif id(entry.findings) not in seen:
             seen.add(id(entry.findings))
             stack.append((pointer, field, iter(entry.findings)))
 
 
-def _fill(template: str, finding: Finding) -> str:
+def _fill(template: str, finding: SchemaFinding) -> str:
     words = {
         "field": field_name(finding.field),
         "name": finding.name,

@@ -7,7 +7,7 @@ from typing import Final
 from pykbroker.errors import KafkaError
 from pykbroker.record.batch import CURRENT_MAGIC, MAGIC_OFFSET, iterate_frames, parse_header
 from pykbroker.record.legacy import last_offset_at
-from pykbroker.record.reader import Record, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_records
 
 LOG = logging.getLogger("pykbroker.share")
 
@@ -33,7 +33,7 @@ class Copies:
         return self._next.key, self._next.value
 
 
-def _records(read: ReadLog, offset: int, max_bytes: int) -> Iterator[Record]:
+def _records(read: ReadLog, offset: int, max_bytes: int) -> Iterator[BatchRecord]:
     """Yields the records from `offset` on. Skips batches that are corrupt or decompress to more than `max_bytes`."""
     while True:
         try:
@@ -49,7 +49,7 @@ def _records(read: ReadLog, offset: int, max_bytes: int) -> Iterator[Record]:
             offset = _next_offset(batch)
 
 
-def _records_of(batch: bytes, max_bytes: int) -> list[Record]:
+def _records_of(batch: bytes, max_bytes: int) -> list[BatchRecord]:
     if batch[MAGIC_OFFSET] == CURRENT_MAGIC and parse_header(batch).is_control:
         return []
     try:

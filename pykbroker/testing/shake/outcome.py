@@ -8,7 +8,7 @@ import pytest
 from pykbroker.shake import wording
 from pykbroker.shake.table import Ruling, decide
 from pykbroker.shake.target import name_of
-from pykbroker.shake.verdict import Finding, Verdict
+from pykbroker.shake.verdict import ShakeFinding, Verdict
 from pykbroker.testing.shake.internals import explain
 from pykbroker.testing.shake.item_run import ItemRun
 
@@ -51,11 +51,11 @@ def _lines(verdict: Verdict[ItemRun]) -> list[str]:
     return [line for each in verdict.failures for line in (*each.lines, *_advice(each, verdict.names_to_accept(each)))]
 
 
-def _prefix(finding: Finding[ItemRun]) -> str:
+def _prefix(finding: ShakeFinding[ItemRun]) -> str:
     return f"under {name_of(finding.mishap)}: " if finding.mishap else ""
 
 
-def _advice(finding: Finding[ItemRun], names: list[str]) -> list[str]:
+def _advice(finding: ShakeFinding[ItemRun], names: list[str]) -> list[str]:
     if finding.mishap is None:
         return []
     return [
@@ -81,7 +81,7 @@ def show_replay(run: ItemRun, mishap: str, *, is_strict: bool) -> Verdict[ItemRu
             verdict.doubts.append(wording.doubted(mishap, run, state, row.reason))
         if run.damage or row.ruling is Ruling.BROKE:
             lines, is_failure = wording.damaged(run.damage, state), is_strict or row.ruling is Ruling.BROKE
-            verdict.findings.append(Finding("failure" if is_failure else "warning", mishap, lines, run, None))
+            verdict.findings.append(ShakeFinding("failure" if is_failure else "warning", mishap, lines, run, None))
             if is_failure:
                 call.outcome, call.longrepr = "failed", "\n".join(lines)
     for phase, report in run.reports.items():

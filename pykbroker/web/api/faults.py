@@ -61,7 +61,7 @@ class FaultChoices(NamedTuple):
     survives_restart: bool
 
 
-def _listed(fault: registry.Fault) -> Fault:
+def _listed(fault: registry.ClusterFault) -> Fault:
     state, brokers = fault.state, fault.cluster.brokers.named(fault.spec.match.broker)
     return Fault(state.id, state.description, state.fired, fault.is_active, brokers, [])
 

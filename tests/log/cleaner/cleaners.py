@@ -9,7 +9,7 @@ from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.record.batch import BatchHeader, unpack_header
 from pykbroker.record.builder import build_batch
 from pykbroker.record.control import end_transaction_batch
-from pykbroker.record.reader import Record, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_records
 from tests.support.topic_logs import NOW, append
 
 
@@ -91,18 +91,18 @@ def batches(log: UnifiedLog) -> list[tuple[BatchHeader, bytes]]:
     return found
 
 
-def records(log: UnifiedLog) -> list[Record]:
+def records(log: UnifiedLog) -> list[BatchRecord]:
     """Returns the records of all data batches, committed or not."""
     return [record for header, data in batches(log) if not header.is_control for record in iterate_records(data)]
 
 
-def committed(log: UnifiedLog) -> list[Record]:
+def committed(log: UnifiedLog) -> list[BatchRecord]:
     """Returns the records that a read_committed consumer sees, filtered by the transaction index (KIP-98)."""
     aborted = sorted(
         log.aborted_transactions(log.segments[0].base_offset, log.log_end_offset), key=lambda one: one.first_offset
     )
     open_aborts: set[int] = set()
-    found: list[Record] = []
+    found: list[BatchRecord] = []
     for header, data in batches(log):
         while aborted and aborted[0].first_offset <= header.last_offset:
             open_aborts.add(aborted.pop(0).producer_id)
@@ -117,7 +117,7 @@ def committed(log: UnifiedLog) -> list[Record]:
     return found
 
 
-def latest(found: list[Record]) -> dict[bytes | None, bytes]:
+def latest(found: list[BatchRecord]) -> dict[bytes | None, bytes]:
     """Returns the latest value of each key, without the deleted keys."""
     table: dict[bytes | None, bytes] = {}
     for record in found:

@@ -11,7 +11,7 @@ from pykbroker.log.records.spans import KEY, OFFSET_DELTA, Span
 from pykbroker.record.batch import BatchHeader, crc_is_valid, iterate_batches, parse_header
 from pykbroker.record.builder import build_batch
 from pykbroker.record.damage import InvalidRecord
-from pykbroker.record.reader import Record, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_records
 from tests.support.golden_data import golden_lines
 
 CASES = list(golden_lines("records/compaction.jsonl.gz"))
@@ -19,7 +19,7 @@ NOW = 1_700_000_000_000
 HORIZON = NOW + 1000
 
 
-def decoded(data: bytes) -> list[tuple[BatchHeader, list[Record]]]:
+def decoded(data: bytes) -> list[tuple[BatchHeader, list[BatchRecord]]]:
     """Decodes the batches and clears their size and checksum, which depend on the compressor."""
     return [
         (header._replace(batch_length=0, crc=0), list(iterate_records(data, position)))
@@ -58,7 +58,7 @@ def filtered(data: bytearray, keys: Sequence[bytes], retention: Retention = Rete
     return filter_batch(data, parse_header(data), retention, select, new_horizon_ms=HORIZON)
 
 
-def records(found: Filtered) -> list[Record]:
+def records(found: Filtered) -> list[BatchRecord]:
     assert found.data is not None
     assert found.header == parse_header(found.data)._replace(crc=found.header.crc)
     return list(iterate_records(found.data))

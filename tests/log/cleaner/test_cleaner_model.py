@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from pykbroker.clock import ManualClock
 from pykbroker.log.unified_log import UnifiedLog
-from pykbroker.record.reader import Record
+from pykbroker.record.reader import BatchRecord
 from tests.log.cleaner.cleaners import (
     clean,
     committed,
@@ -117,7 +117,7 @@ class ModelledLog:
         assert table(found) == table(self.decided)
 
 
-def without_headers(record: Record) -> tuple[int, int, bytes | None, bytes | None]:
+def without_headers(record: BatchRecord) -> tuple[int, int, bytes | None, bytes | None]:
     return record.offset, record.timestamp, record.key, record.value
 
 

@@ -4,25 +4,25 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pykbroker.log.inspection.batches import BadBytes, ByteFile, FoundBatch
-from pykbroker.log.inspection.report import Finding, Report, Severity
+from pykbroker.log.inspection.report import LogFinding, Report, Severity
 from pykbroker.raft.inspection.data_check import DataCheck
 
 
-class Findings(list[Finding]):
+class Findings(list[LogFinding]):
     """Collects the findings of `report`."""
 
     def __init__(self) -> None:
         super().__init__()
         self.report = Report(self.append)
 
-    def of(self, severity: Severity) -> list[Finding]:
+    def of(self, severity: Severity) -> list[LogFinding]:
         return [finding for finding in self if finding.severity is severity]
 
     @property
-    def defects(self) -> list[Finding]:
+    def defects(self) -> list[LogFinding]:
         return self.of(Severity.DEFECT)
 
-    def only(self) -> Finding:
+    def only(self) -> LogFinding:
         (finding,) = self
         return finding
 

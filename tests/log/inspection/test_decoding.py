@@ -8,20 +8,20 @@ from pykbroker.protocol.coordinator_records import frame_key, frame_value
 from pykbroker.protocol.persisted.transaction.transaction_log import TransactionLogKey, TransactionLogValue
 from pykbroker.record.control import control_key
 from pykbroker.record.damage import InvalidRecord
-from pykbroker.record.reader import Record
+from pykbroker.record.reader import BatchRecord
 
 KEY = frame_key(TransactionLogKey(transactional_id="t"))
 VALUE = frame_value(TransactionLogValue(producer_id=4, producer_epoch=1, transaction_timeout_ms=9), 0)
 
 
-def record(key: bytes | None, value: bytes | None) -> Record:
-    return Record(5, 1000, key, value, [], -1)
+def record(key: bytes | None, value: bytes | None) -> BatchRecord:
+    return BatchRecord(5, 1000, key, value, [], -1)
 
 
 def test_text_is_shown_as_text_and_bytes_as_hex() -> None:
     assert decode_plain(record("grün".encode(), None)) == {"key": "grün", "value": None}
     assert decode_plain(record(b"\xff", b"a\nb")) == {"key_hex": "ff", "value_hex": "610a62"}
-    row = decode_plain(Record(0, 0, b"", b"", [("h", None), ("h", b"\0")], -1))
+    row = decode_plain(BatchRecord(0, 0, b"", b"", [("h", None), ("h", b"\0")], -1))
     assert row["headers"] == [{"name": "h", "value": None}, {"name": "h", "value_hex": "00"}]
 
 

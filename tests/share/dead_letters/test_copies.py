@@ -9,7 +9,7 @@ from pykbroker.record.builder import build_batch
 from pykbroker.record.compression import Codec
 from pykbroker.record.control import end_transaction_batch
 from pykbroker.record.legacy_builder import compressed_set, message
-from pykbroker.record.reader import Record
+from pykbroker.record.reader import BatchRecord
 from pykbroker.share.dead_letters.copies import NOTHING, Copies
 
 MAX_BYTES = 1000
@@ -64,7 +64,7 @@ def test_compressed_batch_above_the_size_limit_is_skipped(codec: Codec) -> None:
 
 
 def test_legacy_message_formats_are_read() -> None:
-    records = [Record(offset, 0, None, b"%d" % offset, [], -1) for offset in (1, 2)]
+    records = [BatchRecord(offset, 0, None, b"%d" % offset, [], -1) for offset in (1, 2)]
     log = Log(
         (0, 0, message(1, 0, 0, 0, None, b"0")), (1, 2, compressed_set(1, Codec.GZIP, records, None)), plain(3, b"3")
     )

@@ -12,7 +12,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicIdPartition, TopicPartition, Uuid
 from pykbroker.protocol.error_codes import ErrorCode as E
 from pykbroker.record.builder import build_batch
-from pykbroker.record.reader import Record, iterate_records
+from pykbroker.record.reader import BatchRecord, iterate_records
 from pykbroker.share.dead_letters.dead_letter_queue import Append, Creation, DeadLetterQueue
 from pykbroker.share.dead_letters.queue_topics import NO_LEADER, Destination
 from pykbroker.share.in_flight import RecordState
@@ -82,7 +82,7 @@ class Play:
         self.clock.advance(seconds)
 
 
-def records(step: Append) -> list[Record]:
+def records(step: Append) -> list[BatchRecord]:
     return list(iterate_records(bytes(step.batch)))
 
 

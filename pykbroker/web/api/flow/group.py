@@ -48,7 +48,7 @@ PROBLEMS = {
 
 
 @dataclass(slots=True)
-class Position:
+class PartitionHistory:
     """A group's position in one partition. `moved_after` is the time of the last sample before the offset changed."""
 
     partition: Partition
@@ -85,7 +85,7 @@ class Group:
         self.name = name
         self.state = state
         self.coordinator: int | None = None
-        self.positions: dict[tuple[str, int], Position] = {}
+        self.positions: dict[tuple[str, int], PartitionHistory] = {}
         self.rates: dict[str, float] = {}
         self.missing: list[str] = []
         self.rules: list[str] = []
@@ -117,7 +117,7 @@ class Group:
             for number, partition in enumerate(topics[name].partitions):
                 position = self.positions.get((name, number))
                 if position is None or position.partition is not partition:
-                    position = Position(partition, self.seen)
+                    position = PartitionHistory(partition, self.seen)
                 records += position.move(offsets.get(number), lags.get(number), self.seen)
                 positions[name, number] = position
             read.add(now, read.latest + records)
@@ -194,7 +194,7 @@ class Group:
         is_recent = sum(position.lag or 0 for position in behind) <= arriving * _MAX_COMMIT_PAUSE
         return Health.KEEPS_UP if is_recent else Health.BEHIND
 
-    def _judge_late(self, late: list[Position]) -> Health:
+    def _judge_late(self, late: list[PartitionHistory]) -> Health:
         if self.growth < 0:
             return Health.CATCHES_UP
         if self.seen - self._was_stopped < 2 * _TREND:  # the group resumed too recently to show a trend

@@ -148,7 +148,7 @@ def test_a_default_install_from_a_git_url_compiles_the_record_modules(
     """Commits a copy of the working tree, so that uncommitted changes are tested and .gitignore applies."""
     repository = tmp_path / "repository"
     shutil.copytree(ROOT / "pykbroker", repository / "pykbroker", ignore=shutil.ignore_patterns("__pycache__"))
-    for name in ("pyproject.toml", "README.md", "LICENSE", ".gitignore"):
+    for name in ("pyproject.toml", "README.md", "LICENSE", "NOTICE", ".gitignore"):
         shutil.copy(ROOT / name, repository)
     # A busy machine must not cause the fallback to plain Python.
     hook = Path(build_hook.__file__).read_text(encoding="utf-8") + "DEFAULT_TIMEOUT_SECONDS = 800\n"

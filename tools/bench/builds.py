@@ -31,7 +31,7 @@ def install(builds: list[str]) -> dict[str, Path]:
         source = Path(scratch, "source")
         shutil.copytree(ROOT / "pykbroker", source / "pykbroker", ignore=shutil.ignore_patterns("__pycache__", "sdk"))
         (source / "tools").mkdir()
-        for name in ("pyproject.toml", "README.md", "LICENSE", "tools/build_hook.py"):
+        for name in ("pyproject.toml", "README.md", "LICENSE", "NOTICE", "tools/build_hook.py"):
             shutil.copy(ROOT / name, source / name)
         digest = source_digest(source)
         folders = {build: CACHE / f"{digest}-{build}" for build in builds}

@@ -17,7 +17,7 @@ RUN cd /src \
  && /opt/pykbroker/bin/pip download --no-cache-dir --constraint requirements.txt --dest wheels \
     --requirement dependencies.txt --requirement backend.txt mypy setuptools
 
-COPY README.md LICENSE /src/
+COPY README.md LICENSE NOTICE /src/
 COPY tools/build_hook.py /src/tools/
 COPY pykbroker /src/pykbroker
 RUN PYKBROKER_COMPILE=all /opt/pykbroker/bin/pip install --no-cache-dir --no-index --find-links /src/wheels /src

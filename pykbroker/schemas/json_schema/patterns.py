@@ -5,15 +5,22 @@ time instead. Unlike text/regex/matcher.py, it supports lookahead and lookbehind
 
 The values of a field mostly have few forms: for `^[A-Z]{2}[0-9]+$`, "DE42" is like "AA00". A pattern that is used often
 replaces each character with a representative, and remembers the result for that form.
+
+Only a pattern with further syntax of Java, such as a backreference, goes to the `regex` library, with a timeout. The
+library backtracks, so it would time out on patterns that this module evaluates.
 """
 
-from functools import cached_property
-from typing import Final
+import time
+from functools import cached_property, lru_cache
+from typing import TYPE_CHECKING, Final
 
 from pykbroker.schemas.json_schema.values import show
 from pykbroker.schemas.json_schema.work import Budget, Call, TooComplex, run
 from pykbroker.text.regex.characters import is_word
-from pykbroker.text.regex.syntax import InvalidPattern, Node, parse
+from pykbroker.text.regex.syntax import MAX_LENGTH, InvalidPattern, Node, parse
+
+if TYPE_CHECKING:
+    import regex
 
 # The parser errors that make a pattern invalid in Java too, each with its message for the user. The parser's other
 # errors can be caused by valid syntax that only Java has, such as a backreference.
@@ -51,7 +58,7 @@ class Pattern:
     def is_in(self, text: str, budget: Budget) -> bool:
         """Returns whether the pattern matches anywhere in `text`. Raises TooComplex."""
         if isinstance(self._tree, str):
-            raise TooComplex(f"the pattern {show(self.source)} is not supported ({self._tree})")
+            return self._backtrack(text, budget)
         if not self._representatives or len(text) > _MAX_REMEMBERED_LENGTH:
             return self._search(self._tree, text, budget)
         key = (self.source, text.translate(self._representatives))
@@ -64,6 +71,20 @@ class Pattern:
             _remembered.clear()
         _remembered[key] = is_found, before - budget.left
         return is_found
+
+    def _backtrack(self, text: str, budget: Budget) -> bool:
+        started_at = time.thread_time()
+        try:
+            if budget.backtracking_seconds <= 0:
+                raise TimeoutError
+            # The search keeps the GIL, because its timeout would also count the CPU time of other threads.
+            return bool(_compile(self.source).search(text, concurrent=False, timeout=budget.backtracking_seconds))
+        except ValueError as error:
+            raise TooComplex(f"the pattern {show(self.source)} is not supported ({error})") from None
+        except (TimeoutError, MemoryError):
+            raise TooComplex(f"the pattern {show(self.source)} takes too much time or memory") from None
+        finally:
+            budget.backtracking_seconds -= time.thread_time() - started_at
 
     def _search(self, tree: Node, text: str, budget: Budget) -> bool:
         self._searches += 1
@@ -85,6 +106,15 @@ class Pattern:
             return parse(self.source, is_extended=True)
         except InvalidPattern as error:
             return str(error)
+
+
+@lru_cache(maxsize=16)  # a compiled pattern can take megabytes
+def _compile(source: str) -> "regex.Pattern[str]":
+    from pykbroker.text.regex.java import compile_java
+
+    if len(source) > MAX_LENGTH:
+        raise ValueError("expression too large")
+    return compile_java(source)
 
 
 def _representatives(tree: Node) -> str:

@@ -5,6 +5,7 @@ from types import GeneratorType
 from typing import Any, Final, TypeAlias, TypeVar, overload
 
 MAX_CALL_DEPTH: Final = 50_000
+MAX_BACKTRACKING_SECONDS: Final = 2.0
 
 _T = TypeVar("_T")
 # A recursive function is a generator. It yields the generator of an inner call, and is sent that call's result.
@@ -19,10 +20,11 @@ class TooComplex(Exception):
 class Budget:
     """The steps that a job may still take. A step is about a microsecond of work."""
 
-    __slots__ = ("_steps", "left")
+    __slots__ = ("_steps", "backtracking_seconds", "left")
 
     def __init__(self, steps: int) -> None:
         self.left = self._steps = steps
+        self.backtracking_seconds = MAX_BACKTRACKING_SECONDS  # the CPU time left for patterns that count no steps
 
     def spend(self, steps: int) -> None:
         """Raises TooComplex if the budget is used up."""

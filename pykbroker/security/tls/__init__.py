@@ -9,7 +9,6 @@ checked_context      an ssl.SSLContext that applies these rules after each hands
 context              the settings of a listener → ssl.SSLContext
 ssl_factory          a listener's current context, reloaded when its stores change (SslFactory)
 distinguished_names  the subject of a client certificate, and ssl.principal.mapping.rules (SslPrincipalMapper)
-java_regex           the syntax of the patterns in those rules
 own_authority        the CA and certificates that `serve --tls` generates
 der                  the part of ASN.1 that the other modules need
 """

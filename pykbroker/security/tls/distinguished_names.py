@@ -2,11 +2,15 @@
 
 import re
 from functools import cache
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pykbroker.security.tls.der import elements, object_identifier
-from pykbroker.security.tls.java_regex import compile_java
 
+if TYPE_CHECKING:
+    import regex
+
+# The limit of one search. It counts CPU time, except on Windows, so a busy machine does not reach it.
+_TIMEOUT_SECONDS: Final = 2.0
 _KEYWORDS: Final = {
     "2.5.4.3": "CN",
     "2.5.4.6": "C",
@@ -53,19 +57,24 @@ def _escaped(text: str) -> str:
 class Rule(NamedTuple):
     """A mapping rule, RULE:pattern/replacement/[LU]. A `pattern` of None is DEFAULT, which keeps the name unchanged."""
 
-    pattern: re.Pattern[str] | None = None
+    pattern: "regex.Pattern[str] | None" = None
     replacement: str = ""
     letter_case: str = ""
 
     def apply(self, name: str) -> str | None:
-        """Returns the mapped name, or None if the pattern does not match all of `name`. Raises ValueError."""
+        """Returns the mapped name, or None if the pattern does not match all of `name`.
+
+        Raises ValueError or TimeoutError. The searches keep the GIL, so that other threads do not use up their time.
+        """
         if self.pattern is None:
             return name
-        if self.pattern.fullmatch(name) is None:
+        if self.pattern.fullmatch(name, concurrent=False, timeout=_TIMEOUT_SECONDS) is None:
             return None
         # Replace all matches, including an empty match at the end, as Kafka does with Java's replaceAll().
         result, copied, position = "", 0, 0
-        while position <= len(name) and (match := self.pattern.search(name, position)):
+        while position <= len(name) and (
+            match := self.pattern.search(name, position, concurrent=False, timeout=_TIMEOUT_SECONDS)
+        ):
             result += name[copied : match.start()] + _fill(self.replacement, match)
             copied, position = match.end(), match.end() + (not match[0])
         result += name[copied:]
@@ -84,6 +93,8 @@ def parse_rules(text: str) -> tuple[Rule, ...]:
         if match[1] is None:
             rules.append(Rule())
         else:
+            from pykbroker.text.regex.java import compile_java
+
             try:
                 rules.append(Rule(compile_java(match[1]), match[2], match[3]))
             except ValueError as error:
@@ -93,14 +104,19 @@ def parse_rules(text: str) -> tuple[Rule, ...]:
 
 
 def principal_of(name: str, rules: str) -> str:
-    """Returns the `User:…` principal from the first matching rule. Raises ValueError if no rule matches."""
-    for rule in parse_rules(rules):
-        if (mapped := rule.apply(name)) is not None:
-            return f"User:{mapped}"
+    """Returns the `User:…` principal from the first matching rule. Raises ValueError if none matches in time."""
+    for number, rule in enumerate(parse_rules(rules), 1):
+        try:
+            if (mapped := rule.apply(name)) is not None:
+                return f"User:{mapped}"
+        except TimeoutError:
+            raise ValueError(
+                f"rule {number} of ssl.principal.mapping.rules timed out on {name}: simplify its repetitions"
+            ) from None
     raise ValueError(f"no rule of ssl.principal.mapping.rules applies to {name}")
 
 
-def _fill(replacement: str, match: "re.Match[str]") -> str:
+def _fill(replacement: str, match: "regex.Match[str]") -> str:
     """Expands Java's replacement text: `$1`, `${name}` and backslash escapes. Raises ValueError where Java throws."""
 
     def expand(placeholder: "re.Match[str]") -> str:

@@ -1,4 +1,4 @@
-"""Patterns: the names of character classes, and remembered results."""
+"""Patterns: the names of character classes, remembered results, and syntax that needs backtracking."""
 
 import re
 from itertools import product
@@ -6,7 +6,7 @@ from itertools import product
 import pytest
 
 from pykbroker.schemas.base import DataError
-from pykbroker.schemas.json_schema import patterns
+from pykbroker.schemas.json_schema import patterns, work
 from pykbroker.schemas.json_schema.patterns import Pattern
 from pykbroker.schemas.json_schema.work import Budget, TooComplex
 from tests.schemas.json_schema.support import parse
@@ -61,3 +61,16 @@ def test_the_remembered_results_are_limited(monkeypatch: pytest.MonkeyPatch) -> 
     for length in range(30):
         assert pattern.is_in("b" * length + "a", Budget(1000))
     assert 0 < len(remembered) <= 5
+
+
+@pytest.mark.parametrize(
+    ("source", "good", "bad"), [(r"^(\w)\1$", "aa", "éé"), ("^a++[ab]", "aab", "aaa"), (r"\p{InGreek}", "λ", "l")]
+)
+def test_further_syntax_of_java_is_evaluated(source: str, good: str, bad: str) -> None:
+    assert [Pattern(source).is_in(text, Budget(1000)) for text in (good, bad)] == [True, False]
+
+
+def test_a_timeout_is_an_error_and_not_a_mismatch(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(work, "MAX_BACKTRACKING_SECONDS", 0.01)
+    with pytest.raises(DataError, match=r"the pattern .* takes too much time"):
+        parse({"not": {"pattern": r"^(a|aa)+\1$"}}).encode("a" * 100 + "!")

@@ -79,7 +79,7 @@ def test_a_dynamic_ref_leads_to_the_main_schema() -> None:
 
 def test_unsupported_pattern_is_reported() -> None:
     with pytest.raises(DataError, match="is not supported"):
-        parse({"pattern": r"(a)\1"}).encode("aa")
+        parse({"pattern": r"a\X"}).encode("aa")
 
 
 @pytest.mark.parametrize(

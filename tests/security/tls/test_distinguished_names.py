@@ -4,6 +4,7 @@ import pytest
 from cryptography import x509
 from cryptography.x509.oid import NameOID
 
+from pykbroker.security.tls import distinguished_names
 from pykbroker.security.tls.distinguished_names import parse_rules, principal_of, rfc2253
 from tests.security.tls.rule_cases import RULES, class_rules
 from tests.support.certificates import name
@@ -74,9 +75,22 @@ def test_rules_have_javas_syntax_and_meaning():
 
 @pytest.mark.parametrize(
     ("pattern", "cause"),
-    [(r"\p{IsLatin}", "for a Unicode script or block"), (r"\X", r"\\X is not supported"), ("[" * 5000, "too deeply")],
-    ids=["script", "escape", "nesting"],
+    [
+        (r"\p{Nothing}", "is unknown"),
+        ("(a{999}){999}", "smaller counts"),
+        ("(" * 20 + "a" + ")+" * 20, "too large"),
+        ("(?R)", "nothing to repeat"),
+        (r"\X", r"\\X is not supported"),
+        ("[" * 5000, "too deeply"),
+    ],
+    ids=["class", "counts", "repeats", "recursion", "escape", "nesting"],
 )
 def test_unsupported_syntax_is_named(pattern, cause):
     with pytest.raises(ValueError, match=cause):
         parse_rules(f"RULE:{pattern}/x/")
+
+
+def test_a_rule_that_times_out_does_not_pass_the_subject_to_the_next(monkeypatch):
+    monkeypatch.setattr(distinguished_names, "_TIMEOUT_SECONDS", 0.01)
+    with pytest.raises(ValueError, match=r"rule 1 of ssl\.principal\.mapping\.rules timed out on CN=a"):
+        principal_of(f"CN={'a' * 100}!", r"RULE:CN=(a|aa)+\1/x/,DEFAULT")

@@ -1,19 +1,20 @@
-"""Translates the syntax of java.util.regex into Python's, for ssl.principal.mapping.rules.
+"""Translates the syntax of java.util.regex for the `regex` library, which can time out. Import this module lazily.
 
 In Java, predefined classes and case folding cover only ASCII by default, flags may change anywhere in a pattern, and
 character classes can nest and intersect. Each character class is therefore translated to an expression that matches one
-character, and each atom gets its own inline flags.
+character. The library has one kind of case folding for a whole pattern, so the translation lists the other cases.
 """
 
 import re
-import sys
+import string
 import unicodedata
-from collections import defaultdict
-from collections.abc import Callable
 from functools import cache
-from itertools import groupby
 from typing import Final
 
+import regex
+
+# Limits the characters of a translation with its repetitions written out, as the library does when it compiles them.
+_MAX_SIZE: Final = 200_000
 _TERMINATORS: Final = r"\n\r\x85\u2028\u2029"
 _POSIX: Final = {
     "Lower": "a-z",
@@ -32,15 +33,10 @@ _POSIX: Final = {
     "L1": r"\x00-\xff",
     "all": r"\x00-\U0010ffff",
 }
-_PREDICATES: Final[dict[str, Callable[[str], object]]] = {
-    "lower": str.islower,
-    "upper": str.isupper,
-    "mirrored": unicodedata.mirrored,
-}
-# Each character class is a pair: (Unicode categories or predicates, extra characters). Python has no data for the
-# Unicode property Other_Alphabetic, so its characters, mostly vowel signs, are missing.
-_LOWER: Final = ("lower", "")
-_UPPER: Final = ("upper", "")
+# Each character class is a pair: (Unicode categories or properties, extra characters). _ALPHABETIC lacks Unicode's
+# Other_Alphabetic, mostly vowel signs, because adding it would change the principals that existing rules produce.
+_LOWER: Final = ("Lowercase", "")
+_UPPER: Final = ("Uppercase", "")
 _ALPHABETIC: Final = ("L Nl", "")
 _IGNORABLE: Final = r"\x00-\x08\x0e-\x1b\x7f-\x9f"
 _JAVA: Final = {
@@ -57,7 +53,7 @@ _JAVA: Final = {
     "javaSpaceChar": ("Z", ""),
     "javaWhitespace": ("Zl Zp", r"\t-\r\x1c- \u1680\u2000-\u2006\u2008-\u200a\u205f\u3000"),
     "javaISOControl": ("Cc", ""),
-    "javaMirrored": ("mirrored", ""),
+    "javaMirrored": ("Bidi_Mirrored", ""),
     "javaIdentifierIgnorable": ("Cf", _IGNORABLE),
     "javaJavaIdentifierStart": ("L Nl Sc Pc", ""),
     "javaJavaIdentifierPart": ("L Nl Sc Pc Nd Mn Mc Cf", _IGNORABLE),
@@ -98,11 +94,13 @@ _UNICODE_SHORTHANDS: Final = {"d": "DIGIT", "w": "WORD", "s": "SPACE"}
 _CONTROLS: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f", "a": "\a", "e": "\x1b"}
 
 
-def compile_java(pattern: str) -> re.Pattern[str]:
+def compile_java(pattern: str) -> "regex.Pattern[str]":
     """Compiles a Java regular expression into an equivalent Python pattern. Raises ValueError with the reason."""
     try:
-        return re.compile(_Translator(pattern).translate(), re.ASCII)
-    except re.error as error:
+        text = _Translator(pattern).translate()
+        encoding = regex.UNICODE if r"\p{" in text or "(?iu:" in text else regex.ASCII
+        return regex.compile(text, regex.VERSION0 | encoding, cache_pattern=False)
+    except regex.error as error:
         raise ValueError(error.msg) from None
     except (RecursionError, OverflowError):
         raise ValueError("it is nested too deeply, or a number in it is too large") from None
@@ -116,9 +114,26 @@ class _Translator:
         self._outer_flags: list[set[str]] = []
 
     def translate(self) -> str:
-        parts = []
+        parts: list[str] = []
+        size = last = 0  # of the whole translation, and of its last atom or group
+        group_starts: list[int] = []
         while self._has_more():
-            parts.append(self._token())
+            if repeat := self._take(r"(?:[*+?]|\{(?!\})(\d*),?\d*\})[?+]?"):
+                if not last:  # the library would read (?R) or (*F) as an extension of its own
+                    raise ValueError("nothing to repeat")
+                part = repeat[0]
+                copies = last * int(repeat[1] or part[0] == "+")
+                size, last = size + copies, last + copies
+            elif part := self._token():
+                size, last = size + len(part), len(part)
+                if len(self._outer_flags) > len(group_starts):
+                    group_starts.append(size - last)
+                    last = 0
+                elif len(self._outer_flags) < len(group_starts):
+                    last = size - group_starts.pop()
+            if size > _MAX_SIZE:
+                raise ValueError("it is too large with its repetitions written out: use smaller counts")
+            parts.append(part)
         return "".join(parts)
 
     def _take(self, expression: str) -> re.Match[str] | None:
@@ -133,8 +148,8 @@ class _Translator:
         return self._position < len(self._pattern)
 
     def _token(self) -> str:
-        if match := self._take(r"[|*+?]|\{\d*,?\d*\}"):
-            return match[0]
+        if self._take(r"\|"):
+            return "|"
         if self._take(r"\("):
             return self._open_group()
         if self._take(r"\)"):
@@ -143,17 +158,24 @@ class _Translator:
         if match := self._take(r"[.^$]|\\[AzZbBR]"):
             return self._special(match[0])
         if match := self._take(r"\\k<(\w+)>|\\[1-9]\d?"):
-            return self._with_case(f"(?P={match[1]})" if match[1] else match[0])
-        return self._with_case(self._class_or_none() or re.escape(self._character()))
+            reference = f"(?P={match[1]})" if match[1] else match[0]
+            flags = "iu" if self._flags & {"u", "U"} else "i"
+            return f"(?{flags}:{reference})" if "i" in self._flags else reference
+        return self._class_or_none() or self._with_case(f"[{re.escape(self._character())}]")
 
-    def _with_case(self, atom: str) -> str:
+    def _with_case(self, members: str) -> str:
+        """Adds the other cases of the letters to a class in brackets, if the flag i is set."""
         if "i" not in self._flags:
-            return atom
-        return f"(?iu:{atom})" if self._flags & {"u", "U"} else f"(?i:{atom})"
+            return members
+        letters = _cased_letters() if self._flags & {"u", "U"} else string.ascii_letters
+        own = regex.findall(members, letters)
+        others = set(re.findall(f"(?i)[{''.join(own)}]", letters) if own else ()).difference(own)
+        return f"{members[:-1]}{''.join(sorted(others))}]"
 
     def _open_group(self) -> str:
         self._outer_flags.append(self._flags)
-        if match := self._take(r"\?([idmsuxU]*)(?:-([idmsuxU]*))?([:)])"):
+        self._has_more()  # skips white space
+        if match := self._take(r"\?([aidmsuxU]*)(?:-([idmsuxU]*))?([:)])"):
             self._flags = (self._flags | set(match[1])) - set(match[2] or "")
             if match[3] == ":":
                 return "(?:"
@@ -161,20 +183,24 @@ class _Translator:
             return ""
         if match := self._take(r"\?P?<(\w+)>"):
             return f"(?P<{match[1]}>"
-        match = self._take(r"\?(?:<?[=!]|>|P=\w+)")
+        match = self._take(r"\?(?:<?[=!]|>|P=\w+|\(\w+\))")
         return f"({match[0]}" if match else "("
 
     def _special(self, token: str) -> str:
         ends = r"\n" if "d" in self._flags else _TERMINATORS
         last = rf"(?=(?:\r\n|[{ends}])?\Z)"
+        word = r"[\p{L}\p{N}_]" if "U" in self._flags else f"[{_SHORTHANDS['w']}]"
+        boundary = f"(?:(?<={word})(?!{word})|(?<!{word})(?={word}))"
         return {
+            r"\b": boundary,
+            r"\B": f"(?!{boundary})",
             ".": "(?s:.)" if "s" in self._flags else f"[^{ends}]",
             "^": rf"(?<![^{ends}])(?!\Z)" if "m" in self._flags else r"\A",
             "$": f"(?![^{ends}])" if "m" in self._flags else last,
             r"\Z": last,
             r"\z": r"\Z",
             r"\R": rf"(?:\r\n|[{_SHORTHANDS['v']}])",
-        }.get(token, f"(?u:{token})" if "U" in self._flags else token)
+        }.get(token, token)
 
     def _class_or_none(self) -> str | None:
         if match := self._take(r"\[(\^?)"):
@@ -188,6 +214,7 @@ class _Translator:
             members = _property(match[2] or match[3] or "", is_unicode="U" in self._flags)
         else:
             return None
+        members = self._with_case(members)
         return _complement(members) if match[1].isupper() else members
 
     def _members(self) -> str:
@@ -201,12 +228,12 @@ class _Translator:
             if self._take("&&"):
                 unions.append([])
             else:
-                unions[-1].append(self._class_or_none() or self._range())
+                unions[-1].append(self._class_or_none() or self._with_case(self._range()))
         raise ValueError("unterminated character class")
 
     def _range(self) -> str:
         first = re.escape(self._character())
-        return f"[{first}-{re.escape(self._character())}]" if self._take(r"-(?=[^\[\]])") else first
+        return f"[{first}-{re.escape(self._character())}]" if self._take(r"-(?=[^\[\]])") else f"[{first}]"
 
     def _character(self) -> str:
         if match := self._take(r"\\(?:x\{([0-9a-fA-F]+)\}|x([0-9a-fA-F]{2})|u([0-9a-fA-F]{4}))"):
@@ -246,31 +273,17 @@ def _property(name: str, *, is_unicode: bool) -> str:
         return f"[{_POSIX[bare]}]"
     if bare in _JAVA:
         return _set(*_JAVA[bare])
-    if len(bare) <= 2 and bare in _categories():
-        return _set(bare, "")
-    raise ValueError(
-        rf"the class \p{{{name}}} is unknown or not supported; for a Unicode script or block, use \p{{L}} or a range"
-    )
+    if re.fullmatch("[CLMNPSZ][a-z]?", bare):
+        return _set(f"gc={bare}", "")
+    if match := re.fullmatch(r"(?:(Is|sc=|script=)|In|blk=|block=)([\w -]+)", name):
+        return rf"[\p{{{'script' if match[1] else 'block'}={match[2]}}}]"
+    raise ValueError(rf"the class \p{{{name}}} is unknown or not supported")
 
 
-def _set(categories: str, further: str) -> str:
-    ranges = (_satisfying(name) if name in _PREDICATES else _categories()[name] for name in categories.split())
-    return f"[{''.join(ranges)}{further}]"
-
-
-@cache
-def _categories() -> dict[str, str]:
-    """Returns the ranges of each general category, such as `Lu`, and of each group of them, such as `L`."""
-    ranges: dict[str, str] = defaultdict(str)
-    first = 0
-    for category, run in groupby(map(unicodedata.category, map(chr, range(sys.maxunicode + 1)))):
-        end = first + len(list(run))
-        for name in (category, category[0]):
-            ranges[name] += rf"\U{first:08x}-\U{end - 1:08x}"
-        first = end
-    return dict(ranges)
+def _set(properties: str, further: str) -> str:
+    return "[" + "".join(rf"\p{{{name}}}" for name in properties.split()) + further + "]"
 
 
 @cache
-def _satisfying(predicate: str) -> str:
-    return re.escape("".join(filter(_PREDICATES[predicate], map(chr, range(sys.maxunicode + 1)))))
+def _cased_letters() -> str:
+    return "".join(regex.findall(r"\p{Changes_When_Casemapped}", "".join(map(chr, range(0x20000)))))

@@ -45,7 +45,9 @@ def test_a_response_is_capped_at_ten_seconds_of_quota(asker: MemoryAsker, quotas
     for _ in range(5):
         produce(asker, topic, [(0, batch(size=300))])
     answer = fetch(asker, (topic, [wants(0, 0)]))
-    assert answer.throttle_time_ms < 1000, "or it would never get any"
+    [(_, error_code, high_watermark, _, size)] = rows_of(answer)
+    assert (answer.throttle_time_ms, error_code, high_watermark) == (0, 0, 5)
+    assert size // len(batch(size=300)) == 2, "two whole batches fit into 10 s at 100 bytes a second"
 
 
 def test_followers_are_exempt(asker: MemoryAsker, stand: MemoryBroker, quotas: QuotaManagers) -> None:

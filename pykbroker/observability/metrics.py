@@ -18,6 +18,3 @@ class NetworkMetrics:
         self.connections_rejected = 0
         self.failed_authentications = 0
         self.malformed_frames = 0
-
-    def as_dict(self) -> dict[str, int]:
-        return {name: getattr(self, name) for name in self.__slots__}

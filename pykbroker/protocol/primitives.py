@@ -19,8 +19,7 @@ _UINT32_MAX = 0xFFFFFFFF
 _UINT64_MAX = 0xFFFFFFFFFFFFFFFF
 _INT32_MAX = 0x7FFFFFFF
 
-_int8, _int16, _uint16 = Struct(">b"), Struct(">h"), Struct(">H")
-_int32, _uint32, _int64, _float64 = Struct(">i"), Struct(">I"), Struct(">q"), Struct(">d")
+_int16, _int32 = Struct(">h"), Struct(">i")
 
 
 def _fixed(buf: Buffer, pos: int, layout: Struct) -> tuple[int, int]:
@@ -32,37 +31,12 @@ def _fixed(buf: Buffer, pos: int, layout: Struct) -> tuple[int, int]:
         raise truncated(pos, layout.size) from None
 
 
-def read_bool(buf: Buffer, pos: int) -> tuple[bool, int]:
-    value, pos = _fixed(buf, pos, _int8)
-    return value != 0, pos
-
-
-def read_int8(buf: Buffer, pos: int) -> tuple[int, int]:
-    return _fixed(buf, pos, _int8)
-
-
 def read_int16(buf: Buffer, pos: int) -> tuple[int, int]:
     return _fixed(buf, pos, _int16)
 
 
-def read_uint16(buf: Buffer, pos: int) -> tuple[int, int]:
-    return _fixed(buf, pos, _uint16)
-
-
 def read_int32(buf: Buffer, pos: int) -> tuple[int, int]:
     return _fixed(buf, pos, _int32)
-
-
-def read_uint32(buf: Buffer, pos: int) -> tuple[int, int]:
-    return _fixed(buf, pos, _uint32)
-
-
-def read_int64(buf: Buffer, pos: int) -> tuple[int, int]:
-    return _fixed(buf, pos, _int64)
-
-
-def read_float64(buf: Buffer, pos: int) -> tuple[float, int]:
-    return _float64.unpack(take(buf, pos, _float64.size))[0], pos + _float64.size
 
 
 def read_uuid(buf: Buffer, pos: int) -> tuple[Uuid, int]:
@@ -171,62 +145,9 @@ def read_compact_nullable_string(buf: Buffer, pos: int) -> tuple[str | None, int
     return (None, pos) if length == 0 else _text(buf, pos, length - 1)
 
 
-def read_bytes(buf: Buffer, pos: int) -> tuple[bytes, int]:
-    length, pos = read_int32(buf, pos)
-    return take(buf, pos, length), pos + length
-
-
-def read_nullable_bytes(buf: Buffer, pos: int) -> tuple[bytes | None, int]:
-    length, pos = read_int32(buf, pos)
-    return (None, pos) if length < 0 else (take(buf, pos, length), pos + length)
-
-
 def read_compact_bytes(buf: Buffer, pos: int) -> tuple[bytes, int]:
     length, pos = read_length(buf, pos)
     return take(buf, pos, length - 1), pos + length - 1
-
-
-def read_compact_nullable_bytes(buf: Buffer, pos: int) -> tuple[bytes | None, int]:
-    length, pos = read_length(buf, pos)
-    return (None, pos) if length == 0 else (take(buf, pos, length - 1), pos + length - 1)
-
-
-def write_bool(out: bytearray, value: bool) -> None:
-    out.append(1 if value else 0)
-
-
-def write_int8(out: bytearray, value: int) -> None:
-    out += _int8.pack(value)
-
-
-def write_int16(out: bytearray, value: int) -> None:
-    out += _int16.pack(value)
-
-
-def write_uint16(out: bytearray, value: int) -> None:
-    out += _uint16.pack(value)
-
-
-def write_int32(out: bytearray, value: int) -> None:
-    out += _int32.pack(value)
-
-
-def write_uint32(out: bytearray, value: int) -> None:
-    out += _uint32.pack(value)
-
-
-def write_int64(out: bytearray, value: int) -> None:
-    out += _int64.pack(value)
-
-
-def write_float64(out: bytearray, value: float) -> None:
-    out += _float64.pack(value)
-
-
-def write_uuid(out: bytearray, value: Uuid) -> None:
-    if len(value) != 16:
-        raise ValueError(f"a uuid has 16 bytes, not {len(value)}")
-    out += value
 
 
 def write_uvarint(out: bytearray, value: int) -> None:
@@ -294,20 +215,6 @@ def write_bytes(out: bytearray, value: Buffer) -> None:
     out += value
 
 
-def write_nullable_bytes(out: bytearray, value: Buffer | None) -> None:
-    if value is None:
-        out += b"\xff\xff\xff\xff"
-    else:
-        write_bytes(out, value)
-
-
 def write_compact_bytes(out: bytearray, value: Buffer) -> None:
     write_uvarint(out, len(value) + 1)
     out += value
-
-
-def write_compact_nullable_bytes(out: bytearray, value: Buffer | None) -> None:
-    if value is None:
-        out.append(0)
-    else:
-        write_compact_bytes(out, value)

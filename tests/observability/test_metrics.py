@@ -5,9 +5,9 @@ from pykbroker.observability.metrics import NetworkMetrics
 
 def test_all_counters_start_at_zero_and_are_shown() -> None:
     metrics = NetworkMetrics()
-    assert set(metrics.as_dict().values()) == {0}
+    assert {getattr(metrics, name) for name in metrics.__slots__} == {0}
     metrics.malformed_frames += 2
-    assert metrics.as_dict() == {
+    assert {name: getattr(metrics, name) for name in metrics.__slots__} == {
         "connections_closed": 0,
         "connections_opened": 0,
         "connections_rejected": 0,

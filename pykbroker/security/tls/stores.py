@@ -51,11 +51,6 @@ class KeyStore(NamedTuple):
         return "<KeyStore>"  # omit the fields, because the key is a secret
 
 
-def key_store(config: "ListenerConfig") -> KeyStore | None:
-    """Returns the key that Java tries first, or None if no key is set. Raises ConfigError."""
-    return next(iter(keys(config)), None)
-
-
 def keys(config: "ListenerConfig") -> list[KeyStore]:
     """Returns all keys of the key store, in the order in which Java tries them. Raises ConfigError."""
     key, chain = config.get("ssl.keystore.key"), config.get("ssl.keystore.certificate.chain")

@@ -13,7 +13,7 @@ from pykbroker.config.errors import ConfigError
 from pykbroker.config.listener_config import ListenerConfig
 from pykbroker.security.tls.context import server_context
 from pykbroker.security.tls.ssl_factory import SslFactory
-from pykbroker.security.tls.stores import key_store, trusted_certificates
+from pykbroker.security.tls.stores import keys, trusted_certificates
 from tests.support.certificates import authority, server
 
 # Created with keytool -genkeypair and -importcert. The file extension gives the -storetype.
@@ -37,8 +37,8 @@ def test_inline_pem_is_accepted_with_any_line_separator(joined):
         ssl_keystore_key=one.key_pem.replace("\n", joined),
         ssl_keystore_certificate_chain=(one.pem + authority().pem).replace("\n", joined),
     )
-    assert subject(key_store(config).chain) == "CN=localhost"
-    assert key_store(config).chain.count(b"BEGIN") == 2
+    assert subject(keys(config)[0].chain) == "CN=localhost"
+    assert keys(config)[0].chain.count(b"BEGIN") == 2
     server_context(config)
 
 
@@ -49,9 +49,9 @@ def test_encrypted_pem_key_needs_the_key_password(tmp_path):
     settings = {"ssl_keystore_type": "PEM", "ssl_keystore_location": str(path)}
     server_context(listener(**settings, ssl_key_password="secret"))
     with pytest.raises(ConfigError, match="the key is encrypted"):
-        key_store(listener(**settings))
+        keys(listener(**settings))
     with pytest.raises(ConfigError, match="does not open the key"):
-        key_store(listener(**settings, ssl_key_password="wrong"))
+        keys(listener(**settings, ssl_key_password="wrong"))
 
 
 @pytest.mark.slow
@@ -62,10 +62,10 @@ def test_java_key_stores_load_with_either_configured_type(file, store_type):
     settings = {"ssl_keystore_type": store_type, "ssl_keystore_location": str(path)}
     more = {"ssl_key_password": "other-secret"} if file == "two-passwords.jks" else {}
     config = listener(**settings, ssl_keystore_password="secret-1", **more)
-    assert subject(key_store(config).chain) == "CN=localhost,O=Works"
+    assert subject(keys(config)[0].chain) == "CN=localhost,O=Works"
     server_context(config)
     with pytest.raises(ConfigError, match=f"ssl.keystore.location={path}: .*password"):
-        key_store(listener(**settings, ssl_keystore_password="wrong!", **more))
+        keys(listener(**settings, ssl_keystore_password="wrong!", **more))
 
 
 @pytest.mark.parametrize("file", ["truststore.jks", "truststore.p12"])
@@ -106,8 +106,8 @@ def test_listener_prefixed_settings_take_precedence():
             "listener.name.secure.ssl.keystore.certificate.chain": server().pem,
         }
     )
-    assert key_store(ListenerConfig(config, "SECURE")) is not None
-    assert key_store(ListenerConfig(config, "OTHER")) is None
+    assert keys(ListenerConfig(config, "SECURE"))
+    assert keys(ListenerConfig(config, "OTHER")) == []
 
 
 def test_key_that_does_not_match_the_certificate_is_rejected():
@@ -134,7 +134,7 @@ def test_pem_store_rejects_even_an_empty_password(tmp_path):
     path = tmp_path / "broker.pem"
     path.write_text(server().key_pem + server().pem)
     with pytest.raises(ConfigError, match=r"ssl\.keystore\.password: a PEM file has no password"):
-        key_store(listener(ssl_keystore_type="PEM", ssl_keystore_location=str(path), ssl_keystore_password=""))
+        keys(listener(ssl_keystore_type="PEM", ssl_keystore_location=str(path), ssl_keystore_password=""))
     with pytest.raises(ConfigError, match=r"ssl\.truststore\.password: a PEM file has no password"):
         trusted_certificates(
             listener(ssl_truststore_type="PEM", ssl_truststore_location=str(path), ssl_truststore_password="")
@@ -152,7 +152,7 @@ def test_unsupported_key_type_is_reported():
         ssl_keystore_certificate_chain=server().pem,
     )
     with pytest.raises(ConfigError, match=r"ssl\.keystore\.key: this kind of key cannot be used here"):
-        key_store(config)
+        keys(config)
 
 
 def test_damaged_certificate_in_a_jks_store_is_reported(tmp_path):
@@ -177,7 +177,7 @@ def test_key_password_is_also_tried_with_doubled_backslashes(locked_with, is_war
     one = server()
     key = one.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(locked_with))
     settings = {"ssl_keystore_type": "PEM", "ssl_keystore_key": key.decode(), "ssl_keystore_certificate_chain": one.pem}
-    assert subject(key_store(listener(**settings, ssl_key_password=r"pa\ss")).chain) == "CN=localhost"
+    assert subject(keys(listener(**settings, ssl_key_password=r"pa\ss"))[0].chain) == "CN=localhost"
     assert ("backslash" in caplog.text) == is_warned
     with pytest.raises(ConfigError, match="does not open the key"):
-        key_store(listener(**settings, ssl_key_password=r"wr\ong"))
+        keys(listener(**settings, ssl_key_password=r"wr\ong"))

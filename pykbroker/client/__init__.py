@@ -14,6 +14,7 @@ sender           sends the batches and retries them, in the producer's thread
 partition_queue  the order and the sequence numbers of a partition's batches
 reader           Reader: fetches from assigned partitions
 group_member     GroupMember: membership in a classic consumer group
+consumer         Consumer: a Reader that gets its partitions from a group
 assignors        range, round-robin, sticky and cooperative-sticky assignment
 
 Only Client and ClientError are imported here, because start-up time is import time.

@@ -2,23 +2,17 @@
 
 import time
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
 
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.client import reader
+from pykbroker.client.consumer import MAX_POLL_RECORDS, POLL_SECONDS, Consumer
 from pykbroker.client.offsets import END, Offsets, list_offsets
 from pykbroker.client.topic_watch import Change, Layout
 from pykbroker.ids import TopicPartition
 from pykbroker.serde.record import Record
 from pykbroker.text import words
-
-if TYPE_CHECKING:
-    from pykbroker.client.group_member import GroupMember
-
-_MAX_POLL_RECORDS = 2000
-_POLL_SECONDS = 0.2
 
 
 class Reader:
@@ -30,7 +24,7 @@ class Reader:
 
     def __init__(self, kafka: Kafka, ends: Offsets | None, isolation: str, reset: str = "earliest") -> None:
         self._client = kafka.clone(kafka.stall_timeout)
-        self._reader = reader.Reader(
+        self._reader = Consumer(
             self._client,
             isolation=isolation,
             reset=reset,
@@ -39,7 +33,6 @@ class Reader:
             on_jump=self._report_jump,
             on_change=self._follow,
         )
-        self._member: GroupMember | None = None
         self._has_end = ends is not None
         self._stalled_seconds = 0.0
         self._chosen: list[TopicPartition] = []  # the partitions of assign()
@@ -60,7 +53,7 @@ class Reader:
 
         The records cannot show the end, because transactions and compaction leave offsets without a record.
         """
-        is_assigned = self._is_settled and not (self._member and self._member.needs_join)
+        is_assigned = self._is_settled and not self._reader.needs_join
         return self._has_end and not self._reader.unfinished and is_assigned
 
     def assign(self, starts: Offsets) -> None:
@@ -70,21 +63,19 @@ class Reader:
 
     def subscribe(self, group: str, partitions: Iterable[TopicPartition]) -> None:
         """Subscribes to the topics of `partitions`. Any partition that is created later is read from its start."""
-        from pykbroker.client.group_member import GroupMember
-
         self._group, self._subscribed = group, set(partitions)
         self._topics = sorted({topic for topic, _ in self._subscribed})
         self._reader.watch(self._topics)
-        self._member = GroupMember(self._client, group, self._topics)
+        self._reader.subscribe(group, self._topics)
 
-    def poll(self, limit: int = _MAX_POLL_RECORDS) -> list[Record]:
+    def poll(self, limit: int = MAX_POLL_RECORDS) -> list[Record]:
         """Returns the next records. Raises Failure if reading makes no progress towards the end."""
-        if self._member and self._member.needs_join:
-            self._join(self._member)
+        if self._reader.needs_join:
+            self._join()
         if not self._is_settled:
             self._await_assignment()
         started_at, before = time.monotonic(), sum(self._reader.positions.values())
-        records = self._reader.poll(_POLL_SECONDS, min(limit, _MAX_POLL_RECORDS))
+        records = self._reader.poll(POLL_SECONDS, min(limit, MAX_POLL_RECORDS))
         self.passed = max(0, sum(self._reader.positions.values()) - before)
         # Only the time of each poll counts, because the process may be blocked or suspended between two polls.
         waited = min(time.monotonic() - started_at, self._client.timeout / 2)
@@ -96,25 +87,19 @@ class Reader:
 
     def commit(self) -> None:
         """Commits all records that poll() has returned."""
-        if self._member and not self._member.commit(self._reader.positions):
+        if not self._reader.commit(self._reader.positions):
             remark("The group is rebalancing, so the last records may be read once more.")
 
     def close(self) -> None:
-        if self._member:
-            self._member.close()
+        self._reader.leave()
         self._reader.close()
         self._client.close()
 
-    def _join(self, member: "GroupMember") -> None:
-        starts = member.join()
-        self._reader.assign(
-            {
-                partition: 0 if start is None and partition not in self._subscribed else start
-                for partition, start in starts.items()
-            }
-        )
+    def _join(self) -> None:
+        self._reader.join(lambda partition: None if partition in self._subscribed else 0)
         self._shared = set(topic_facts.chosen(topic_facts.find(self._client, self._topics).values()))
-        self._is_settled = not member.is_incremental or self._shared <= starts.keys()
+        is_incremental = self._reader.member and self._reader.member.is_incremental
+        self._is_settled = not is_incremental or self._shared <= self._reader.positions.keys()
         self._stalled_seconds, self._joined_at = 0, time.monotonic()
         if self._has_end:
             self._report_offsets_after_the_end()
@@ -127,7 +112,7 @@ class Reader:
 
         if self.passed:  # records are arriving
             return
-        time.sleep(_POLL_SECONDS)
+        time.sleep(POLL_SECONDS)
         group = group_facts.find(self._client, [self._group]).get(self._group)
         members = group.members if group and group.state == "Stable" else []
         assigned = {partition for member in members for partition in member.partitions}
@@ -181,7 +166,7 @@ class Reader:
             remark(f"{topic} now has {words.count(layout.partitions, 'partition')}.")
         if change is not Change.GROWN:
             self._subscribed = {partition for partition in self._subscribed if partition.topic != topic}
-        if self.takes_new_partitions and not self._member:
+        if self.takes_new_partitions and not self._reader.member:
             partitions = (TopicPartition(topic, number) for number in range(layout.partitions))
             self._reader.add({partition: 0 for partition in partitions if partition not in self._reader.positions})
 

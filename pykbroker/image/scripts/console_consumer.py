@@ -6,15 +6,14 @@ import sys
 import time
 from argparse import Namespace
 from collections.abc import Callable, Mapping
-from contextlib import closing
+from contextlib import ExitStack, closing
 from functools import cache
 
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.client.signals import interruptible
 from pykbroker.client import Client, offsets
+from pykbroker.client.consumer import MAX_POLL_RECORDS, POLL_SECONDS, Consumer
 from pykbroker.client.errors import BrokerError, check
-from pykbroker.client.group_member import GroupMember
-from pykbroker.client.reader import Reader
 from pykbroker.config.types import java_double
 from pykbroker.ids import TopicPartition
 from pykbroker.image.scripts.command import (
@@ -51,8 +50,6 @@ _FORMAT_DEFAULTS = {
     "null.literal": "null",
     **dict.fromkeys(("key.deserializer", "value.deserializer", "headers.deserializer"), "StringDeserializer"),
 }
-_POLL_SECONDS = 0.2
-_MAX_POLL_RECORDS = 2000
 _REFRESH_SECONDS = 5  # how often offsets are committed, and new topics are matched against --include
 
 
@@ -78,11 +75,11 @@ def main(script: Script) -> None:
     given = {name: value for name in _FORMAT_DEFAULTS if (value := getattr(options, name, None))}
     properties = read_properties(options.formatter_config) | dict(options.formatter_property) | given
     with interruptible(), connect(options, _settings(options)) as client:
-        consumer = _Consumer(client, options, Formatter(properties, cache(lambda name: _timestamp_type(client, name))))
+        printer = _Printer(client, options, Formatter(properties, cache(lambda name: _timestamp_type(client, name))))
         try:
-            consumer.run()
+            printer.run()
         finally:
-            remark(f"Processed a total of {consumer.count} messages")
+            remark(f"Processed a total of {printer.count} messages")
 
 
 def _settings(options: Namespace) -> dict[str, str]:
@@ -164,22 +161,20 @@ class Formatter:
         return (java_double(value) if isinstance(value, float) else str(value)).encode()
 
 
-class _Consumer:
+class _Printer:
     def __init__(self, client: Client, options: Namespace, formatter: Formatter) -> None:
         self.count = 0
         self._client, self._options, self._formatter = client, options, formatter
-        self._reader = Reader(
+        self._reader = Consumer(
             client, isolation=client.settings["isolation.level"], reset=client.settings["auto.offset.reset"]
         )
         self._commits = is_true(client.settings, "enable.auto.commit")
-        self._member: GroupMember | None = None
         self._topics: list[str] = []
-        self._is_assigned = False
         self._printed: offsets.Offsets = {}  # the positions after the records that have been printed
 
     def run(self) -> None:
         options = self._options
-        with closing(self._reader):
+        with closing(self._reader), ExitStack() as at_exit:
             if options.topic is not None:
                 auto_create = is_true(self._client.settings, "allow.auto.create.topics")
                 [topic] = self._client.metadata([options.topic], auto_create=auto_create).topics
@@ -188,10 +183,9 @@ class _Consumer:
             if options.partition is not None:
                 start = options.offset and int(options.offset)
                 self._reader.assign({TopicPartition(options.topic, options.partition): start})
-            try:
-                self._consume()
-            finally:
-                self._leave()
+            at_exit.callback(self._reader.leave)
+            at_exit.callback(self._commit)
+            self._consume()
 
     def _consume(self) -> None:
         maximum, timeout = self._options.max_messages, self._options.timeout_ms / 1000
@@ -201,11 +195,14 @@ class _Consumer:
                 self._commit()
                 self._subscribe()
                 refresh_at = time.monotonic() + _REFRESH_SECONDS
-            if self._member and self._member.needs_join:
-                self._join(self._member)
-                active_at = time.monotonic()
-            limit = _MAX_POLL_RECORDS if maximum < 0 else min(_MAX_POLL_RECORDS, maximum - self.count)
-            records = self._reader.poll(_POLL_SECONDS, limit)
+            if self._reader.needs_join:
+                self._commit()
+                # Without commits, a rebalance would repeat or skip records unless the printed positions are kept.
+                printed, self._printed = self._printed, {}
+                self._reader.join(printed.get)
+                self._printed, active_at = dict(self._reader.positions), time.monotonic()
+            limit = MAX_POLL_RECORDS if maximum < 0 else min(MAX_POLL_RECORDS, maximum - self.count)
+            records = self._reader.poll(POLL_SECONDS, limit)
             self._print(records)
             if records:
                 active_at = time.monotonic()
@@ -242,23 +239,9 @@ class _Consumer:
             visible = [topic for topic in self._client.metadata().topics if includes_internal or not topic.is_internal]
             topics = sorted(filter(pattern.fullmatch, (topic.name or "" for topic in visible)))
         if topics != self._topics:
-            self._leave()
-            self._topics, self._is_assigned = topics, False
-            self._member = GroupMember(self._client, self._client.settings["group.id"], topics)
-
-    def _join(self, member: GroupMember) -> None:
-        self._commit()
-        self._is_assigned = False
-        starts = member.join()
-        # Without commits, a rebalance would otherwise repeat or skip records.
-        self._reader.assign({key: self._printed.get(key) if start is None else start for key, start in starts.items()})
-        self._printed, self._is_assigned = dict(self._reader.positions), True
+            self._topics = topics
+            self._reader.subscribe(self._client.settings["group.id"], topics)
 
     def _commit(self) -> None:
-        if self._member and self._is_assigned and self._commits:
-            self._member.commit(self._printed)
-
-    def _leave(self) -> None:
-        if self._member:
-            with closing(self._member):
-                self._commit()
+        if self._commits:
+            self._reader.commit(self._printed)

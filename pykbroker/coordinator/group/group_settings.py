@@ -34,6 +34,23 @@ class GroupSettings:
         self._config = config
         self._image = image
         self._current = current or (lambda: config)
+        self._read_assignors(config)
+
+    def _read_assignors(self, config: "BrokerConfig") -> None:
+        raise NotImplementedError
+
+    def session_timeout_ms(self, group_id: str) -> int:
+        name = f"{self.PROTOCOL}.session.timeout.ms"
+        return self._of(group_id, name, self._config.get(f"group.{name}"))
+
+    def assignment_interval_ms(self, group_id: str) -> int:
+        """Returns the minimum time between two target assignments (KIP-1263)."""
+        name = f"{self.PROTOCOL}.assignment.interval.ms"
+        return self._of(group_id, name, self._current().get(f"group.{name}"))
+
+    def is_too_soon_to_assign(self, group: "ModernGroup", now_ms: int) -> bool:
+        assigned_at = group.epochs.assigned_at
+        return bool(assigned_at) and age_ms(assigned_at, now_ms) < self.assignment_interval_ms(group.group_id)
 
     def heartbeat_interval_ms(self, group_id: str) -> int:
         """Returns the configured heartbeat interval."""

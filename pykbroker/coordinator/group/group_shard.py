@@ -295,19 +295,12 @@ class GroupShard:
             self.streams.timers.forget_group(group.group_id)
         return group_tombstones(group)
 
-    def describe_consumer_groups(self, group_ids: Iterable[str]) -> list["DescribedConsumerGroup"]:
+    def describe_consumer_group(self, group_id: str) -> "DescribedConsumerGroup":
+        """Describes a consumer group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         from pykbroker.coordinator.group.consumer.describe import described_consumer
-        from pykbroker.protocol.messages.consumer_group_describe import DescribedGroup
 
-        entries = []
-        for group_id in group_ids:
-            try:
-                group = self.groups.require_consumer(group_id)
-                default = self.consumers.settings.default_assignor
-                entries.append(described_consumer(group, default, self._image().topics))
-            except KafkaError as error:
-                entries.append(DescribedGroup(group_id=group_id, error_code=error.code, error_message=error.message))
-        return entries
+        group = self.groups.require_consumer(group_id)
+        return described_consumer(group, self.consumers.settings.default_assignor, self._image().topics)
 
     def describe_share_group(self, group_id: str) -> "DescribedShareGroup":
         """Describes a share group. Raises KafkaError GROUP_ID_NOT_FOUND."""

@@ -59,6 +59,10 @@ _NOT_COORDINATOR_FOR_FETCH: Final = frozenset(
 )
 
 
+def _message_if_not_found(error: KafkaError) -> str | None:
+    return error.message if error.code == ErrorCode.GROUP_ID_NOT_FOUND else None
+
+
 class GroupCoordinatorService:
     """The group coordinator's API. `runtime.run()` must run in a nursery.
 
@@ -403,34 +407,33 @@ class GroupCoordinatorService:
         """Describes consumer groups, in request order."""
         from pykbroker.protocol.messages.consumer_group_describe import DescribedGroup
 
-        entries: list[DescribedGroup] = []
-        for group_id in group_ids:
-            await pause_after(len(entries) + 1)
-            if not group_id:
-                entries.append(DescribedGroup(error_code=ErrorCode.INVALID_GROUP_ID))
-                continue
-            try:
-                entries.extend(self.runtime.shard(self.partition_for(group_id)).describe_consumer_groups([group_id]))
-            except KafkaError as error:
-                entries.append(DescribedGroup(group_id=group_id, error_code=client_error(error.code)))
-        return entries
+        return await self.describe_each(group_ids, lambda shard: shard.describe_consumer_group, DescribedGroup)
 
     async def describe_streams_groups(self, group_ids: Iterable[str]) -> "list[DescribedStreamsGroup]":
         """Describes streams groups, in request order."""
         from pykbroker.protocol.messages.streams_group_describe import DescribedGroup
 
-        entries: list[DescribedGroup] = []
+        return await self.describe_each(group_ids, lambda shard: shard.describe_streams_group, DescribedGroup)
+
+    async def describe_each(
+        self,
+        group_ids: Iterable[str],
+        method: "Callable[[GroupShard], Callable[[str], T]]",
+        error_entry: Callable[..., T],
+        message: Callable[[KafkaError], str | None] = _message_if_not_found,
+    ) -> list[T]:
+        """Describes each group with the `method` of its shard."""
+        entries: list[T] = []
         for group_id in group_ids:
             await pause_after(len(entries) + 1)
             if not group_id:
-                entries.append(DescribedGroup(error_code=ErrorCode.INVALID_GROUP_ID))
+                entries.append(error_entry(error_code=ErrorCode.INVALID_GROUP_ID))
                 continue
             try:
-                entries.append(self.runtime.shard(self.partition_for(group_id)).describe_streams_group(group_id))
+                entries.append(method(self.runtime.shard(self.partition_for(group_id)))(group_id))
             except KafkaError as error:
-                entry = DescribedGroup(group_id=group_id, error_code=client_error(error.code))
-                entry.error_message = error.message if error.code == ErrorCode.GROUP_ID_NOT_FOUND else None
-                entries.append(entry)
+                code = client_error(error.code)
+                entries.append(error_entry(group_id=group_id, error_code=code, error_message=message(error)))
         return entries
 
     async def delete_groups(self, ctx: "RequestContext", group_ids: Iterable[str]) -> "list[DeletableGroupResult]":

@@ -1,7 +1,6 @@
 """Settings of consumer groups (GroupConfigManager)."""
 
 import logging
-from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from pykbroker.config.validate_coordinator import CONSUMER_ASSIGNORS
@@ -11,7 +10,6 @@ from pykbroker.coordinator.group.group_settings import GroupSettings
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.metadata.image import MetadataImage
 
 logger = logging.getLogger(__name__)
 
@@ -31,13 +29,7 @@ class ConsumerSettings(GroupSettings):
     __slots__ = ("assignors",)
     PROTOCOL = "consumer"
 
-    def __init__(
-        self,
-        config: "BrokerConfig",
-        image: "Callable[[], MetadataImage]",
-        current: "Callable[[], BrokerConfig] | None" = None,
-    ) -> None:
-        super().__init__(config, image, current)
+    def _read_assignors(self, config: "BrokerConfig") -> None:
         self.assignors = configured_assignors(config.group_consumer_assignors)
 
     @property
@@ -71,11 +63,3 @@ class ConsumerSettings(GroupSettings):
     @property
     def _policy(self) -> str:
         return self._config.group_consumer_migration_policy.lower()
-
-    def session_timeout_ms(self, group_id: str) -> int:
-        return self._of(group_id, "consumer.session.timeout.ms", self._config.group_consumer_session_timeout_ms)
-
-    def assignment_interval_ms(self, group_id: str) -> int:
-        """Returns the minimum time between two target assignments (KIP-1263)."""
-        default = self._current().group_consumer_assignment_interval_ms
-        return self._of(group_id, "consumer.assignment.interval.ms", default)

@@ -4,7 +4,6 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from pykbroker.clock import age_ms
 from pykbroker.coordinator.group.assignor.spec import Assignor
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
 from pykbroker.coordinator.group.consumer.member import ConsumerMember
@@ -59,8 +58,7 @@ class Targets:
         """
         epochs = group.epochs
         now_ms = self._clock.wall_ms()
-        interval = self._settings.assignment_interval_ms(group.group_id)
-        too_soon = epochs.assigned_at and age_ms(epochs.assigned_at, now_ms) < interval
+        too_soon = self._settings.is_too_soon_to_assign(group, now_ms)
         if epoch <= epochs.assignment or too_soon or self.delayed.running(group.group_id) is not None:
             return epochs.assignment, group.target(member)
         assignor_inputs = assignor_input(group, group.with_member(member))

@@ -117,20 +117,12 @@ class ShareGroupService:
         """Describes share groups, in request order."""
         from pykbroker.protocol.messages.share_group_describe import DescribedGroup
 
-        entries: list[DescribedGroup] = []
-        for group_id in group_ids:
-            await pause_after(len(entries) + 1)
-            if not group_id:
-                entries.append(DescribedGroup(error_code=ErrorCode.INVALID_GROUP_ID))
-                continue
-            try:
-                shard = self._groups.runtime.shard(self._groups.partition_for(group_id))
-                entries.append(shard.describe_share_group(group_id))
-            except KafkaError as error:
-                code = client_error(error.code)
-                message = error.message or message_for(code)
-                entries.append(DescribedGroup(group_id=group_id, error_code=code, error_message=message))
-        return entries
+        def message(error: KafkaError) -> str | None:
+            return error.message or message_for(client_error(error.code))
+
+        return await self._groups.describe_each(
+            group_ids, lambda shard: shard.describe_share_group, DescribedGroup, message
+        )
 
     # -- initialization of partitions
 

@@ -4,7 +4,6 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from pykbroker.clock import age_ms
 from pykbroker.coordinator.group.modern.delayed_assignments import DelayedAssignments
 from pykbroker.coordinator.group.modern.member import Partitions
 from pykbroker.coordinator.group.share.group import ShareGroup
@@ -55,8 +54,7 @@ class ShareTargets:
         `epoch` is the group epoch.
         """
         epochs = group.epochs
-        interval = self._settings.assignment_interval_ms(group.group_id)
-        too_soon = epochs.assigned_at and age_ms(epochs.assigned_at, self._clock.wall_ms()) < interval
+        too_soon = self._settings.is_too_soon_to_assign(group, self._clock.wall_ms())
         current = epochs.assignment, group.targets.get(member.member_id) or NOTHING
         if epoch <= epochs.assignment or too_soon or self.delayed.running(group.group_id) is not None:
             return current

@@ -1,7 +1,6 @@
 """Settings of streams groups (GroupConfigManager)."""
 
 import logging
-from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from pykbroker.config.types import LIST, parse
@@ -10,7 +9,6 @@ from pykbroker.coordinator.group.group_settings import GroupSettings
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.metadata.image import MetadataImage
 
 logger = logging.getLogger(__name__)
 
@@ -21,13 +19,7 @@ class StreamsSettings(GroupSettings):
     __slots__ = ("_assignors",)
     PROTOCOL = "streams"
 
-    def __init__(
-        self,
-        config: "BrokerConfig",
-        image: "Callable[[], MetadataImage]",
-        current: "Callable[[], BrokerConfig] | None" = None,
-    ) -> None:
-        super().__init__(config, image, current)
+    def _read_assignors(self, config: "BrokerConfig") -> None:
         self._assignors = streams_assignors(config)
         for name in config.group_streams_assignors:
             if name not in STREAMS_ASSIGNORS:
@@ -36,14 +28,6 @@ class StreamsSettings(GroupSettings):
     @property
     def max_size(self) -> int:
         return self._config.group_streams_max_size
-
-    def session_timeout_ms(self, group_id: str) -> int:
-        return self._of(group_id, "streams.session.timeout.ms", self._config.group_streams_session_timeout_ms)
-
-    def assignment_interval_ms(self, group_id: str) -> int:
-        """Returns the minimum time between two target assignments (KIP-1263)."""
-        default = self._current().group_streams_assignment_interval_ms
-        return self._of(group_id, "streams.assignment.interval.ms", default)
 
     def initial_rebalance_delay_ms(self, group_id: str) -> int:
         default = self._config.group_streams_initial_rebalance_delay_ms

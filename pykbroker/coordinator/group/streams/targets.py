@@ -3,7 +3,6 @@
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from pykbroker.clock import age_ms
 from pykbroker.coordinator.group.modern.delayed_assignments import DelayedAssignments
 from pykbroker.coordinator.group.streams.configured_topology import ConfiguredTopology, Status
 from pykbroker.coordinator.group.streams.group import StreamsGroup
@@ -69,7 +68,7 @@ class StreamsTargets:
             reason = "Assignment delayed due to the configured initial rebalance delay."
             statuses.append((Status.ASSIGNMENT_DELAYED, reason))
             return assigned, Tasks()
-        if assigned < epoch and not self._is_too_soon(group):
+        if assigned < epoch and not self._settings.is_too_soon_to_assign(group, self._clock.wall_ms()):
             targets = self._assign(
                 group, updated, epoch, topology, self._settings.assignment_configs(group.group_id), out
             )
@@ -86,7 +85,7 @@ class StreamsTargets:
         if not isinstance(group, StreamsGroup) or group.is_empty or group.configured is None:
             return  # The next heartbeat computes the first assignment instead.
         epochs = group.epochs
-        if epochs.group <= epochs.assignment or self._is_too_soon(group):
+        if epochs.group <= epochs.assignment or self._settings.is_too_soon_to_assign(group, self._clock.wall_ms()):
             return
         self._assign(group, None, epochs.group, group.configured.result, epochs.configs, out)
 
@@ -115,11 +114,6 @@ class StreamsTargets:
 
     def _assignor(self, group: StreamsGroup) -> TaskAssignor:
         return ASSIGNORS[self._settings.assignor(group.group_id)]
-
-    def _is_too_soon(self, group: StreamsGroup) -> bool:
-        assigned_at = group.epochs.assigned_at
-        interval = self._settings.assignment_interval_ms(group.group_id)
-        return bool(assigned_at) and age_ms(assigned_at, self._clock.wall_ms()) < interval
 
     # -- background assignment of large groups
 

@@ -7,6 +7,9 @@ peers that OpenSSL has accepted but Java would not.
 
 A trusted certificate that issues others needs CA:TRUE, and keyCertSign if it has a key usage, unless it is of X.509
 version 1. A node warns about RSA-1024 and SHA-1 in its own or a peer's certificate, and about RSASSA-PSS in its own.
+
+Every certificate of a PEM trust store is trusted. In JKS and PKCS12, only the trusted entries and each private key's
+own certificate are. A listener offers one key of each type, and chooses among several as Java does.
 """
 
 import datetime

@@ -40,14 +40,19 @@ def test_a_throttled_fetch_opens_no_session(asker: MemoryAsker, stand: MemoryBro
     assert (answer.session_id, answer.responses, answer.error_code) == (0, [], 0)
 
 
-def test_a_response_is_capped_at_ten_seconds_of_quota(asker: MemoryAsker, quotas: QuotaManagers) -> None:
+def test_a_response_is_capped_at_ten_seconds_of_quota(
+    asker: MemoryAsker, stand: MemoryBroker, quotas: QuotaManagers
+) -> None:
     topic = asker.create()
     for _ in range(5):
         produce(asker, topic, [(0, batch(size=300))])
     answer = fetch(asker, (topic, [wants(0, 0)]))
+    assert 0 < answer.throttle_time_ms < 1000, "only the response's own fields exceed the quota"
+    clock_of(stand).advance((answer.throttle_time_ms + 1) / 1000)
+    answer = fetch(asker, (topic, [wants(0, 0)]))
     [(_, error_code, high_watermark, _, size)] = rows_of(answer)
     assert (answer.throttle_time_ms, error_code, high_watermark) == (0, 0, 5)
-    assert size // len(batch(size=300)) == 2, "two whole batches fit into 10 s at 100 bytes a second"
+    assert size == 10 * 100
 
 
 def test_followers_are_exempt(asker: MemoryAsker, stand: MemoryBroker, quotas: QuotaManagers) -> None:

@@ -1,4 +1,13 @@
-"""pykbroker consume: a replacement for kafka-console-consumer and kcat -C."""
+"""pykbroker consume: a replacement for kafka-console-consumer and kcat -C.
+
+Without -e, it reads added partitions from their start, unless -p is given. It waits for a deleted topic and reads the
+new one from its start, and continues where a truncated log differs. With -e, like save, it ignores added partitions,
+and fails in the other two cases. It always skips deleted records. Each change that affects it gets a notice.
+
+In a group, it works with the assignors range, roundrobin, sticky, cooperative-sticky and kafkajs's, and with KIP-848
+unless `group.consumer.migration.policy` is `disabled`. It pauses all its partitions during a rebalance, and reports how
+many partitions other members read.
+"""
 
 import sys
 from argparse import Namespace

@@ -101,7 +101,7 @@ def compile_java(pattern: str) -> "regex.Pattern[str]":
         encoding = regex.UNICODE if r"\p{" in text or "(?iu:" in text else regex.ASCII
         return regex.compile(text, regex.VERSION0 | encoding, cache_pattern=False)
     except regex.error as error:
-        raise ValueError(error.msg) from None
+        raise ValueError(error.msg) from None  # type: ignore[attr-defined]  # the stubs lack it
     except (RecursionError, OverflowError):
         raise ValueError("it is nested too deeply, or a number in it is too large") from None
 

@@ -12,6 +12,7 @@ running, failure_report  know the running brokers, for shaking and for the repor
 registry_url             opens the port of the schema registry
 plugin, own_address      the pytest fixtures, and an address that is known before the broker starts
 pytest_project           chooses the project file of the pytest fixtures
+private_parts            reports that a feature does not work with a new version of pytest
 versions                 `pytest --kafka-versions`
 shake/                   `pytest --kafka-shake`: the part of shaking that is specific to pytest
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import closing
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
-from itertools import pairwise
+from itertools import pairwise, takewhile
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -36,6 +36,7 @@ _ADDRESS: pytest.StashKey[OwnAddress] = _new_key()
 _EARLIER: pytest.StashKey[set[object]] = _new_key()  # the brokers that were running before the current test
 _SHAKER: pytest.StashKey[Shaker] = _new_key()
 _NOTICES: pytest.StashKey[list[str]] = _new_key()  # the project files, their warnings and the kits' notices
+_IS_OVERRIDABLE: pytest.StashKey[bool] = _new_key()  # whether the fixtures of earlier plugins override ours
 SHAKE_HELP = "run each passing test that uses a broker again, once for each mishap that Kafka may cause"
 SHAKE_OPTIONS: dict[str, dict[str, Any]] = {
     "--kafka-shake-strict": {"action": "store_true", "help": "turn the warnings of --kafka-shake into failures"},
@@ -168,12 +169,37 @@ def pytest_configure(config: pytest.Config) -> None:
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection(session: pytest.Session) -> None:
     """Lets another plugin's fixture override ours of the same name, even if that plugin was loaded first."""
-    # pytest has no public way to do this. In its lists by name the last one wins, in the newer ones by node the first.
-    manager = getattr(session, "_fixturemanager", None)
-    by_name, by_node = getattr(manager, "_arg2fixturedefs", {}), getattr(manager, "_arg2node2fixturedefs", {})
-    for name in ("kafka", "kafka_session", "kafka_cluster"):
-        by_name.get(name, []).sort(key=_is_ours, reverse=True)
-        by_node.get(name, {}).get(session, []).sort(key=_is_ours)
+    is_overridable = _give_our_fixtures_lowest_priority(session)
+    if _IS_SUPPORTED:
+        session.config.stash[_IS_OVERRIDABLE] = is_overridable
+
+
+def _give_our_fixtures_lowest_priority(session: pytest.Session) -> bool:
+    """Sorts pytest's private lists, because there is no public way. Returns False if their form is unknown."""
+    try:
+        tables = vars(vars(session)["_fixturemanager"])
+        for name in ("kafka", "kafka_session", "kafka_cluster"):
+            if "_arg2node2fixturedefs" in tables:
+                tables["_arg2node2fixturedefs"][name][session].sort(key=_is_ours)  # the first one wins
+            else:
+                tables["_arg2fixturedefs"][name].sort(key=_is_ours, reverse=True)  # the last one wins
+    except (AttributeError, LookupError, TypeError):
+        return False
+    return True
+
+
+def _check_that_no_fixture_is_hidden(request: pytest.FixtureRequest) -> None:
+    """Fails the test if it gets our fixture only because the fixture of an earlier plugin could not override it."""
+    if not _IS_SUPPORTED or request.config.stash.get(_IS_OVERRIDABLE, True):
+        return
+    from pykbroker.testing.private_parts import missing_part
+
+    plugins = request.config.pluginmanager.list_name_plugin()
+    for name, plugin in takewhile(lambda entry: entry[1] is not sys.modules[__name__], plugins):
+        if callable(getattr(plugin, str(request.fixturename), None)):
+            feature = f"Preferring the fixture `{request.fixturename}` of the plugin {name} to pykbroker's"
+            advice = "You can also import that plugin's fixture into your conftest.py."
+            pytest.fail(f"{missing_part(feature, 'the lists of FixtureManager')} {advice}", pytrace=False)
 
 
 def _is_ours(definition: pytest.FixtureDef[Any]) -> bool:
@@ -230,7 +256,7 @@ def _values_of(item: pytest.Item) -> dict[str, object]:
     """Returns the test's fixtures, and then the attributes of its instance, class and module, by name."""
     values: dict[str, object] = dict(getattr(item, "funcargs", None) or {})
     cls = getattr(item, "cls", None)
-    for owner in (getattr(item, "_instance", None), *(cls.__mro__ if cls else ()), getattr(item, "module", None)):
+    for owner in (getattr(item, "instance", None), *(cls.__mro__ if cls else ()), getattr(item, "module", None)):
         values |= {name: value for name, value in getattr(owner, "__dict__", {}).items() if name not in values}
     return values
 
@@ -275,18 +301,21 @@ def kafka_fixture(scope: Scope = "module", *, autouse: bool = False, **options: 
 @pytest.fixture
 def kafka(request: pytest.FixtureRequest) -> Generator[KafkaBroker]:
     """Provides a new pykbroker.testing.KafkaBroker, which is closed after the test."""
+    _check_that_no_fixture_is_hidden(request)
     yield from _broker(request, {})
 
 
 @pytest.fixture(scope="session")
 def kafka_session(request: pytest.FixtureRequest) -> Generator[KafkaBroker]:
     """Provides one pykbroker.testing.KafkaBroker that all tests of the session share."""
+    _check_that_no_fixture_is_hidden(request)
     yield from _broker(request, {})
 
 
 @pytest.fixture
 def kafka_cluster(request: pytest.FixtureRequest) -> Generator[KafkaBroker]:
     """Provides a new pykbroker.testing.KafkaBroker with three brokers, which is closed after the test."""
+    _check_that_no_fixture_is_hidden(request)
     yield from _broker(request, {"brokers": 3})
 
 

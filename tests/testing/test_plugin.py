@@ -5,6 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.testing.shake.internals import explain
+
 pytestmark = pytest.mark.slow
 
 pytest_plugins = ["pytester"]
@@ -22,7 +24,7 @@ def run(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch):
     (about / "METADATA").write_text("Metadata-Version: 2.1\nName: pykbroker\nVersion: 0.1.0\n")
     (about / "entry_points.txt").write_text(f"[pytest11]\n{name} = {module}\n")
     (about / "RECORD").write_text("pykbroker/__init__.py,,\n")
-    monkeypatch.setenv("PYTHONPATH", f"{installed}:{ROOT}")
+    monkeypatch.setenv("PYTHONPATH", f"{installed}:{ROOT}", prepend=":")
 
     def run_module(text: str, *arguments: str) -> pytest.RunResult:
         pytester.makepyfile(text)
@@ -174,3 +176,80 @@ def test_the_kafka_fixture_of_an_earlier_plugin_wins_and_trio_may_be_broken(run,
     pytester.makepyfile(trio="raise ImportError", own="import pytest\n@pytest.fixture\ndef kafka(): return 1")
     options = ("-p", "own", "--disable-plugin-autoload", "-p", "pykbroker")
     run("def test_one(kafka): assert kafka == 1", *options).assert_outcomes(passed=1)
+
+
+def test_unknown_fixture_lists_fail_only_the_tests_that_would_get_the_wrong_fixture(run, pytester) -> None:
+    pytester.makepyfile(
+        earlier="""
+        import pytest
+
+        @pytest.fixture
+        def kafka_cluster(): pass
+
+        class Unsortable(list):
+            sort = None
+
+        @pytest.hookimpl(trylast=True)
+        def pytest_sessionstart(session):
+            lists = session._fixturemanager._arg2node2fixturedefs["kafka"]
+            lists[session] = Unsortable(lists[session])
+        """
+    )
+    result = run("def test_ours(kafka): pass\ndef test_theirs(kafka_cluster): pass", "-p", "earlier")
+    result.assert_outcomes(passed=1, errors=1)
+    result.stdout.fnmatch_lines(["*`kafka_cluster` of the plugin earlier*a private part that pytest *conftest.py."])
+
+
+@pytest.mark.parametrize(
+    ("change", "options", "part"),
+    [
+        ("del session.items[0]._fixtureinfo", (), "Function._fixtureinfo"),
+        ("plugins['WorkerInteractor'].__name__ = 'Renamed'", ("-n", "1"), "WorkerInteractor.item_index"),
+    ],
+    ids=["pytest", "xdist"],
+)
+def test_a_missing_private_part_fails_only_the_test_with_a_mishap(run, pytester, change, options, part) -> None:
+    pytester.makeconftest(
+        f"""
+        def pytest_collection_finish(session):
+            plugins = {{type(each).__name__: type(each) for each in session.config.pluginmanager.get_plugins()}}
+            session.items[0].setup = lambda: None  # today's pytest needs the part for this
+            {change}
+        """
+    )
+    result = run(
+        """
+        import pytest
+
+        @pytest.mark.kafka(mishap="write-failed topic=orders")
+        def test_replay(): pass
+
+        def test_other(): pass
+        """,
+        *options,
+    )
+    result.assert_outcomes(passed=1, failed=1)
+    result.stdout.fnmatch_lines([f"mishap= needs {part}, a private part *Upgrade pykbroker*"])
+
+
+def test_kafka_versions_names_the_private_part_that_it_misses(run) -> None:
+    result = run(
+        """
+        def pytest_generate_tests(metafunc): del metafunc._arg2fixturedefs
+        def test_one(): pass
+        """,
+        *("--kafka-versions", "3.9", "-p", "no:asyncio"),
+    )
+    result.assert_outcomes(errors=1)
+    result.stdout.fnmatch_lines(["*--kafka-versions needs Metafunc._arg2fixturedefs, a private part *"])
+
+
+def test_a_finding_is_plain_text_without_pytests_traceback_classes(request, monkeypatch) -> None:
+    call = pytest.CallInfo.from_call(lambda: 1 / 0, "call")
+    report = pytest.TestReport.from_item_and_call(request.node, call)
+    with monkeypatch.context() as patch:
+        patch.delattr("_pytest._code.code.ReprEntryNative")
+        explain(report, ["the cause"], "broke: ")
+    assert report.longrepr.startswith("broke: ")
+    assert "ZeroDivisionError" in report.longrepr
+    assert report.longrepr.endswith("\nthe cause")

@@ -1,10 +1,33 @@
 """All that pytest has no public API for: copying a test, logging it late, and extending its traceback."""
 
+import os
 from collections.abc import Iterable
 from typing import Any, cast
 
 import pytest
-from _pytest._code.code import ExceptionChainRepr, ExceptionRepr, ReprEntryNative
+
+from pykbroker.testing.private_parts import missing_part
+
+
+def why_unsupported(item: pytest.Function, feature: str) -> str | None:
+    """Returns a message if a private part is missing that this module needs for the test."""
+    parts = {
+        "Function._fixtureinfo": hasattr(getattr(item, "_fixtureinfo", None), "argnames"),
+        "Function._request": hasattr(item, "_request"),
+    }
+    for part, exists in parts.items():
+        if not exists:
+            return missing_part(feature, part)
+    # Other plugins set `workerinput` too, and a child process inherits the variable.
+    is_worker = hasattr(item.config, "workerinput") and "PYTEST_XDIST_WORKER" in os.environ
+    if is_worker and not hasattr(_worker(item.config), "item_index"):
+        return missing_part(feature, "WorkerInteractor.item_index", "pytest-xdist")
+    return None
+
+
+def _worker(config: pytest.Config) -> Any:
+    plugins = config.pluginmanager.get_plugins()
+    return next((plugin for plugin in plugins if type(plugin).__name__ == "WorkerInteractor"), None)
 
 
 class Template:
@@ -68,10 +91,7 @@ def run_as_usual(item: pytest.Item, next_item: pytest.Item) -> None:
 
 def log(item: pytest.Item, reports: Iterable[pytest.TestReport]) -> None:
     """Logs the reports of a test, also during a later test, which a worker of pytest-xdist does not expect."""
-    worker: Any = None
-    if hasattr(item.config, "workerinput"):
-        plugins = item.config.pluginmanager.get_plugins()
-        worker = next((plugin for plugin in plugins if type(plugin).__name__ == "WorkerInteractor"), None)
+    worker = _worker(item.config)
     current = worker and worker.item_index
     if worker and item.session.items[current] is not item:
         worker.item_index = item.session.items.index(item)
@@ -85,10 +105,13 @@ def log(item: pytest.Item, reports: Iterable[pytest.TestReport]) -> None:
 
 def explain(failure: pytest.TestReport, lines: list[str], prefix: str = "") -> None:
     """Puts `lines` above the traceback, and `prefix` before the message in pytest's short summary."""
-    text = failure.longrepr
-    if not isinstance(text, ExceptionRepr) or text.reprcrash is None:
+    text: Any = failure.longrepr
+    try:
+        from _pytest._code.code import ReprEntryNative
+
+        message = prefix + text.reprcrash.message
+        first = text.chain[0][0] if hasattr(text, "chain") else text.reprtraceback
+        first.reprentries = [ReprEntryNative([f"{line}\n" for line in lines]), *first.reprentries]
+        text.reprcrash.message = message
+    except (ImportError, AttributeError):  # there is no traceback, or its form is unknown; plain text always works
         failure.longrepr = "\n".join([f"{prefix}{text}", *lines])
-        return
-    text.reprcrash.message = prefix + text.reprcrash.message
-    first = text.chain[0][0] if isinstance(text, ExceptionChainRepr) else text.reprtraceback
-    first.reprentries = [ReprEntryNative([f"{line}\n" for line in lines]), *first.reprentries]

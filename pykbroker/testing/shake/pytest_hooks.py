@@ -34,7 +34,7 @@ from pykbroker.testing.shake.termination import Termination
 if TYPE_CHECKING:
     from pytest import TerminalReporter  # noqa: PT013  # only pytest 8.4 and later export it
 
-_INVALID = pytest.StashKey[str]()
+_PROBLEM = pytest.StashKey[str]()  # why the test cannot run
 _REPEATED = pytest.StashKey[ShakenTest]()  # a test that has failed, and that another plugin runs again
 
 
@@ -167,9 +167,15 @@ class Shaker:
         try:
             marked = read_markers(item, self._stage.selection.service)
         except ValueError as error:
-            item.stash[_INVALID], item.stash[NOT_SHAKEN] = str(error), "its marker is invalid"
-            return Marked(shake=False)
-        return marked if self._is_shaking or marked.mishap is not None else None
+            item.stash[_PROBLEM], item.stash[NOT_SHAKEN] = f"@pytest.mark.kafka: {error}", "its marker is invalid"
+            marked = Marked(shake=False)
+        else:
+            if not self._is_shaking and marked.mishap is None:
+                return None
+        if problem := internals.why_unsupported(item, "--kafka-shake" if self._is_shaking else "mishap="):
+            item.stash[_PROBLEM] = problem
+            return None
+        return marked
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_setup(self) -> Generator[None, Any, None]:
@@ -179,8 +185,8 @@ class Shaker:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_call(self, item: pytest.Item) -> None:
-        if problem := item.stash.get(_INVALID, None):
-            pytest.fail(f"@pytest.mark.kafka: {problem}", pytrace=False)
+        if problem := item.stash.get(_PROBLEM, None):
+            pytest.fail(problem, pytrace=False)
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:

@@ -5,6 +5,7 @@ import subprocess
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parent
+_OPTIONS = ("--no-audit", "--no-fund", "--ignore-scripts", "--loglevel=error")
 
 
 def install(folder: Path, program: Path, packages: Path = SOURCE) -> Path:
@@ -19,5 +20,10 @@ def install(folder: Path, program: Path, packages: Path = SOURCE) -> Path:
 def install_packages(folder: Path, packages: Path) -> None:
     for name in ("package.json", "package-lock.json"):
         shutil.copy(packages / name, folder)
-    options = ("--prefer-offline", "--no-audit", "--no-fund", "--ignore-scripts", "--loglevel=error")
-    subprocess.run(["npm", "ci", *options], cwd=folder, check=True)
+    subprocess.run(["npm", "ci", "--prefer-offline", *_OPTIONS], cwd=folder, check=True)
+
+
+def upgrade(folder: Path, *names: str) -> None:
+    """Replaces the pinned versions with the newest ones that support this version of Node."""
+    for command in ("uninstall", "install"):
+        subprocess.run(["npm", command, *_OPTIONS, *names], cwd=folder, check=True)

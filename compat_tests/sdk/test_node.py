@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from compat_tests.node.programs import install
+from compat_tests.node.programs import install, upgrade
 from compat_tests.sdk.project import INSTALL_COMMAND, Project
 from pykbroker import __version__
 
@@ -25,10 +25,12 @@ START = 'require("pykbroker").startKafka()'
 
 
 @pytest.fixture(scope="module")
-def tools(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def tools(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Path:
     """A folder in which the test runners, the linter, the type checker and KafkaJS are installed."""
     folder = tmp_path_factory.mktemp("node")
     install(folder, SOURCE / "eslint.config.js", SOURCE)
+    if pytestconfig.getoption("--live-index"):
+        upgrade(folder, "jest", "vitest", "vite")
     return folder
 
 
@@ -193,6 +195,44 @@ def test_only_concurrent_tests_get_an_error(
     assert re.search(r"2 failed\W+2 passed|pass 2\n. fail 2", output)
     passed = [result["test"] for result in server.results if result["outcome"] == "passed"]
     assert passed == ["both.test.js > before", "both.test.js > after"]
+
+
+def hide_private_parts(package: Path) -> None:
+    """Makes the package look for other names, which has the same effect as a runner that has renamed them."""
+    for file in (package / "lib" / "runners").iterdir():
+        file.write_text(re.sub("JEST_STATE_SYMBOL|__vitest_index__", "renamed", file.read_text()))
+
+
+@pytest.mark.parametrize(
+    ("command", "file", "imports", "runner"),
+    [
+        (VITEST, "a.test.mjs", 'import { test } from "vitest"; import kits from "pykbroker";', "Vitest"),
+        (JEST, "a.test.js", 'const kits = require("pykbroker");', "Jest"),
+    ],
+    ids=["vitest", "jest"],
+)
+def test_only_use_kafka_fails_without_the_runners_private_parts(
+    linked: Project, package: Path, server: FakeServer, command: tuple[str, ...], file: str, imports: str, runner: str
+) -> None:
+    hide_private_parts(package)
+    use = "try { kits.useKafka(); } catch (error) { console.log(error.message); }"
+    linked.write(file, f'{imports} {use} test("own", async () => (await kits.startKafka()).close());')
+    output = linked.run(*command, expect=0, cwd=None, **server.variables)
+    assert re.search(rf"useKafka\(\) cannot .* this version of {runner}.*call startKafka", output)
+    assert list(server.names.values()) == [file]
+
+
+def test_vitest_with_globals_needs_no_private_part(linked: Project, package: Path, server: FakeServer) -> None:
+    hide_private_parts(package)
+    linked.write("a.test.js", 'require("pykbroker").useKafka(); test("t", () => {});')
+    linked.run(*VITEST, "--globals", "--pool=threads", expect=0, cwd=None, **server.variables)
+    assert [(result["test"], result["outcome"]) for result in server.results] == [("a.test.js > t", "passed")]
+
+
+def test_inherited_variables_of_vitest_and_jest_do_not_affect_node_test(linked: Project, server: FakeServer) -> None:
+    linked.write("a.js", 'require("pykbroker").useKafka(); require("node:test").test("t", () => {});')
+    linked.run("node", "a.js", expect=0, cwd=None, JEST_WORKER_ID="1", VITEST_WORKER_ID="1", **server.variables)
+    assert [result["outcome"] for result in server.results] == ["passed"]
 
 
 def test_kit_of_a_global_setup_is_named_after_its_file(linked: Project, server: FakeServer) -> None:

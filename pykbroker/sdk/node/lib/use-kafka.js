@@ -3,7 +3,7 @@
 
 const { stripVTControlCharacters } = require("node:util");
 const { createKit, publicKit } = require("./kit.js");
-const { findRunner } = require("./runners/index.js");
+const { checkRunner, findRunner } = require("./runners/index.js");
 
 // Under shaking, the broker lets the clients settle before it responds. This is the longest delay that a timer takes.
 const HOOK_TIMEOUT_MS = 2 ** 31 - 1;
@@ -81,6 +81,7 @@ function describe(error) {
 }
 
 function useKafka(options) {
+  checkRunner();
   const current = new CurrentKit(options);
   findRunner().addHooks(current);
   return publicKit(() => current.get());

@@ -9,4 +9,9 @@ function findRunner() {
   return RUNNERS.find((runner) => runner.isRunning()) ?? builtin;
 }
 
-module.exports = { findRunner };
+/** Throws if Vitest or Jest runs without the private parts that useKafka() needs, instead of assuming node:test. */
+function checkRunner() {
+  for (const runner of RUNNERS) runner.check();
+}
+
+module.exports = { checkRunner, findRunner };

@@ -14,6 +14,28 @@ const findJest = () => require("@jest/globals"); // Jest provides this name to e
 
 const file = () => findJest().expect.getState().testPath;
 
+/** Uses only public signs. The variable is not enough, because a script that a test starts inherits it. */
+function isInsideJest() {
+  try {
+    return Boolean(process.env.JEST_WORKER_ID && findJest());
+  } catch {
+    return false; // outside Jest, the module is missing or throws
+  }
+}
+
+function check() {
+  const state = findState();
+  if (!state && !isInsideJest()) return;
+  const root = state?.rootDescribeBlock;
+  const lists = [state?.currentDescribeBlock?.hooks, root?.hooks, root?.children];
+  if (!lists.every(Array.isArray) || !("currentlyRunningTest" in state)) {
+    throw new Error(
+      "useKafka() cannot read the outcomes of tests in this version of Jest, or with this `testRunner`. " +
+        "Use the default runner jest-circus, upgrade pykbroker, or call startKafka() instead.",
+    );
+  }
+}
+
 const concurrentTests = (entry) => entry.children?.flatMap(concurrentTests) ?? (entry.concurrent ? [entry] : []);
 
 /** Concurrent tests run no hooks, and Jest 29 runs them beside the others, so only the async context shows them. */
@@ -63,4 +85,4 @@ function addHooks(current) {
   state.rootDescribeBlock.hooks.push(block.hooks.pop());
 }
 
-module.exports = { addHooks, file, isRunning };
+module.exports = { addHooks, check, file, isRunning };

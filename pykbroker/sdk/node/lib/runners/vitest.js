@@ -1,11 +1,25 @@
 "use strict";
 
 // Vitest stores its exports here. require() cannot load them, and import() fails if this package is a symbolic link.
-const findVitest = () => globalThis.__vitest_index__;
+const findVitest = () => globalThis.__vitest_index__ ?? findGlobals();
+
+// With `globals: true`, the same functions are public.
+const findGlobals = () => (globalThis.vitest && globalThis.beforeEach && globalThis.expect ? globalThis : undefined);
 
 const isRunning = () => findVitest() !== undefined;
 
 const file = () => findVitest().expect.getState().testPath;
+
+function check() {
+  // A script that a test starts inherits the variable, but it is not one of Vitest's installed files.
+  const isWorker = process.env.VITEST_WORKER_ID && /node_modules.+(vitest|tinypool)/.test(process.argv[1]);
+  if (isWorker && !isRunning()) {
+    throw new Error(
+      "useKafka() cannot find the hooks of this version of Vitest. " +
+        "Set `globals: true` in Vitest's configuration, upgrade pykbroker, or call startKafka() instead.",
+    );
+  }
+}
 
 function outcomeOf({ result, fails }) {
   if (result.pending || result.state === "skip") return "skipped";
@@ -38,4 +52,4 @@ function addHooks(current) {
   }, current.hookTimeoutMs);
 }
 
-module.exports = { addHooks, file, isRunning };
+module.exports = { addHooks, check, file, isRunning };

@@ -58,6 +58,14 @@ DEPENDENCY_TESTS = {
         "compat_tests/cli/test_records.py",
     ],
 }
+# `newest` also runs these, because the pytest plugin and the Node package use private parts of the test runners.
+PLUGIN_TESTS = [
+    "tests/testing/test_plugin.py",
+    "tests/testing/test_shake.py",
+    "tests/testing/test_shake_suites.py",
+    "tests/upgrade_check/test_pytest_option.py",
+]
+NODE_RUNNER_TESTS = "jest or vitest or real_outcome or global_setup"
 
 
 class Run:
@@ -262,18 +270,26 @@ def windows(_: argparse.Namespace) -> int:
     return run.finish()
 
 
-def newest(_: argparse.Namespace) -> int:
-    """Test with the newest versions of the dependencies, and check their wheels. The result can change daily."""
+def newest(arguments: argparse.Namespace) -> int:
+    """Test with the newest dependencies and test runners, and check the wheels. The result can change daily."""
     run = Run()
-    with environment.newest() as packages:
-        if packages is None:
-            sys.exit("`pip install .` failed: see pip's message above")
-        print(*sorted(path.stem for path in packages.glob("*.dist-info")), flush=True)
-        for folder, paths in DEPENDENCY_TESTS.items():
-            run.stage(folder, pytest_step(folder, "-k", "not memory", paths=paths, packages=packages))
-    wheels = pytest_step("compat_tests", "--live-index", paths=["compat_tests/install/test_wheels.py"])
-    run.stage("wheels on the package index", wheels)
+    if not arguments.runners:
+        run_with_newest(run, "dependencies", ["."], DEPENDENCY_TESTS, "-k", "not memory")
+        wheels = pytest_step("compat_tests", "--live-index", paths=["compat_tests/install/test_wheels.py"])
+        run.stage("wheels on the package index", wheels)
+    run_with_newest(run, "pytest and pytest-xdist", ["pytest", "pytest-xdist"], {"tests": PLUGIN_TESTS})
+    node = pytest_step("compat_tests", "--live-index", "-k", NODE_RUNNER_TESTS, paths=["compat_tests/sdk/test_node.py"])
+    run.stage("the newest Jest and Vitest", node)
     return run.finish()
+
+
+def run_with_newest(run: Run, name: str, requirements: list[str], tests: dict[str, list[str]], *options: str) -> None:
+    with environment.newest(*requirements) as packages:
+        if packages is None:
+            sys.exit(f"`pip install {' '.join(requirements)}` failed: see pip's message above")
+        print(*sorted(path.stem for path in packages.glob("*.dist-info")), flush=True)
+        for folder, paths in tests.items():
+            run.stage(f"{folder} with the newest {name}", pytest_step(folder, *options, paths=paths, packages=packages))
 
 
 def generate(_: argparse.Namespace) -> int:
@@ -324,6 +340,7 @@ def main(argv: list[str] | None = None) -> int:
     part.add_argument("--full", action="store_true", help="also run the slow tests and those that need other programs")
     part.add_argument("--slow", action="store_true", help="run only what --full adds")
     part.add_argument("--image-python", action="store_true", help="run the quick tests on the image's Python version")
+    parsers[newest].add_argument("--runners", action="store_true", help="test only pytest, xdist, Jest and Vitest")
     parsers[compat].add_argument("--bootstrap", metavar="HOST:PORT", help="test against this running broker")
     parsers[compat].add_argument("--oracle", action="store_true", help="start Apache Kafka and test against it")
     arguments, rest = parser.parse_known_args(argv)

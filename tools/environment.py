@@ -109,10 +109,10 @@ def lowest_versions() -> list[str]:
 
 
 @contextmanager
-def newest() -> Iterator[Path | None]:
-    """Yields a temporary folder with pykbroker and its newest dependencies, or None if pip fails."""
+def newest(*requirements: str) -> Iterator[Path | None]:
+    """Yields a temporary folder with the newest versions of packages and their dependencies, or None if pip fails."""
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
-        yield None if pip_install("--target", folder, ".") else Path(folder)
+        yield None if pip_install("--target", folder, *requirements) else Path(folder)
 
 
 def pin() -> int:

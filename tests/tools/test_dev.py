@@ -106,10 +106,12 @@ def test_an_external_broker_is_tested_without_parallel_workers(runs):
 
 def test_the_newest_versions_are_tested_on_request(runs, monkeypatch, tmp_path):
     used = []
-    monkeypatch.setattr(dev.environment, "newest", lambda: nullcontext(tmp_path))
+    monkeypatch.setattr(dev.environment, "newest", lambda *_: nullcontext(tmp_path))
     monkeypatch.setattr(dev, "pytest", lambda paths, _, variables: used.append(variables) or Summary(failed=paths[:1]))
     assert dev.main(["newest"]) == 1
-    assert [str(tmp_path) in variables["PYTHONPATH"] for variables in used] == [True, True, False]
+    assert [str(tmp_path) in variables["PYTHONPATH"] for variables in used] == [True, True, False, True, False]
+    assert dev.main(["newest", "--runners"]) == 1
+    assert used[5:] == used[3:5]
 
 
 def test_the_quick_tests_run_again_on_the_images_python(runs, monkeypatch):

@@ -1,5 +1,7 @@
 """`pytest --kafka-versions`, in a separate pytest run."""
 
+import os
+
 import pytest
 
 from tests.support.brokers import ROOT
@@ -55,7 +57,7 @@ def test_without_kafka():
 
 @pytest.fixture
 def run(pytester, monkeypatch):
-    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    monkeypatch.setenv("PYTHONPATH", str(ROOT), prepend=os.pathsep)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
 
     def run_module(text, *arguments):

@@ -67,9 +67,9 @@ def run(given: list[str]) -> int:
         print(f"pykbroker {__version__}")
         return 0
     if given and given[0] in ("--help", "-h"):
-        from pykbroker.cli.help import print_usage
+        from pykbroker.cli.output import run_quietly
 
-        return print_usage()
+        return run_quietly(_print_usage)
     if not given or given[0].startswith("-"):
         given.insert(0, "serve")
     if given[0] not in COMMANDS:
@@ -90,3 +90,8 @@ def _command(name: str) -> Callable[[list[str]], int]:
     module, _, function = COMMANDS[name].partition(":")
     command: Callable[[list[str]], int] = getattr(import_module(f"pykbroker.{module}"), function)
     return command
+
+
+def _print_usage() -> int:
+    print(USAGE)
+    return 0

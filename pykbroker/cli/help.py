@@ -77,16 +77,6 @@ class Page(NamedTuple):
 _CONTRIBUTING = Page("contributing", "# Contributing\n\nSee `tools/README.md` in a clone of the repository.")
 
 
-def print_usage() -> int:
-    """Prints the output of `pykbroker --help`, which leaves out the pages so that it fits a screen."""
-    return run_quietly(lambda: _print(commands.USAGE))
-
-
-def _print(text: str) -> int:
-    print(text)
-    return 0
-
-
 def main(arguments: Sequence[str]) -> int:
     return run_quietly(lambda: _run(arguments))
 

@@ -83,7 +83,8 @@ def main(arguments: Sequence[str]) -> int:
 
 def _run(arguments: Sequence[str]) -> int:
     if not arguments:
-        return _print(overview())
+        print(overview())
+        return 0
     if list(arguments) == ["--project-schema"]:
         with open(_PROJECT_SCHEMA, encoding="utf-8") as file:
             sys.stdout.write(file.read())

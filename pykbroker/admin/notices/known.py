@@ -17,7 +17,7 @@ from pykbroker.text.near_names import closest
 
 _KINDS = ("topic", "group", "transactional_id", "client_id")
 _KIND_OF_KEY_TYPE = {0: "group", 1: "transactional_id"}
-_MAX_NAMES = 20_000  # of each kind; beyond it, no name of that kind is called unknown
+_MAX_NAMES = 5000  # of each kind; beyond it, no name of that kind is called unknown
 _MAX_REQUEST_BYTES = 16 * 1024  # decoding a larger FindCoordinator would delay the other clients
 
 

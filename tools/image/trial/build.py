@@ -71,6 +71,7 @@ def _build(source: Path) -> None:
         # Without a tag, the layers of the build stage would be pruned, and downloaded again next time.
         for stage in (["--target=build", f"--tag={_NAME}-build"], [f"--tag={_NAME}"]):
             subprocess.run([*_BUILDAH, "build", *options, *stage, f"--file={DOCKERFILE}", source], check=True)
+    _output(*_BUILDAH, "rm", "--all")  # an interrupted build leaves containers in our store, which block the pruning
     _output(*_BUILDAH, "rmi", "--prune")
 
 

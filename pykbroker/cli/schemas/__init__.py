@@ -1,4 +1,4 @@
-"""What the commands do with schemas. Only `location` depends on the registry being pykbroker's.
+"""The schema handling of the commands. All modules except `location` work with any schema registry.
 
 location      finds the registry and its credentials
 rest          a blocking client of Confluent's REST API

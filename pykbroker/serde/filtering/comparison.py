@@ -1,7 +1,7 @@
 """Compares the values of a field with a literal, each in its own type.
 
 A literal that cannot be read in that type is unequal, and gives a notice. Null and Booleans may be in any case. Every
-digit of a number counts, but for a 32-bit float the literal is rounded first. A timestamp also equals Avro's stored
+digit of a number counts. For a 32-bit float, the literal is rounded first. A timestamp also equals Avro's stored
 number, and Debezium's times are recognized by `connect.name`. A duration may be `2m` or `PT1H`. Enums are ordered by
 Avro's symbols or by Protobuf's numbers, which are valid literals too. Bytes are hex, UTF-8 text, or what --decode
 prints.

@@ -65,15 +65,40 @@ def judge(
 
 
 def drive(steps: Generator[Step, R, Verdict[R]], run: Callable[[Step], R]) -> Verdict[R]:
-    """Calls `run` for each step of judge()."""
-    result = None
-    while True:
-        try:
-            step = next(steps) if result is None else steps.send(result)
-        except StopIteration as end:
-            verdict: Verdict[R] = end.value
-            return verdict
-        result = run(step)
+    """Calls `run` for each step of judge(). It may raise Abandoned."""
+    try:
+        step = next(steps)
+        while True:
+            try:
+                result = run(step)
+            except Abandoned as error:
+                step = steps.throw(error)
+            else:
+                step = steps.send(result)
+    except StopIteration as end:
+        verdict: Verdict[R] = end.value
+        return verdict
+
+
+def judge_replay(text: str, run: R, service: Service | None, *, is_strict: bool) -> Verdict[R]:
+    """Judges the only run of a replay. A failed test is a failure, whatever the declaration allows."""
+    if not ((state := run.state) and state.reached):
+        return Verdict(not_shaken=wording.why_not_reached(state))
+    verdict, row = Verdict[R](reached=1), decide(service, run.passed, state.facts or ())
+    _list_if_excused(verdict, row, text, run, state)
+    if not run.passed:
+        verdict.findings.append(ShakeFinding("failure", text, wording.explanation(wording.REPLAYED, state), run))
+    elif run.damage or row.ruling is Ruling.BROKE:
+        level: Level = "failure" if is_strict or row.ruling is Ruling.BROKE else "warning"
+        verdict.findings.append(ShakeFinding(level, text, wording.damaged(run.damage, state), run))
+    return verdict
+
+
+def _list_if_excused(verdict: Verdict[R], row: Row, text: str, run: R, state: MishapState) -> None:
+    if row.ruling is Ruling.DOUBT:
+        verdict.doubts.append(wording.doubted(text, run, state, row.reason))
+    elif row.ruling is Ruling.ALLOWED:
+        verdict.allowed.append(wording.allowed(text, run, state, row.reason))
 
 
 class _Trial(Generic[R]):
@@ -169,10 +194,7 @@ class _Trial(Generic[R]):
         damage = {
             (each.kind, each.advice): each for each in self._damage_of(result) if each.kind not in self._usual_damage
         }
-        if row.ruling is Ruling.DOUBT:
-            self._verdict.doubts.append(wording.doubted(text, result, state, row.reason))
-        elif row.ruling is Ruling.ALLOWED:
-            self._verdict.allowed.append(wording.allowed(text, result, state, row.reason))
+        _list_if_excused(self._verdict, row, text, result, state)
         is_accepted = row.ruling is Ruling.ALLOWED and not row.facts
         if not (is_accepted or self._planned_facts) and (result.passed or row.ruling is Ruling.ALLOWED):
             new = [each for key, each in damage.items() if key not in self._warnings]

@@ -1,7 +1,7 @@
 """pykbroker run --shake for tests that create their own kits. The command is a function in this process."""
 
 import json
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from itertools import count
 from urllib.request import Request, urlopen
 
@@ -10,6 +10,7 @@ from confluent_kafka import Producer
 
 from pykbroker.cli.main import main
 from pykbroker.cli.run import whole_command
+from pykbroker.cli.run.matching import Birth, Traits, confusable, masked
 from pykbroker.system import foreground
 
 pytestmark = pytest.mark.slow
@@ -71,19 +72,20 @@ def run(monkeypatch, capsys):
     return run
 
 
-def test_kits_are_matched_by_their_order_and_replayed(run):
+def test_kits_are_recognized_by_their_topics_in_any_order_and_replayed(run):
     def script(command: Command) -> None:
-        for topic in ("mails", "bills"):
+        for topic in ("mails", "bills")[:: -1 if command.number % 2 else 1]:
             command.test(topic, is_buggy=topic == "bills")
 
     code, errors = run(script, *ONE_MISHAP)
     assert code == 1
     assert errors.count("To replay it") == 1, errors
     assert '--mishap "write-unconfirmed topic=bills nth=1 broker=3"' in errors
-    assert errors.endswith("6 runs, 1 broke, 0 unstable, 0 mishaps not reached, 0 tests not shaken\n")
+    assert errors.endswith("7 runs, 1 broke, 0 unstable, 0 mishaps not reached, 0 tests not shaken\n")
 
-    code, errors = run(script, "--mishap", "write-unconfirmed topic=bills nth=1 broker=3")
+    code, errors = run(script, "--mishap", "write-unconfirmed topic=bills nth=1 broker=2")
     assert code == 1
+    assert "the kits started in another order" in errors
     assert "Failed under this mishap" in errors
 
 
@@ -94,7 +96,6 @@ def test_a_kit_in_another_place_is_not_blamed_for_a_mishap_that_was_left_out_for
 
     code, errors = run(script, *ONE_MISHAP, "--shake-strict", "--shake-except", "write-unconfirmed topic=bills")
     assert code == 0, errors
-    assert "broker=2: kits without a name ran at the same time or in another order" in errors
 
 
 def test_a_mishap_that_hits_the_kit_of_a_test_with_its_own_faults_is_not_blamed(run):
@@ -107,17 +108,25 @@ def test_a_mishap_that_hits_the_kit_of_a_test_with_its_own_faults_is_not_blamed(
     assert "0 broke, 1 unstable" in errors
 
 
-def test_overlapping_kits_are_shaken_only_in_part_and_just_one_gets_the_mishap(run):
+def test_a_test_that_notices_the_mishap_of_another_kit_is_not_blamed(run):
     def script(command: Command) -> None:
         with command.kit() as kit:
             command.test("bills")
             fault = command.call("POST", f"{kit['path']}/fail", api="Fetch", error="NOT_LEADER_OR_FOLLOWER")
             command.code = int(fault["id"] != 1)
 
-    code, errors = run(script, *ONE_MISHAP)
-    assert code == 0
-    assert "broker=3: kits without a name ran at the same time" in errors
-    assert "1 test shaken only in part" in errors
+    _, errors = run(script, *ONE_MISHAP)
+    assert "also when it was repeated without a mishap" in errors
+    assert "0 broke" in errors
+
+
+def test_only_kits_that_overlap_and_have_the_same_names_can_be_confused():
+    lives = [("", 5), ("a", 0), ("a", 2), ("b", 2), ("a", 0), ("a", 0)]
+    kits = [
+        Traits(Birth(place, "", place), masked(names), frozenset(), False, later)
+        for place, (names, later) in enumerate(lives)
+    ]
+    assert confusable(kits) == [2, 4]
 
 
 def test_a_run_is_stuck_only_if_it_is_old_and_all_its_used_kits_are(run, monkeypatch):
@@ -183,18 +192,13 @@ def test_progress_is_printed_without_a_terminal(run, monkeypatch):
     assert errors.startswith("kafka-shake: start 3, 2/2 write-unconfirmed topic=b nth=1 broker=3\n")
 
 
-@pytest.mark.parametrize("is_overlapping", [False, True])
-def test_a_correct_suite_passes_if_every_mishap_misses_because_of_the_order(run, is_overlapping):
+def test_a_correct_suite_is_shaken_although_its_parallel_kits_change_their_order(run):
     def script(command: Command) -> None:
-        with ExitStack() as kits:
-            for is_used in (True, False)[:: -1 if command.number else 1]:
-                kit = kits.enter_context(command.kit())
-                if is_used:
-                    command.call("POST", f"{kit['path']}/create_topic", name="bills")
-                    command.write(kit, "bills")
-                if not is_overlapping:
-                    kits.close()
+        with command.kit() as first, command.kit() as second:
+            kit = second if command.number else first
+            command.call("POST", f"{kit['path']}/create_topic", name="bills")
+            command.write(kit, "bills")
 
     code, errors = run(script, *ONE_MISHAP, "--shake-strict")
     assert code == 0, errors
-    assert "doubt: broker=2: kits without a name" in errors
+    assert "0 mishaps not reached, 0 tests not shaken" in errors

@@ -19,6 +19,6 @@ whole_command  judges the other brokers by the exit code
 shaken_run     one run under mishaps: its output, its time limit and its cause
 named_kits     sorts the kits of one run by their names
 kits           prepares and reads the kits with one name, or those without
-matching       recognizes the names of the clean run in later runs
+matching       recognizes the kits and tests of the clean run in later runs
 printing       the findings, the progress and the report
 """

@@ -20,8 +20,11 @@ class _Failure:
 
 
 class GoOutput:
+    """`rest` is the text without the failed tests' logs."""
+
     def __init__(self, text: str) -> None:
         self._failures: dict[str, list[_Failure]] = defaultdict(list)
+        rest: list[str] = []
         parents: list[_Failure] = []
         in_package: list[_Failure] = []
         for line in text.splitlines(keepends=True):
@@ -39,9 +42,12 @@ class GoOutput:
                 self._failures[failure.name].append(failure)
             elif result and parents:
                 parents.append(_Failure(result[3], result[1] + _INDENT))  # takes the lines that are not the parent's
-            elif end := _PACKAGE_END.match(line):
-                while in_package:
-                    in_package.pop().package = end[1]
+            else:
+                rest.append(line)
+                if end := _PACKAGE_END.match(line):
+                    while in_package:
+                        in_package.pop().package = end[1]
+        self.rest = "".join(rest)
 
     def log_of(self, test: str, reported: Container[str]) -> str:
         """Returns the log of PACKAGE.TEST, with those of its failed subtests that are not in `reported` themselves."""

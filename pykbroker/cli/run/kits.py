@@ -1,7 +1,8 @@
 """Prepares and reads the brokers of one run of a shaken command: its own, and the kits of POST /api/kits."""
 
 import threading
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -10,7 +11,7 @@ from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options
 from pykbroker.admin.local.project import kit_project
 from pykbroker.admin.shaken_waits import settling
-from pykbroker.cli.run.matching import mask_of
+from pykbroker.cli.run.matching import Birth, Traits, candidates, masked
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.project.service import Service
 from pykbroker.shake.observation.baseline import Baseline
@@ -21,14 +22,6 @@ from pykbroker.shake.plan import MishapPlan, plan_mishaps
 from pykbroker.shake.run import find_damage, prepare_shaken_run, settle_clients, take_baseline, why_stuck
 from pykbroker.shake.service import declare_service
 from pykbroker.testing.thread_link import ThreadLink
-
-
-class Traits(NamedTuple):
-    """Describes a kit when it ends. `place` is its index in creation order. `names` are its topics and groups."""
-
-    place: int
-    names: frozenset[str]
-    has_own_faults: bool
 
 
 class CleanKit(NamedTuple):
@@ -44,12 +37,13 @@ class ShakenKit(NamedTuple):
     traits: Traits
     state: MishapState | None
     damage: list[Damage]
+    service: Service | None = None
 
 
 @dataclass
 class _Kit:
     link: ThreadLink
-    place: int
+    birth: Birth
     service: Service | None
     has_mishap: bool = False
     is_read: bool = False
@@ -61,21 +55,23 @@ class Kits:
 
     def __init__(self) -> None:
         self._live: dict[ThreadLink, _Kit] = {}
+        self._ranks = Counter[str]()
         self._started = 0
         self._lock = threading.Lock()
         self._failure: BrokerFailure | None = None
-        self.overlapping: set[int] = set()  # the places of the kits that ran at the same time, not counting the first
 
     def started(self, link: ThreadLink, options: Options) -> None:
         project = kit_project(options.project, options.schemas).declared if options.project else None
         link.call(declare_service, service := project.service if project else None)
+        # The users and the port are left out, because they are often random.
+        chosen = repr((sorted(options.settings.items()), sorted(masked(options.topics)), options.brokers))
         with self._lock:
-            kit = _Kit(link, self._started, service)
-            if others := [other.place for other in self._live.values() if other.place]:
-                self.overlapping.update(others, [kit.place])
+            chosen = chosen if self._started else ""
+            kit = _Kit(link, Birth(self._started, chosen, self._ranks[chosen]), service)
             self._prepare(kit)
             self._live[link] = kit
             self._started += 1
+            self._ranks[chosen] += 1
 
     def settle(self, link: ThreadLink) -> None:
         """Lets the clients react to the mishap after a test, because they may be closed before the kit ends."""
@@ -110,11 +106,12 @@ class Kits:
             return list(self._live.values())
 
     async def _traits(self, cluster: LocalCluster, kit: _Kit) -> Traits:
-        recorder = cluster.part(Recorder)
+        recorder, later_kits = cluster.part(Recorder), self._started - kit.birth.place - 1
         history = recorder.history
         has_own_faults = len(cluster.part(Faults).all) > kit.has_mishap or recorder.has_changed_brokers
         has_own_faults = has_own_faults or recorder.has_advanced_clock
-        return Traits(kit.place, frozenset(map(mask_of, [*history.topics, *history.groups])), has_own_faults)
+        names = masked([*history.topics, *history.groups])
+        return Traits(kit.birth, names, masked(history.offsets_read), has_own_faults, later_kits)
 
     def _prepare(self, kit: _Kit) -> None:
         raise NotImplementedError
@@ -133,7 +130,7 @@ class CleanKits(Kits):
 
     @property
     def results(self) -> list[CleanKit]:
-        return sorted(self._results, key=lambda kit: kit.traits.place)
+        return sorted(self._results, key=lambda kit: kit.traits.birth.place)
 
     def _prepare(self, kit: _Kit) -> None:
         kit.link.call(watch_for_mishaps)
@@ -146,22 +143,32 @@ class CleanKits(Kits):
 
 
 class ShakenKits(Kits):
-    """Gives all kits the longer waits, and the one at `place` the mishap."""
+    """Gives all kits the longer waits, and each the mishap that `choose` returns for it, if any."""
 
-    def __init__(self, mishap: str | None, place: int, clean: Sequence[CleanKit] = ()) -> None:
+    def __init__(self, choose: Callable[[Birth], str | None], clean: Sequence[CleanKit] = ()) -> None:
         super().__init__()
-        self._mishap, self._place, self._clean = mishap, place, clean
-        self.service: Service | None = None  # as declared for the kit with the mishap
+        self._choose = choose
+        self._baselines = {kit.traits: kit.baseline for kit in clean}
         self.delay = 0.0  # the longest that a mishap causes, in seconds
         self.results: list[ShakenKit] = []
+
+    @classmethod
+    def at(cls, mishap: str | None, place: int, clean: Sequence[CleanKit] = ()) -> "ShakenKits":
+        """Gives the mishap to the kit at this place in the order of creation."""
+        return cls(lambda birth: mishap if birth.place == place else None, clean)
+
+    @property
+    def struck(self) -> list[ShakenKit]:
+        """The kits that have reached the mishap, or else all that had it, first those that use its names."""
+        had = [(kit, kit.state) for kit in self.results if kit.state]
+        had.sort(key=lambda each: each[1].is_name_unused)
+        return [kit for kit, state in had if state.reached] or [kit for kit, _ in had]
 
     @property
     def judged(self) -> ShakenKit | None:
         """The kit that had the mishap. If there is none, the damage of all kits as that of one."""
-        if not self.results:
-            return None
-        merged = self.results[0]._replace(damage=[damage for kit in self.results for damage in kit.damage])
-        return next((kit for kit in self.results if kit.state), merged)
+        damage = [damage for kit in self.results for damage in kit.damage]
+        return next(iter(self.struck or [kit._replace(damage=damage) for kit in self.results]), None)
 
     def why_stuck(self) -> list[str | None]:
         """Returns for each running kit that has had a client why it can make no more progress, or None."""
@@ -173,20 +180,18 @@ class ShakenKits(Kits):
         return reasons
 
     def _prepare(self, kit: _Kit) -> None:
-        mishap = self._mishap if kit.place == self._place else None
-        if mishap is not None:
-            kit.has_mishap, self.service = True, kit.service
-        baseline = self._clean[kit.place].baseline if kit.place < len(self._clean) else None
-        self.delay = max(self.delay, kit.link.call(prepare_shaken_run, mishap, baseline))
+        mishap = self._choose(kit.birth)
+        kit.has_mishap = mishap is not None
+        guess = next((each for traits, each in self._baselines.items() if traits.birth[1:] == kit.birth[1:]), None)
+        self.delay = max(self.delay, kit.link.call(prepare_shaken_run, mishap, guess))
 
     def _read(self, kit: _Kit, traits: Traits) -> None:
         call = kit.link.call
-        # If the order has changed, the records of another test would look like damage.
-        baselines = {each.traits.place: each.baseline for each in self._clean if each.traits.names == traits.names}
-        if baselines and kit.place not in baselines:
-            call(_set_baseline, baselines[min(baselines)])
+        if similar := candidates(traits, list(self._baselines)):  # only now do the names show which kit this is
+            call(_set_baseline, self._baselines[similar[0]])
         call(settle_clients)
-        self.results.append(ShakenKit(traits, call(mishap_state) if kit.has_mishap else None, call(find_damage)))
+        state = call(mishap_state) if kit.has_mishap else None
+        self.results.append(ShakenKit(traits, state, call(find_damage), kit.service))
 
 
 async def _has_client(cluster: LocalCluster) -> bool:

@@ -5,17 +5,17 @@ from collections.abc import Sequence
 
 from pykbroker.cli.run import printing
 from pykbroker.cli.run.kits import ShakenKits
-from pykbroker.cli.run.matching import mask_of
+from pykbroker.cli.run.matching import mask_of, names_in
 from pykbroker.cli.run.named_kits import RunKits
 from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.cli.run.reported import Expected
 from pykbroker.cli.run.shake import Choices
 from pykbroker.cli.run.shaken_run import Run
 from pykbroker.cli.run.suite import start_of
-from pykbroker.shake import report, wording
-from pykbroker.shake.table import Ruling, decide
+from pykbroker.shake import report
+from pykbroker.shake.judge import judge_replay
 from pykbroker.shake.target import split_broker, split_test
-from pykbroker.shake.verdict import Result, ShakeFinding, Verdict
+from pykbroker.shake.verdict import Result, Verdict
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.text.escaping import one_line
 from pykbroker.text.near_names import most_similar
@@ -54,21 +54,25 @@ class _Replay:
 
     def of_command(self) -> tuple[Outcome, Verdict[Result]]:
         mishap, place = split_broker(self._text)
-        kits = ShakenKits(mishap, place)
-        run = self._run(observer := RunKits(kits)).seen_by(kits.judged)
+        run = self._run(observer := RunKits(kits := ShakenKits.at(mishap, place)))
+        names = names_in(mishap)
+        users = [kit.traits.birth.place for kit in kits.results if names and names <= kit.traits.names]
+        if place and len(users) == 1 and users[0] not in (0, place) and not run.outcome.is_interrupted:
+            _say(f"the kits started in another order. Running again, with {mishap} for each of them")
+            run = self._run(observer := RunKits(kits := ShakenKits(lambda birth: mishap if birth.place else None)))
         if created := kits.results[1:]:
             self.hint = f" The command created {count(len(created), 'kit')}: broker=2 selects the first one."
         elif tests := list(observer.named):
             self.hint = f" The kits are named after tests: select one with test=NAME, such as {tests[0]!r}."
         elif place:
             self.hint = " The command created no kit with POST /api/kits."
-        return run.outcome, self._verdict(run, kits)
+        return run.outcome, self._verdict(run.seen_by(kits.judged), kits)
 
     def of_test(self, text: str, test: str) -> tuple[Outcome, Verdict[Result]]:
         mishap, place = split_broker(text)
 
         def observer_for(name: str) -> ShakenKits | None:
-            return ShakenKits(mishap, place) if name == test else None
+            return ShakenKits.at(mishap, place) if name == test else None
 
         def rename(name: str) -> str:
             return test if mask_of(name) == mask_of(test) else name
@@ -88,21 +92,7 @@ class _Replay:
         return Run(run_once(self._command, self._setup._replace(observer=kits)))
 
     def _verdict(self, run: Result, kits: ShakenKits) -> Verdict[Result]:
-        if not (run.state and run.state.reached):
-            return Verdict(not_shaken=wording.why_not_reached(run.state))
-        verdict = Verdict[Result](reached=1)
-        row = decide(kits.service, run.passed, run.state.facts or ())
-        if row.ruling is Ruling.DOUBT:
-            verdict.doubts.append(wording.doubted(self._text, run, run.state, row.reason))
-        elif row.ruling is Ruling.ALLOWED:
-            verdict.allowed.append(wording.allowed(self._text, run, run.state, row.reason))
-        if not run.passed:
-            lines = wording.explanation(wording.REPLAYED, run.state)
-            verdict.findings.append(ShakeFinding("failure", self._text, lines, run))
-        elif run.damage or row.ruling is Ruling.BROKE:
-            lines, is_failure = wording.damaged(run.damage, run.state), self._is_strict or row.ruling is Ruling.BROKE
-            verdict.findings.append(ShakeFinding("failure" if is_failure else "warning", self._text, lines, run))
-        return verdict
+        return judge_replay(self._text, run, kits.judged.service if kits.judged else None, is_strict=self._is_strict)
 
 
 def _other_kits(test: str, names: list[str]) -> str:

@@ -101,7 +101,7 @@ class _Shaking:
         if clean.exit_code and (is_used or not suite.has_failing_tests):
             verdict = Verdict[Run](not_shaken=wording.FAILS_ANYWAY)
         elif is_used:
-            verdict = WholeCommand(self._command, self._launch, clean, kits).judge(
+            verdict = WholeCommand(self._command, self._launch, clean, kits.results).judge(
                 self._program, self._choices.is_strict
             )
         elif suite.unexplained:

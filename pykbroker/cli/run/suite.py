@@ -78,7 +78,7 @@ class Suite:
 
     def _start(self, steps: Round, progress: str) -> Start:
         def observer_for(name: str) -> ShakenKits | None:
-            return ShakenKits(steps[name].mishap, steps[name].broker, self._kits[name]) if name in steps else None
+            return ShakenKits.at(steps[name].mishap, steps[name].broker, self._kits[name]) if name in steps else None
 
         kits = RunKits(None, observer_for, self._names.find)
         run = self._launch(kits, progress)

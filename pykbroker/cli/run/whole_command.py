@@ -1,50 +1,45 @@
 """Shakes a command as one test: its own broker and the kits without a name, judged by the exit code."""
 
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from pykbroker.cli.run.kits import CleanKits, ShakenKits
+from pykbroker.cli.run import matching
+from pykbroker.cli.run.kits import CleanKit, ShakenKits
+from pykbroker.cli.run.matching import Birth
 from pykbroker.cli.run.named_kits import RunKits
 from pykbroker.cli.run.once import Outcome
 from pykbroker.cli.run.shaken_run import Launch, Run
-from pykbroker.shake.judge import Abandoned, Judging, Step, drive, judge
+from pykbroker.shake.judge import Judging, Step, drive, judge
 from pykbroker.shake.plan import NO_CLIENT, MishapPlan
 from pykbroker.shake.verdict import Verdict
 from pykbroker.text.words import count
 
 MAX_SHAKEN_KITS = 8  # each mishap of each kit costs a run of the whole command
-_UNORDERED = (
-    "kits without a name ran at the same time or in another order, so some may have missed a mishap. Name each kit "
-    "after its test, or run one test at a time in a fixed order"
-)
-_OTHER_KIT = "The mishap was not reached, because the kit of another test got it."
+_ATTEMPTS = 3  # for a mishap that has hit the kit of another test
+_DECOY = "write-unconfirmed topic=pykbroker.unused"
 _INVISIBLE = "a broker that a Python test starts itself is not visible here: shake it with `pytest --kafka-shake`"
 _NOT_PYTHON = {"mvn", "mvnw", "gradle", "gradlew", "java", "go", "node", "npm", "npx", "pnpm", "yarn"}
 _NO_TEST = "check that the tests ran, and that they use a kit or KAFKA_BOOTSTRAP_SERVERS"
 
 
 class WholeCommand:
-    """A kit is identified by its place in the order of creation. The run's own broker has the place 0."""
-
-    def __init__(self, command: Sequence[str], launch: Launch, clean: Outcome, kits: CleanKits) -> None:
-        self._command, self._launch, self._clean, self._kits = command, launch, clean, kits.results
-        self._unordered = set(kits.overlapping)
+    def __init__(self, command: Sequence[str], launch: Launch, clean: Outcome, kits: list[CleanKit]) -> None:
+        self._command, self._launch, self._clean, self._kits = command, launch, clean, kits
+        self._known = [kit.traits for kit in kits]
+        self._repeats = 0
+        self._is_order_fixed = not any(kit.later_kits for kit in self._known[1:])
 
     def judge(self, program: str, is_strict: bool) -> Verdict[Run]:
         plans, left_out = _limited([kit.plan for kit in self._kits])
         clean = Run(self._clean, damage=[damage for kit in self._kits for damage in kit.damage])
-        verdict = Verdict[Run]()
-        steps = judge(plans, clean, program, Judging(is_strict), verdict)
-        try:
-            drive(steps, self._run)
-        except Abandoned as error:
-            with suppress(StopIteration):
-                steps.throw(error)
+        verdict = drive(judge(plans, clean, program, Judging(is_strict)), self._run)
+        verdict.runs += self._repeats
         verdict.left_out += left_out
-        if places := [place for place in sorted(self._unordered) if plans[place].mishaps]:
-            # If every mishap has missed, the order explains it, and a doubt does not fail the run.
-            (verdict.left_out if verdict.reached else verdict.doubts).append(f"{_brokers(places)}: {_UNORDERED}")
+        if places := [place for place in matching.confusable(self._known) if plans[place].mishaps]:
+            verdict.left_out.append(
+                f"{_brokers(places)}: kits with the same topics and groups ran at the same time, so some may have "
+                "missed a mishap. Give each test names of its own, or run one test at a time"
+            )
         programs = [Path(word).stem for word in self._command]
         if verdict.not_shaken == NO_CLIENT and programs[0] in _NOT_PYTHON:
             verdict.left_out.append(_NO_TEST)
@@ -53,22 +48,33 @@ class WholeCommand:
         return verdict
 
     def _run(self, step: Step) -> Run:
-        kits = ShakenKits(step.mishap, step.broker, self._kits)
-        run = self._launch(RunKits(kits), step.progress).seen_by(kits.judged)
-        if run.state and self._has_moved(step.broker, kits):
-            self._unordered.add(step.broker)
-            if run.damage or not run.passed:  # the mishap may have been left out for the test that got it
-                return run._replace(state=run.state._replace(reached=False, what=_OTHER_KIT), damage=())
-        return run
+        if (mishap := step.mishap) is None:
+            # The kits of other tests may get a mishap that they never reach. A test can notice even that.
+            run, kits = self._start(step, lambda birth: None if self._is_order_fixed or not birth.place else _DECOY)
+            return run._replace(damage=[damage for kit in kits.results for damage in kit.damage])
+        target = self._known[step.broker]
 
-    def _has_moved(self, place: int, kits: ShakenKits) -> bool:
-        """Returns whether the clean run's kit has appeared at another place, or one with its own faults at this one."""
-        known = {kit.traits for kit in self._kits}
-        changed = {kit.traits.place: kit.traits for kit in kits.results if kit.traits not in known}
-        if not place or place not in changed:
-            return False
-        names = self._kits[place].traits.names
-        return changed[place].has_own_faults or any(kit.names == names for kit in changed.values())
+        def choose(birth: Birth) -> str | None:
+            names = set() if self._is_order_fixed else matching.names_in(mishap)
+            return mishap if matching.may_be(birth, target, self._known, names) else None
+
+        for attempt in range(_ATTEMPTS):
+            self._repeats += bool(attempt)
+            run, kits = self._start(step, choose)
+            hit = kits.struck
+            if all(target in matching.candidates(kit.traits, self._known) for kit in hit):
+                return run.seen_by(hit[0] if hit else None)
+            state = hit[0].state
+            assert state is not None
+            if len(hit) > 1 and not state.reached:  # each kit had the mishap, so the right one had it too
+                return run.seen_by(hit[0])
+            self._is_order_fixed = False
+        what = "The mishap was not reached, because the kit of another test got it. Run one test at a time."
+        return run._replace(state=state and state._replace(reached=False, is_name_unused=False, what=what))
+
+    def _start(self, step: Step, choose: Callable[[Birth], str | None]) -> tuple[Run, ShakenKits]:
+        kits = ShakenKits(choose, self._kits)
+        return self._launch(RunKits(kits), step.progress), kits
 
 
 def _limited(plans: list[MishapPlan]) -> tuple[list[MishapPlan], list[str]]:

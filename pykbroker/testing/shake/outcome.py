@@ -6,7 +6,7 @@ from copy import copy
 import pytest
 
 from pykbroker.shake import wording
-from pykbroker.shake.table import Ruling, decide
+from pykbroker.shake.judge import judge_replay
 from pykbroker.shake.target import name_of
 from pykbroker.shake.verdict import ShakeFinding, Verdict
 from pykbroker.testing.shake.internals import explain
@@ -67,23 +67,19 @@ def _advice(finding: ShakeFinding[ItemRun], names: list[str]) -> list[str]:
 def show_replay(run: ItemRun, mishap: str, *, is_strict: bool) -> Verdict[ItemRun]:
     """Explains the outcome of a replay in its reports. The test fails if the mishap was not reached."""
     state, call = run.state, run.reports.get("call")
-    verdict = Verdict[ItemRun](not_shaken="it replays one mishap", reached=int(bool(state and state.reached)))
+    verdict = Verdict[ItemRun](reached=int(bool(state and state.reached)))
     if (failure := run.failure) and state:
         if state.reached:
             explain(failure, wording.explanation(wording.REPLAYED, state), f"under {name_of(mishap)}: ")
         else:
             explain(failure, [f"Failed, but not because of the mishap. {state.what}"])
-    elif call and call.passed and not verdict.reached:
-        call.outcome, call.longrepr = "failed", f"{mishap}: {wording.why_not_reached(state)}"
-    elif call and call.passed and state:
-        row = decide(run.brokers.service, True, state.facts or ())
-        if row.ruling is Ruling.DOUBT:
-            verdict.doubts.append(wording.doubted(mishap, run, state, row.reason))
-        if run.damage or row.ruling is Ruling.BROKE:
-            lines, is_failure = wording.damaged(run.damage, state), is_strict or row.ruling is Ruling.BROKE
-            verdict.findings.append(ShakeFinding("failure" if is_failure else "warning", mishap, lines, run, None))
-            if is_failure:
-                call.outcome, call.longrepr = "failed", "\n".join(lines)
+    elif call and call.passed:
+        verdict = judge_replay(mishap, run, run.brokers.service, is_strict=is_strict)
+        if verdict.not_shaken:
+            call.outcome, call.longrepr = "failed", f"{mishap}: {verdict.not_shaken}"
+        elif verdict.failures:
+            call.outcome, call.longrepr = "failed", "\n".join(verdict.failures[0].lines)
+    verdict.not_shaken = "it replays one mishap"
     for phase, report in run.reports.items():
         if report.failed and run.calls[phase].excinfo:
             run.item.ihook.pytest_exception_interact(node=run.item, call=run.calls[phase], report=report)

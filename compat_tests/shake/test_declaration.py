@@ -9,7 +9,7 @@ from compat_tests.shake.shaking import TIMEOUT, run
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(TIMEOUT)]
 MODULE = """
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import KafkaException, Producer
 
 DECLARED = pytest.param("declared", marks=pytest.mark.kafka(service={"writes": ["bills"]}))
 
@@ -23,12 +23,20 @@ def test_bill(kafka, _):
         producer.flush()
     del producer
     assert kafka.records("bills")
+
+def test_raises(kafka):
+    producer, errors = Producer(kafka.client_config()), []
+    producer.produce("bills", "1", on_delivery=lambda error, _: errors.append(error))
+    producer.flush()
+    if errors[0]:
+        raise RuntimeError("no bill") from KafkaException(errors[0])
 """
 
 
 def test_neither_a_docstring_nor_a_topic_name_lets_a_dropped_record_pass(tmp_path):
     (tmp_path / "test_bill.py").write_text(MODULE, encoding="utf-8")
     run(tmp_path, "pytest", "--kafka-shake", "--kafka-shake-only=write-failed", "--kafka-shake-report=r.json", expect=1)
-    inferred, declared = json.loads((tmp_path / "r.json").read_bytes())["tests"]
-    assert (inferred["verdict"], declared["verdict"]) == ("unstable", "broke")
-    assert "never written" in inferred["reasons"]["doubts"][0]
+    tests = json.loads((tmp_path / "r.json").read_bytes())["tests"]
+    assert [test["verdict"] for test in tests] == ["warned", "broke", "unstable"]
+    assert "never written" in tests[0]["findings"][0]["text"]
+    assert "never written" in tests[2]["reasons"]["doubts"][0]

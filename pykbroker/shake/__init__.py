@@ -6,6 +6,7 @@ operations  watch, inject, settle and report
 run         prepares the brokers for one run
 service     the user's declaration; without one, inference derives it from the history
 table       judges one run; doubt names what the facts cannot tell
+program_errors  finds the injected error in the program's exceptions and output
 judge       decides which runs are made, and collects their rulings
 verdict     the findings of one test
 wording     the lines that explain one finding

@@ -26,8 +26,8 @@ class Doubt(StrEnum):
         "a bug only if they can be sent separately. To test that, use the kit's produce() or flush each record"
     )
     NO_INPUT = (
-        "the producer has no input whose commit would show a loss, and the broker cannot see whether the program has "
-        "reported the error. If it must not give up, declare restarts = false in [service]"
+        "the producer has no input whose commit would show a loss, and the broker cannot see whether the program "
+        "makes up for it. If it must not give up, declare restarts = false in [service]"
     )
     RESTART = "the input is not committed, so a restart would make up for it. Declare restarts in [service]"
     STILL_RUNNING = (

@@ -121,7 +121,7 @@ def examine(mishap: Mishap, run: Evidence) -> tuple[list[checks.Damage], set[Fac
     has_waited = kit.part(ShakenRun).settled_at >= mishap.reached_at + checks.RETURN_SECONDS
     damage = checks.damage_under_mishap(run, mishap.evicted_groups, has_waited=has_waited)
     closed_at = max((recorder.closed_at.get(each.connection, inf) for each in run.input_deliveries), default=inf)
-    times = mishap.seconds, mishap.reached_at, min(recorder.ended_at or MACHINE.monotonic(), closed_at)
+    times = mishap.seconds, mishap.reached_at, recorder.ended_at or MACHINE.monotonic(), closed_at
     what = mishap.spec.name, mishap.reached_tick, mishap.evicted_groups, mishap.awaits_retry
     facts = facts_of(run, Strike(*what, *times, recorder.progress, kit.part(ShakenWaits).is_used), damage)
     doubts = mishap.doubt, Doubt.CUT_BATCH if mishap.is_batch_cut else None
@@ -137,7 +137,7 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
     damage, facts = examine(mishap, run)
     found = Findings([run.gap], []) if run.gap else findings(run, checks.groups_that_left(run, mishap.evicted_groups))
     others = [each.text for each in damage if not each.text.startswith(tuple(found.damage))]
-    _, ruling, reason = decide(run.history.declared, False, facts)
+    _, ruling, reason = row = decide(run.history.declared, False, facts)
     # These keep the released meaning of two fields, which is narrower than a doubt.
     is_safe = Fact.FINAL_ERROR in facts and not facts & {Fact.LOST, Fact.DROPPED, Fact.UNCHECKED}
     has_kept_input = mishap.spec.name == "write-unconfirmed" and Fact.UNFINISHED in facts
@@ -148,7 +148,7 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
         records=[*mishap.findings(), *found.damage, *others, *found.unfinished],
         is_only_late=reason == Doubt.OWN_TIMEOUT,
         is_batch_cut=mishap.is_batch_cut,
-        excuse=str(reason) if ruling in (Ruling.WARNING, Ruling.DOUBT) else None,
+        excuse=row.excuse,
         has_reacted_correctly=ruling is Ruling.ALLOWED or (is_handled and ruling is Ruling.DOUBT),
         dismissal=str(reason) if ruling is Ruling.DOUBT and not is_unproven else None,
         has_only_redelivered=Fact.REDELIVERED in facts and all(each.kind == checks.WRITTEN_TWICE for each in damage),

@@ -21,6 +21,8 @@ class Fact(StrEnum):
 
     LOST = auto()  # Output is missing, although its input is committed.
     DROPPED = auto()  # A refused record without input was never written.
+    SILENT = auto()  # The program has no group, and has not reported that either. See program_errors.py.
+    RETRIABLE = auto()  # A retry would have written it.
     PENDING = auto()  # A refused record was never written, and its input is not committed.
     DIVERTED = auto()  # Output is missing, and a dead-letter topic got more. If inferred, any other topic counts.
     DUPLICATED = auto()  # Output was written twice.
@@ -37,6 +39,7 @@ class Fact(StrEnum):
     FINAL_ERROR = auto()  # A write has failed in a way that a client library passes on to the program.
     UNFINISHED = auto()  # The service got an error, and has not finished its work since.
     CLOSED = auto()  # A group of the service has no consumer at the end, or the service has no group.
+    READING = auto()  # The service has no group, and its consumer kept running after the mishap.
     AWAY = auto()  # A consumer has left by itself, and was still away when the test ended.
     STOPPED = auto()  # It stayed away for longer than a client library needs to return.
     LATE = auto()  # The mishap's delay was not made up for when the test ended.
@@ -61,6 +64,10 @@ class Row(NamedTuple):
     facts: set[Fact]
     ruling: Ruling
     reason: str = ""
+
+    @property
+    def excuse(self) -> str | None:
+        return str(self.reason) if self.ruling in (Ruling.WARNING, Ruling.DOUBT) else None
 
 
 F = Fact
@@ -90,6 +97,10 @@ TABLE = (
     Row({F.FAILED, F.LATE}, DOUBT, Doubt.OWN_TIMEOUT),
     Row({F.FAILED, F.CHANGED_OFFSETS}, DOUBT, Doubt.CHANGED_OFFSETS),
     # The service has not finished its work.
+    Row({F.DROPPED, F.DECLARED, F.READING, F.FAILED}, BROKE),
+    Row({F.DROPPED, F.SILENT, F.RETRIABLE, F.FAILED}, BROKE),
+    Row({F.DROPPED, F.SILENT, F.INFERRED}, WARNING, Doubt.NO_INPUT),
+    Row({F.DROPPED, F.SILENT, F.MAY_STOP}, WARNING, Doubt.NO_INPUT),
     Row({F.DROPPED, F.MAY_STOP}, DOUBT, Doubt.NO_INPUT),
     Row({F.UNFINISHED, F.MAY_STOP, F.CLOSED, F.FAILED}, ALLOWED, BY_RESTARTS),
     Row({F.UNFINISHED, F.MAY_STOP, F.AWAY}, ALLOWED, BY_RESTARTS),

@@ -10,6 +10,8 @@ from pykbroker.shake.observation.clean_run import damage_in_clean_run
 from pykbroker.shake.observation.damage import damage_under_mishap
 from pykbroker.shake.observation.facts import Strike, facts_of, reportable
 from pykbroker.shake.observation.history import Attendance, Commit, Delivery, Start
+from pykbroker.shake.operations import MishapState
+from pykbroker.shake.program_errors import with_program_errors
 from pykbroker.shake.table import TABLE, Fact, Ruling, decide
 from tests.admin.test_shake_damage import CLEAN, ORDERS, evidence, kinds
 
@@ -18,9 +20,15 @@ LENIENT = STRICT._replace(duplicates="allowed", restarts=True, dead_letters=("pa
 FAILED_WRITE, EVICTION = Strike("write-failed", tick=2), Strike("evict-before-commit", 3, ["g"])
 
 
-def rulings(run, strike, *, has_waited=True):
+def with_output(strike, facts, service, output):
+    state = MishapState(strike.name, True, 0, "", "", "", [], False, facts=list(facts))
+    return with_program_errors(state, [], service, output)[0].facts
+
+
+def rulings(run, strike, *, has_waited=True, output=""):
     """Returns the rulings for a test that passes and for one that fails."""
     facts = facts_of(run, strike, damage_under_mishap(run, strike.evicted_groups, has_waited=has_waited))
+    facts = with_output(strike, facts, run.history.declared, output)
     return "/".join(decide(run.history.declared, has_passed, facts).ruling for has_passed in (True, False))
 
 
@@ -57,10 +65,39 @@ def test_the_name_of_a_topic_excuses_no_loss(topic, service, expected):
 
 
 @pytest.mark.parametrize(
-    ("service", "expected"), [(None, "doubt/doubt"), (STRICT, "warning/broke"), (LENIENT, "doubt/doubt")]
+    ("name", "output", "expected"),
+    [
+        ("write-failed", "", "warning/warning warning/broke warning/warning"),
+        ("write-failed", "KafkaError{code=UNKNOWN,val=-1}", "doubt/doubt warning/broke doubt/doubt"),
+        ("write-outage", "%3|1.0|REQERR| Not enough in-sync replicas", "warning/broke warning/broke warning/broke"),
+        ("write-outage", "Local: Message timed out", "doubt/doubt warning/broke doubt/doubt"),
+    ],
 )
-def test_a_producer_that_drops_a_record_never_passes(service, expected):
-    assert rulings(evidence("a! b", "a b", service=service), FAILED_WRITE) == expected
+def test_a_producer_that_drops_a_record_never_passes(name, output, expected):
+    runs = (evidence("a! b", "a b", service=service) for service in (None, STRICT, LENIENT))
+    assert [rulings(run, Strike(name, awaits_retry=True), output=output) for run in runs] == expected.split()
+
+
+@pytest.mark.parametrize(("ended_at", "closed_at", "expected"), [(5, 6, "broke"), (5, 1, "doubt"), (1, 6, "doubt")])
+def test_a_restart_excuses_a_dropped_reply_only_if_the_service_may_have_stopped(ended_at, closed_at, expected):
+    run = evidence("0-3 a! b c", "0-3 a b c", service=LENIENT._replace(groups=()))
+    run.history.attendance.clear()
+    strike = FAILED_WRITE._replace(ended_at=ended_at, closed_at=closed_at)
+    assert rulings(run, strike, output="UnknownError") == f"doubt/{expected}"
+
+
+@pytest.mark.parametrize(
+    ("failure", "expected"),
+    [
+        ("Traceback:\n  commit()\ncimpl.KafkaException: KafkaError{code=UNKNOWN_MEMBER_ID,val=25}\n", "broke"),
+        ('Exception in thread "main" CommitFailedException: no\n\tat Main.main', "broke"),
+        ("kafka.errors.CommitFailedError: logged by close()\nAssertionError: assert None == 3", "doubt"),
+        ("TimeoutError: group g has a lag of 2, and its last commit got UNKNOWN_MEMBER_ID", "doubt"),
+    ],
+)
+def test_a_crash_at_the_last_commit_is_not_taken_for_the_commit_of_close(failure, expected):
+    facts = with_output(EVICTION, [Fact.AT_CLOSE, Fact.LATE, Fact.UNFINISHED], STRICT, failure)
+    assert decide(STRICT, False, facts).ruling == expected
 
 
 @pytest.mark.parametrize(
@@ -74,7 +111,7 @@ def test_a_service_may_stop_only_if_it_restarts(strike, script, undeclared):
 
 def test_a_consumer_that_had_no_time_to_return_is_a_doubt():
     run = after_leaving("@0 0-3 a", STRICT)
-    assert rulings(run, EVICTION._replace(seconds=3, gave_up_at=10), has_waited=False) == "doubt/doubt"
+    assert rulings(run, EVICTION._replace(seconds=3, ended_at=10), has_waited=False) == "doubt/doubt"
     assert "did not return" not in damage_under_mishap(run, ["g"], has_waited=False)[0].text
 
 
@@ -86,7 +123,7 @@ def test_an_allowed_duplicate_hides_no_other_damage():
 
 
 @pytest.mark.parametrize(
-    ("name", "script", "gave_up_at", "expected"),
+    ("name", "script", "ended_at", "expected"),
     [
         ("delivery-pause", "@0 0-1 a c1", 1, "broke"),
         ("delivery-pause", "@0 0-1 a c1", 2, "doubt"),
@@ -95,8 +132,8 @@ def test_an_allowed_duplicate_hides_no_other_damage():
         ("slow-first-join", CLEAN, 2.5, "doubt"),
     ],
 )
-def test_a_timeout_that_may_belong_to_the_test_is_a_doubt(name, script, gave_up_at, expected):
-    strike = Strike(name, seconds=3, gave_up_at=gave_up_at)
+def test_a_timeout_that_may_belong_to_the_test_is_a_doubt(name, script, ended_at, expected):
+    strike = Strike(name, seconds=3, ended_at=ended_at)
     assert rulings(evidence(script, CLEAN, service=STRICT), strike) == f"passed/{expected}"
 
 

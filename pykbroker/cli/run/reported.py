@@ -11,6 +11,7 @@ from pykbroker.cli.run.rounds import Status
 from pykbroker.kit_server.fresh_kits import KitTestResult
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
+from pykbroker.shake.program_errors import with_program_errors
 
 
 class Reported(NamedTuple):
@@ -59,17 +60,19 @@ class Expected:
 
 
 class Output:
-    """The output of one run, without the brokers' reports. It is only shown, and decides nothing."""
+    """The output of one run, without the brokers' reports, which name errors that the program may have ignored."""
 
-    def __init__(self, text: str, reports: Iterable[str]) -> None:
+    def __init__(self, text: str, reports: Iterable[str], errors: Iterable[str] = ()) -> None:
         self._go = GoOutput(_without_lines(text, reports))
+        self._shared = _without_lines(self._go.rest, errors)  # A service logs its errors outside the failure.
 
     def reported(self, failed: Sequence[KitTestResult], kit: ShakenKit | None, report: str) -> Reported:
         names = {each.test for each in failed}
         failures = {each.test: self._text_of(each, names) for each in failed}
         if kit is None:
             return Reported(failures, report=report)
-        return Reported(failures, kit.state, kit.damage, report)
+        own = "\n".join(failures.values())
+        return Reported(failures, *with_program_errors(kit.state, kit.damage, kit.service, own, self._shared), report)
 
     def _text_of(self, failure: KitTestResult, reported: Container[str]) -> str:
         log = self._go.log_of(failure.test, reported)

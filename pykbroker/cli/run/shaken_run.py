@@ -13,6 +13,7 @@ from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.shake.judge import stuck_after, time_limit
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
+from pykbroker.shake.program_errors import with_program_errors
 from pykbroker.system.foreground import Unattended
 from pykbroker.text.words import duration
 
@@ -71,7 +72,10 @@ class Run(NamedTuple):
         return f"was ended after {duration(self.outcome.seconds)}, because {reason}"
 
     def seen_by(self, kit: ShakenKit | None) -> "Run":
-        return self._replace(state=kit.state, damage=kit.damage) if kit else self
+        if kit is None:
+            return self
+        state, damage = with_program_errors(kit.state, kit.damage, kit.service, self.output)
+        return self._replace(state=state, damage=damage)
 
 
 Launch = Callable[[RunKits[ShakenKits], str], Run]  # starts the command and shows progress, or raises Abandoned

@@ -88,7 +88,8 @@ class Suite:
 def start_of(run: Run, named: Mapping[str, Named[ShakenKits]], expected_of: Callable[[str], Expected]) -> Start:
     """Splits one run of the command into the runs of its tests."""
     reports = [report for each in named.values() for report in each.reports]
-    output, tests = Output(run.whole_output, reports), {}
+    errors = [result.error for each in named.values() for result in each.results if result.error]
+    output, tests = Output(run.whole_output, reports, errors), {}
     for name, each in named.items():
         expected, kit = expected_of(name), each.kits.judged if each.kits else None
         reported = output.reported(expected.new_failures(each.results), kit, next(iter(each.reports), ""))

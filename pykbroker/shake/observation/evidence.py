@@ -114,13 +114,18 @@ class Evidence:
     def input_deliveries(self) -> list[Delivery]:
         """The deliveries of input, except those to groups that only watch."""
         deliveries = (each for each in self.history.deliveries if each.partition.topic in self.inputs)
-        return [each for each in deliveries if not each.groups or each.groups.intersection(self.roles.groups)]
+        own = set(self.roles.groups)
+        # A consumer that uses assign() may have the id of a group that it never joins.
+        watchers = {*self.history.attendance, *self.partitions_by_group} - own
+        return [
+            each for each in deliveries if not each.groups or (each.groups & own if own else each.groups - watchers)
+        ]
 
     @cached_property
     def redelivered(self) -> int:
         """The number of deliveries of input to a group of the service, beyond the first of each record."""
         counts = Counter(
-            (each.partition, offset, each.groups.intersection(self.roles.groups))
+            (each.partition, offset, each.groups.intersection(self.roles.groups) or each.groups)
             for each in self.input_deliveries
             for offset in range(each.start, each.end)
             if self.gap or offset in self.readable[each.partition]

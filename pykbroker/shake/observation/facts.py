@@ -14,6 +14,7 @@ from pykbroker.shake.table import Fact, Ruling, decide
 # A client that gives up after waiting this long may have a timeout of the test. Sooner, it takes a pause for the end.
 TIMEOUT_SECONDS = 1.6
 _RESPONSE_SECONDS = 0.25  # A consumer that is removed at a commit learns of it within this time.
+_SHUTDOWN_SECONDS = 10.0  # A service that stops on an error has closed its consumer after this time.
 _FACTS_OF_DAMAGE = {
     checks.COMMITTED_UNWRITTEN: {Fact.LOST},
     checks.NEVER_WRITTEN: {Fact.LOST},
@@ -35,7 +36,8 @@ class Strike(NamedTuple):
     awaits_retry: bool = False
     seconds: float = 0.0  # the longest delay that it causes
     reached_at: float = 0.0
-    gave_up_at: float = inf  # when the test ended, or before that the last consumer of input closed
+    ended_at: float = inf  # when the test ended
+    closed_at: float = inf  # when the last consumer of input closed
     progress: Sequence[float] = ()  # when records were written or delivered
     has_longer_waits: bool = False  # whether the test uses the kit's waits, which allow for the delay
 
@@ -47,7 +49,11 @@ def facts_of(run: Evidence, strike: Strike, damage: Sequence[checks.Damage]) -> 
     is_harmed = is_reordered or Fact.STOPPED in facts or (Fact.DUPLICATED in facts and not history.declared)
     present = [history.attendance[group].is_present for group in groups if group in history.attendance]
     is_same = not damage and _has_clean_output(run)
+    has_group = bool(history.commits and run.outputs) or any(start.tick <= strike.tick for start in history.starts)
     holds = {
+        Fact.SILENT: Fact.DROPPED in facts and not has_group,
+        Fact.RETRIABLE: Fact.DROPPED in facts and strike.name != "write-failed",
+        Fact.READING: not groups and _has_kept_reading(run, strike),
         Fact.PENDING: bool(checks.given_up(run)) and not facts & {Fact.LOST, Fact.DROPPED},
         Fact.DIVERTED: checks.has_diverted(run),
         Fact.REDELIVERED: run.redelivered > 0,
@@ -80,6 +86,12 @@ def _not_resumed(run: Evidence, strike: Strike) -> set[str]:
     return set(strike.evicted_groups) - fetched - {move.group for move in run.history.moves if move.tick > strike.tick}
 
 
+def _has_kept_reading(run: Evidence, strike: Strike) -> bool:
+    has_had_time = strike.ended_at > strike.reached_at + checks.ABSENT_SECONDS
+    has_stayed = strike.closed_at > min(strike.ended_at, strike.reached_at + _SHUTDOWN_SECONDS)
+    return has_had_time and has_stayed and any(each.tick <= strike.tick for each in run.input_deliveries)
+
+
 def _has_final_error(run: Evidence, strike: Strike) -> bool:
     """Sarama does not retry KAFKA_STORAGE_ERROR, and any library gives up if an outage lasts long enough."""
     is_storage_error = any(write.error == "KAFKA_STORAGE_ERROR" for write in run.history.writes)
@@ -104,7 +116,7 @@ def _is_unfinished(run: Evidence, strike: Strike) -> bool:
 
 def _is_late(run: Evidence, strike: Strike) -> bool:
     """Returns whether a timeout of the test's own could explain a failure."""
-    began, ended, history = strike.reached_at, strike.gave_up_at, run.history
+    began, ended, history = strike.reached_at, min(strike.ended_at, strike.closed_at), run.history
     if strike.name == "slow-first-join":  # A service that fetches after the delay has outlasted it.
         return any(start.tick > strike.tick and start.group in run.service_groups for start in history.starts)
     last = max(strike.progress, default=began)

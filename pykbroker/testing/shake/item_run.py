@@ -5,8 +5,9 @@ import gc
 import inspect
 import re
 import sys
+import traceback
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial, wraps
 from math import inf
@@ -18,6 +19,7 @@ import trio
 from pykbroker.admin import shaken_waits
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
+from pykbroker.shake.program_errors import with_program_errors
 from pykbroker.system.alarm import Alarm
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.loop_thread import running_loop
@@ -49,6 +51,7 @@ class ItemRun:
         self.has_subtests = self.has_fixed_port = False
         self.old_listeners: list[dict[str, str]] = []  # the next brokers that start get these ports
         self.cause: str | None = None  # the type and the place of the first exception
+        self._exceptions: list[str] = []  # the messages of all, without the source that a traceback quotes
 
     @property
     def failure(self) -> pytest.TestReport | None:
@@ -64,11 +67,17 @@ class ItemRun:
 
     @property
     def state(self) -> MishapState | None:
-        return self.brokers.state
+        return self._observed()[0]
 
     @property
-    def damage(self) -> list[Damage]:
-        return [damage for seen in self.brokers.seen for damage in seen.damage]
+    def damage(self) -> Sequence[Damage]:
+        return self._observed()[1]
+
+    def _observed(self) -> tuple[MishapState | None, Sequence[Damage]]:
+        brokers, reports = self.brokers, self.reports.values()
+        captured = (text for each in reports for title, text in each.sections if title.startswith("Captured"))
+        damage, output = [each for seen in brokers.seen for each in seen.damage], [*self._exceptions, *captured]
+        return with_program_errors(brokers.state, damage, brokers.service, self.error or "", "\n\n".join(output))
 
     @property
     def error(self) -> str | None:
@@ -197,6 +206,7 @@ class ItemRun:
         call = pytest.CallInfo[None].from_call(limited, phase, reraise=(pytest.exit.Exception, KeyboardInterrupt))
         report: pytest.TestReport = item.ihook.pytest_runtest_makereport(item=item, call=call)
         crash, error = getattr(report.longrepr, "reprcrash", None), call.excinfo
+        self._exceptions += traceback.format_exception(error.value, limit=0) if error and not self.is_first else ()
         # Unrelated bugs end at the same timeout, so its place is no cause.
         if self.passed and crash and error and not (self._is_hanging or error.errisinstance(TimeoutError)):
             self.cause = f"{error.typename} at {crash.path}:{crash.lineno}"

@@ -2,7 +2,7 @@
 
 import re
 from functools import cache
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pykbroker.security.tls.der import elements, object_identifier
 
@@ -57,7 +57,7 @@ def _escaped(text: str) -> str:
 class Rule(NamedTuple):
     """A mapping rule, RULE:pattern/replacement/[LU]. A `pattern` of None is DEFAULT, which keeps the name unchanged."""
 
-    pattern: "regex.Pattern[str] | None" = None
+    pattern: "regex.Pattern[str] | re.Pattern[str] | None" = None
     replacement: str = ""
     letter_case: str = ""
 
@@ -68,13 +68,13 @@ class Rule(NamedTuple):
         """
         if self.pattern is None:
             return name
-        if self.pattern.fullmatch(name, concurrent=False, timeout=_TIMEOUT_SECONDS) is None:
+        has_timeout = not isinstance(self.pattern, re.Pattern)
+        limits: dict[str, Any] = {"concurrent": False, "timeout": _TIMEOUT_SECONDS} if has_timeout else {}
+        if self.pattern.fullmatch(name, **limits) is None:
             return None
         # Replace all matches, including an empty match at the end, as Kafka does with Java's replaceAll().
         result, copied, position = "", 0, 0
-        while position <= len(name) and (
-            match := self.pattern.search(name, position, concurrent=False, timeout=_TIMEOUT_SECONDS)
-        ):
+        while position <= len(name) and (match := self.pattern.search(name, position, **limits)):
             result += name[copied : match.start()] + _fill(self.replacement, match)
             copied, position = match.end(), match.end() + (not match[0])
         result += name[copied:]
@@ -93,14 +93,21 @@ def parse_rules(text: str) -> tuple[Rule, ...]:
         if match[1] is None:
             rules.append(Rule())
         else:
-            from pykbroker.text.regex.java import compile_java
-
             try:
-                rules.append(Rule(compile_java(match[1]), match[2], match[3]))
+                rules.append(Rule(_compile(match[1]), match[2], match[3]))
             except ValueError as error:
                 raise ValueError(f"cannot use the regular expression {match[1]}: {error}") from None
         rest = rest[match.end() :]
     return tuple(rules)
+
+
+def _compile(pattern: str) -> "regex.Pattern[str] | re.Pattern[str]":
+    from pykbroker.text.regex.java import TooLarge, compile_java, compile_large
+
+    try:
+        return compile_java(pattern)
+    except TooLarge:
+        return compile_large(pattern)
 
 
 def principal_of(name: str, rules: str) -> str:
@@ -116,7 +123,7 @@ def principal_of(name: str, rules: str) -> str:
     raise ValueError(f"no rule of ssl.principal.mapping.rules applies to {name}")
 
 
-def _fill(replacement: str, match: "regex.Match[str]") -> str:
+def _fill(replacement: str, match: "regex.Match[str] | re.Match[str]") -> str:
     """Expands Java's replacement text: `$1`, `${name}` and backslash escapes. Raises ValueError where Java throws."""
 
     def expand(placeholder: "re.Match[str]") -> str:

@@ -5,9 +5,12 @@ character classes can nest and intersect. Each character class is therefore tran
 character. The library has one kind of case folding for a whole pattern, so the translation lists the other cases.
 """
 
+import math
 import re
 import string
+import sys
 import unicodedata
+from array import array
 from functools import cache
 from typing import Final
 
@@ -15,6 +18,7 @@ import regex
 
 # Limits the characters of a translation with its repetitions written out, as the library does when it compiles them.
 _MAX_SIZE: Final = 200_000
+_OVERFLOW: Final = "it is nested too deeply, or a number in it is too large"
 _TERMINATORS: Final = r"\n\r\x85\u2028\u2029"
 _POSIX: Final = {
     "Lower": "a-z",
@@ -94,16 +98,31 @@ _UNICODE_SHORTHANDS: Final = {"d": "DIGIT", "w": "WORD", "s": "SPACE"}
 _CONTROLS: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f", "a": "\a", "e": "\x1b"}
 
 
+class TooLarge(ValueError):
+    """The library would need too much memory for a pattern."""
+
+
 def compile_java(pattern: str) -> "regex.Pattern[str]":
     """Compiles a Java regular expression into an equivalent Python pattern. Raises ValueError with the reason."""
     try:
-        text = _Translator(pattern).translate()
+        text = _Translator(pattern).translate(_MAX_SIZE)
         encoding = regex.UNICODE if r"\p{" in text or "(?iu:" in text else regex.ASCII
         return regex.compile(text, regex.VERSION0 | encoding, cache_pattern=False)
     except regex.error as error:
         raise ValueError(error.msg) from None  # type: ignore[attr-defined]  # the stubs lack it
     except (RecursionError, OverflowError):
-        raise ValueError("it is nested too deeply, or a number in it is too large") from None
+        raise ValueError(_OVERFLOW) from None
+
+
+def compile_large(pattern: str) -> re.Pattern[str]:
+    """Compiles a pattern that is TooLarge with `re`, which counts repetitions but has no timeout. Raises ValueError."""
+    try:
+        text = _Translator(pattern).translate(math.inf)
+        return re.compile(re.sub(r"\\p\{[^}]*\}", lambda match: _ranges(match[0]), text), re.ASCII)
+    except (re.error, regex.error) as error:
+        raise ValueError(error.msg) from None  # type: ignore[union-attr]  # the stubs lack it
+    except (RecursionError, OverflowError):
+        raise ValueError(_OVERFLOW) from None
 
 
 class _Translator:
@@ -113,7 +132,7 @@ class _Translator:
         self._flags: set[str] = set()
         self._outer_flags: list[set[str]] = []
 
-    def translate(self) -> str:
+    def translate(self, max_size: float) -> str:
         parts: list[str] = []
         size = last = 0  # of the whole translation, and of its last atom or group
         group_starts: list[int] = []
@@ -131,8 +150,8 @@ class _Translator:
                     last = 0
                 elif len(self._outer_flags) < len(group_starts):
                     last = size - group_starts.pop()
-            if size > _MAX_SIZE:
-                raise ValueError("it is too large with its repetitions written out: use smaller counts")
+            if size > max_size:
+                raise TooLarge("it is too large with its repetitions written out: use smaller counts")
             parts.append(part)
         return "".join(parts)
 
@@ -287,3 +306,11 @@ def _set(properties: str, further: str) -> str:
 @cache
 def _cased_letters() -> str:
     return "".join(regex.findall(r"\p{Changes_When_Casemapped}", "".join(map(chr, range(0x20000)))))
+
+
+@cache
+def _ranges(unicode_property: str) -> str:
+    """Returns the members of a property as ranges, because `re` has no properties."""
+    characters = array("I", range(sys.maxunicode + 1)).tobytes().decode("utf-32", "surrogatepass")
+    runs = regex.finditer(f"{unicode_property}+", characters)
+    return "".join(rf"\U{run.start():08x}-\U{run.end() - 1:08x}" for run in runs)

@@ -77,13 +77,13 @@ def test_rules_have_javas_syntax_and_meaning():
     ("pattern", "cause"),
     [
         (r"\p{Nothing}", "is unknown"),
-        ("(a{999}){999}", "smaller counts"),
-        ("(" * 20 + "a" + ")+" * 20, "too large"),
+        ("a{99999999999}", "too large"),
+        (r"a{999999}\p{IsNothing}", "unknown property"),
         ("(?R)", "nothing to repeat"),
         (r"\X", r"\\X is not supported"),
         ("[" * 5000, "too deeply"),
     ],
-    ids=["class", "counts", "repeats", "recursion", "escape", "nesting"],
+    ids=["class", "counts", "script", "recursion", "escape", "nesting"],
 )
 def test_unsupported_syntax_is_named(pattern, cause):
     with pytest.raises(ValueError, match=cause):
@@ -94,3 +94,16 @@ def test_a_rule_that_times_out_does_not_pass_the_subject_to_the_next(monkeypatch
     monkeypatch.setattr(distinguished_names, "_TIMEOUT_SECONDS", 0.01)
     with pytest.raises(ValueError, match=r"rule 1 of ssl\.principal\.mapping\.rules timed out on CN=a"):
         principal_of(f"CN={'a' * 100}!", r"RULE:CN=(a|aa)+\1/x/,DEFAULT")
+
+
+@pytest.mark.parametrize(
+    ("pattern", "good", "bad"),
+    [
+        ("(a{999}){999}", "a" * 999**2, "a" * 999),
+        (r"(?iu)a{2000000000}|ö\p{L}", "Öλ", "Ö1"),
+        ("(" * 20 + "a" + ")+" * 20, "aa", "b"),
+    ],
+    ids=["counts", "classes", "nesting"],
+)
+def test_a_rule_may_be_too_large_to_write_out(pattern, good, bad):
+    assert [principal_of(name, f"RULE:{pattern}/x/,DEFAULT") for name in (good, bad)] == ["User:x", f"User:{bad}"]

@@ -18,6 +18,11 @@ def button(page, name):
     return page.get_by_role("main").get_by_role("button", name=re.compile(f"^{name}")).first
 
 
+def test_a_filter_that_matches_no_client_says_so(page, busy):
+    page.goto(f"{busy.url}/#wire?match=absent")
+    expect(page.get_by_text("No client fits the filter.")).to_be_visible()
+
+
 def test_wire_view_shows_the_requests_of_a_consumer(page, busy):
     page.goto(f"{busy.url}/#wire")
     expect(page.get_by_role("table")).to_be_visible()

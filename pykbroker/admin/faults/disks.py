@@ -17,6 +17,7 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.effect import Effect
 from pykbroker.admin.faults.match import Match
 from pykbroker.admin.faults.names import api_keys
+from pykbroker.admin.faults.operations import RequestFault
 from pykbroker.admin.faults.registry import ClusterFault, Faults, FaultState
 from pykbroker.admin.faults.transport import Delay
 from pykbroker.admin.local.cluster import LocalCluster
@@ -44,13 +45,15 @@ async def slow_disk(cluster: Cluster, seconds: float, id: int | None = None) -> 
     if not (isinstance(seconds, int | float) and seconds >= 0):
         raise ValueError(f"seconds must be a number, 0 or more, not {seconds!r}")
     description = f"slow_disk({seconds:g}{'' if id is None else f', {id}'})"
-    return await ClusterFault(
+    return await RequestFault(
         cluster, _SlowDisk, description, Match(api_keys(_WRITING_APIS), broker=id), seconds=seconds
     ).inject()
 
 
 class _FullDiskFault(ClusterFault):
     """The counter `broken-N` is positive if a write of broker N has failed."""
+
+    UNFIRED_CAUSE = "Nothing was written to that disk."
 
     def __init__(self, cluster: Cluster, number: int | None) -> None:
         self.brokers = cluster.brokers.named(number)

@@ -38,6 +38,8 @@ async def below_min_isr(cluster: Cluster, topic: str, partition: int | None = No
 
 
 class _BelowMinIsr(ClusterFault):
+    UNFIRED_CAUSE = "No client wrote there with acks=all."
+
     def __init__(self, cluster: Cluster, name: str, partition: int | None) -> None:
         """Chooses the replicas that stay in sync. Raises ValueError if the fault is impossible for the topic."""
         self._controller = controller = cluster.controller_for("below_min_isr")

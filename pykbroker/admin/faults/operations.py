@@ -17,7 +17,9 @@ _MAX_SECONDS = 2**31 // 1000  # a throttle time has 32 bits of milliseconds
 
 
 class RequestFault(ClusterFault):
-    """A fault that has no effect unless a request matches it, so it gets a notice if it never fires."""
+    """A fault that has no effect unless a request matches it."""
+
+    UNFIRED_CAUSE = "No request of a client matched it."
 
 
 def _rule_operation(function: F) -> F:

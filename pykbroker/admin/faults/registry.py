@@ -5,7 +5,7 @@
 import os
 import shutil
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 import trio
 
@@ -33,6 +33,8 @@ class ClusterFault:
 
     The `arguments` for `effect` must have a JSON form. Raises ValueError if the fault could never fire.
     """
+
+    UNFIRED_CAUSE: ClassVar[str | None] = None  # if set, the fault gets a notice with this text if it never fires
 
     def __init__(
         self, cluster: Cluster, effect: type[Effect], description: str, match: Match, /, **arguments: Any

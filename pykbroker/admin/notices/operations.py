@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from itertools import islice
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.faults.operations import RequestFault
 from pykbroker.admin.faults.registry import Faults
 from pykbroker.admin.notices.known import KnownNames, known_names
 from pykbroker.admin.notices.lookups import Lookups
@@ -17,7 +16,7 @@ _MAX_NOTICES = 50
 
 @operation
 async def notices(cluster: Cluster) -> list[str]:
-    """Returns a line for each call with a name that has never existed, and for each request fault that never fired.
+    """Returns a line for each call with a name that has never existed, and for each fault that never fired.
 
     It covers the time since the start, also before clear(). The test kits print these lines when they end.
     """
@@ -40,7 +39,7 @@ def _describe(cluster: Cluster, known: KnownNames) -> Iterator[str]:
             yield f"{call} matched nothing. {causes}"
     for fault in cluster.part(Faults).all:
         # `skip` and `probability` let matching requests pass on purpose.
-        if isinstance(fault, RequestFault) and not (fault.state.fired or fault.counters.get("matched")):
+        if fault.UNFIRED_CAUSE and not (fault.state.fired or fault.counters.get("matched")):
             causes = " ".join(known.explain_unknown(fault.spec.match._asdict()))
             if causes or not fault.is_inspected:
-                yield f"{fault.spec.description} never fired. {causes or 'No request of a client matched it.'}"
+                yield f"{fault.spec.description} never fired. {causes or fault.UNFIRED_CAUSE}"

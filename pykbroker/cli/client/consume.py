@@ -78,9 +78,10 @@ def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None") -> Non
         has_bar = bool(total and options.exit and goes_to_file())
         with Progress(total, sys.stderr, "records", is_wanted=has_bar) as bar:
             count = _print_all(reader, options, bar, decoder)
-    if not count and (sys.stderr.isatty() or (options.where and decoder and not decoder.has_filtered)):
+    has_key = options.key is not None
+    if not count and (sys.stderr.isatty() or has_key or (options.where and decoder and not decoder.has_filtered)):
         look = f"groups {words.name(options.group)}" if options.group else f"topics {options.topic[0]}"
-        which = " that match --where" if decoder and decoder.has_filtered else " with this key" if options.key else ""
+        which = " that match --where" if decoder and decoder.has_filtered else " with this key" if has_key else ""
         remark(f"No records{which} there. `pykbroker {look}` shows the offsets.")
 
 

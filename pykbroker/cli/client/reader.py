@@ -33,6 +33,7 @@ class Reader:
             on_jump=self._report_jump,
             on_change=self._follow,
         )
+        self._reset = reset
         self._has_end = ends is not None
         self._stalled_seconds = 0.0
         self._chosen: list[TopicPartition] = []  # the partitions of assign()
@@ -96,7 +97,18 @@ class Reader:
         self._client.close()
 
     def _join(self) -> None:
-        self._reader.join(lambda partition: None if partition in self._subscribed else 0)
+        uncommitted = set()
+
+        def default_start(partition: TopicPartition) -> int | None:
+            uncommitted.add(partition)
+            return None if partition in self._subscribed else 0
+
+        self._reader.join(default_start)
+        if not self._joined_at and uncommitted >= self._subscribed:
+            remark(
+                f"The group {words.name(self._group)} has no offsets for {words.names(self._topics)} yet, so it starts "
+                f"at the {self._reset} offset. `pykbroker groups` lists the groups."
+            )
         self._shared = set(topic_facts.chosen(topic_facts.find(self._client, self._topics).values()))
         is_incremental = self._reader.member and self._reader.member.is_incremental
         self._is_settled = not is_incremental or self._shared <= self._reader.positions.keys()

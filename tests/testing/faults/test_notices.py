@@ -45,6 +45,7 @@ def use_names(kafka):
         (lambda kafka: kafka.hold("EndTxn", transactional_id="payment"), "'payments'?"),
         (lambda kafka: kafka.cut_off("shpo"), "'shop'?"),
         (lambda kafka: kafka.disconnect("Produce", topic="orders"), "No request of a client matched it."),
+        (lambda kafka: kafka.slow_disk(1), "No request of a client matched it."),
     ],
 )
 def test_a_call_that_matches_nothing_is_reported_once(kafka, call, ending):
@@ -67,6 +68,33 @@ def test_a_correct_test_gets_no_notice(kafka):
     kafka.delete_topic(kafka.create_topic("bills", 2))
     kafka.stop()
     assert kafka.notices() == []
+
+
+def test_a_full_disk_that_never_fires_is_reported(kafka):
+    kafka.stop()  # a running broker may write a checkpoint at any time
+    kafka.full_disk()
+    assert kafka.notices() == ["full_disk() never fired. Nothing was written to that disk."]
+
+
+def test_an_isr_fault_that_never_fires_is_reported(monkeypatch):
+    with KafkaBroker(brokers=2) as kafka:
+        monkeypatch.setenv("PYTEST_CURRENT_TEST", "")
+        kafka.below_min_isr(kafka.create_topic("orders", replicas=2, settings={"min.insync.replicas": 2}))
+        assert kafka.notices() == ["below_min_isr('orders') never fired. No client wrote there with acks=all."]
+
+
+def test_consume_reports_an_absent_key_and_a_new_group(kafka, capfd):
+    def consume(option):
+        assert main(["consume", "orders", "-e", option, "-b", kafka.bootstrap_servers]) == 0
+        out, err = capfd.readouterr()
+        return out, err.partition(".")[0]
+
+    kafka.produce("orders", "tea", key="ann")
+    assert consume("--key=ann") == ("tea\n", "")
+    assert consume("--key=Ann") == ("", "No records with this key there")
+    notice = "The group g has no offsets for orders yet, so it starts at the earliest offset"
+    assert consume("--group=g") == ("tea\n", notice)
+    assert consume("--group=g") == ("", "")
 
 
 def test_unsetting_a_misspelled_config_gives_a_warning(kafka, capsys):

@@ -24,6 +24,7 @@ export function clientList(view, { total, clients }, chosen, choose) {
   return h("nav", { "aria-label": "Clients" },
     (total > 8 || view.query.match) && filter(view, "match", "Client"),
     h("ul.sheet", item(null, h("b", "All clients"), " ", h("span.dim", number(total))), clients.map(client)),
+    !total && view.query.match && h("p.dim", "No client fits the filter."),
     total > clients.length && h("p.dim", `${number(total - clients.length)} more: type a name.`));
 }
 

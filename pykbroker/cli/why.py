@@ -33,7 +33,10 @@ For a broker elsewhere, such as in a container, give its --http-port with --url.
 
 
 def why_main(arguments: list[str]) -> int:
-    codes = "Exit codes: 0 nothing is wrong, 1 something is wrong or the name is unknown, 2 no response."
+    codes = (
+        "Exit codes: 0 nothing is wrong, 1 something is wrong or the name is unknown, 2 no response.\n"
+        "An injected fault or a group's lag may be intended, so it is reported without changing the code."
+    )
     parser = Parser("pykbroker why", "Reports the current problems, the most severe first.", f"{_FINDING}\n\n{codes}")
     parser.add_argument(
         "name",
@@ -175,10 +178,12 @@ def _why(client: Client, place: str, options: Namespace) -> int:
     notes = answer.get("notes", ())
     caveat = f" But see the {words.count(len(notes), 'note')} on standard error." if notes else ""
     nothing = f"Nothing wrong was found at {place}.{caveat} `pykbroker why NAME` reports on a group, topic or client."
-    print(as_json(answer) if options.json else "\n".join(map(one_line, [*wrong, *answer["about"]] or [nothing])))
+    lines = [*wrong, *answer["about"]] or answer.get("obstacles") or [nothing]
+    print(as_json(answer) if options.json else "\n".join(map(one_line, lines)))
     if not options.json:
-        for note in filter(None, [*notes, answer.get("partial")]):
-            print(one_line(note), file=sys.stderr)
+        for note in [*notes, answer.get("partial")]:
+            if note and note not in lines:
+                print(one_line(note), file=sys.stderr)
     return WRONG if wrong else WELL
 
 

@@ -13,16 +13,17 @@ def test_faults_and_lagging_groups_give_notes(capsys):
 
     def after_a_write():
         api.call("produce", topic="orders", value="tea")
-        return why().err
+        return why().out
 
     with http_broker.served("--topic=orders", "--topic=other") as api:
         assert main(["groups", "reset", "billing", "orders", "--to=start", "--yes", "-b", api.bootstrap]) == 0
         api.call("faults/on", kind="fail", api="Produce", error="NOT_ENOUGH_REPLICAS")
-        assert "But see the 1 note" in why().out
+        assert why().out.startswith("The injected fault")
+        assert not why().err
         assert "fail(Produce, NOT_ENOUGH_REPLICAS) is on" in why("orders").err
         assert "is well" not in why("orders").out
         api.call("faults/off")
-        assert not why().err
+        assert why().out.startswith("Nothing wrong")
 
         assert after_a_write() == "Group billing has no members: 1 behind.\n"
         assert [bool(why(name).err) for name in ("billing", "orders", "other")] == [True, True, False]

@@ -64,7 +64,8 @@ These are also served under `/api/kits/{kit}`. Each [diagnosis](why.md) is an [e
 with the same rule, group, topic and client are merged, and have the `broker` and `id` of the first.
 
 The response of `why` has `events`, `absent_brokers`, the problems of the quorum and the brokers in `cluster`, and what
-may be intended in `notes`. `about` has the status of the group, topic or client `name`. If that is unknown, `similar`
+may be intended in `notes`. `obstacles` repeats the notes on injected faults and lagging groups.
+`about` has the status of the group, topic or client `name`. If that is unknown, `similar`
 has up to three names.
 
 A stream has server-sent events. It begins with `ready`, and stays open when a broker restarts. `requests=true` adds a

@@ -144,6 +144,8 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
         notes.append(early_rebalance_note(early))
     if set(absent).isdisjoint(cluster.brokers.ids):
         notes += (await cluster.brokers.call_all(stray_partitions)).values()
+    if obstacles:
+        result["obstacles"] = obstacles
     if any(notes):
         result["notes"] = list(filter(None, notes))
     return {**result, "partial": cluster.partial_notice} if cluster.other_brokers else result

@@ -80,6 +80,8 @@ class FakeServer(ThreadingHTTPServer):
             self.crashed.add(kit)
         elif operation in ("test_result", "check_brokers") and kit in self.crashed:
             return 500, {"message": "broker 1 has crashed"}
+        elif operation == "events":
+            return 200, [{"ended": False, "text": "no tea"}]
         elif operation == "test_result":
             self.results.append(arguments)
             return 200, {"report": f"diagnoses of {self.names[kit]}" if arguments["outcome"] == "failed" else ""}
@@ -195,6 +197,13 @@ def test_only_concurrent_tests_get_an_error(
     assert re.search(r"2 failed\W+2 passed|pass 2\n. fail 2", output)
     passed = [result["test"] for result in server.results if result["outcome"] == "passed"]
     assert passed == ["both.test.js > before", "both.test.js > after"]
+
+
+def test_close_prints_the_diagnoses_unless_run_does(project: Project, package: Path, server: FakeServer) -> None:
+    project.write("a.js", "require(process.argv[2]).startKafka().then((kafka) => kafka.close());")
+    for run_id, expected in (("", "pykbroker: a.js: why: no tea\n"), ("1", "")):
+        variables = server.variables | {"PYKBROKER_RUN_ID": run_id}
+        assert project.run("node", "a.js", package, expect=0, cwd=None, **variables) == expected
 
 
 def hide_private_parts(package: Path) -> None:

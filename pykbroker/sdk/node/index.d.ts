@@ -88,7 +88,7 @@ export interface Kit {
 }
 
 export interface StartedKit extends Kit {
-  /** Stops the kit and deletes its data. Rejects if a broker has crashed. */
+  /** Prints the broker's diagnoses, stops the kit and deletes its data. Rejects if a broker has crashed. */
   close(): Promise<void>;
 }
 

@@ -81,6 +81,13 @@ async function createKit(options, names = []) {
     call,
     /** Reports the test's outcome, and returns the diagnoses if it has failed. Rejects if a broker has crashed. */
     report: async (outcome, error = null) => (await call("test_result", { test, outcome, error })).report,
+    /** Prints the confirmed diagnoses. `pykbroker run` does that itself, and only if its command fails. */
+    async printDiagnoses() {
+      if (process.env.PYKBROKER_RUN_ID) return;
+      for (const { ended, text } of (await call("events")) ?? []) {
+        process.stderr.write(`pykbroker: ${test}: why${ended ? ", earlier" : ""}: ${text}\n`);
+      }
+    },
     /** Prints the calls that have checked nothing, and deletes the kit. */
     async delete() {
       try {
@@ -101,6 +108,7 @@ async function startKafka(options) {
   const close = async () => {
     try {
       await kit.call("check_brokers");
+      await kit.printDiagnoses(); // this kit cannot know whether a test has failed
     } finally {
       await kit.delete();
     }

@@ -164,6 +164,15 @@ def test_a_folder_restores_ids_versions_guids_and_levels(cloned, tmp_path):
     assert target.state.latest("t-value").version == 3
 
 
+def test_an_added_file_with_a_version_in_its_name_gets_a_warning(cloned, tmp_path):
+    (tmp_path / "t-value-v3.avsc").write_text('"long"')
+    warnings = []
+    files.read([tmp_path], warnings.append)
+    [warning] = warnings
+    assert "becomes the subject t-value-v3" in warning
+    assert "To add a version to t-value," in warning
+
+
 def test_a_damaged_folder_names_the_file(cloned, tmp_path):
     (tmp_path / "t-value-v2.avsc").unlink()
     with pytest.raises(files.FileError, match=r"t-value-v2\.avsc, which is missing"):

@@ -20,7 +20,7 @@ from typing import NamedTuple, NoReturn
 from urllib.parse import unquote, urljoin
 
 from pykbroker.registry import format_rules, subjects
-from pykbroker.registry.transfer.folder import INDEX_NAME, read_index, stored_text
+from pykbroker.registry.transfer.folder import INDEX_NAME, read_index, stored_text, without_version
 from pykbroker.registry.transfer.references import in_order, parser_of
 from pykbroker.schemas.base import AVRO, JSON, MAX_REFERENCE_DEPTH, PROTOBUF, Schema
 from pykbroker.schemas.formats import TYPE_OF_SUFFIX, schema_class
@@ -180,7 +180,16 @@ class _Folder:
         for file in files:
             if file.name not in used:
                 self._warn(f"{file.path} is skipped: {file.not_a_schema}")
-        return indexed + self._entries(used, {})
+        added = self._entries(used, {})
+        cloned = {without_version(entry.path.stem): entry.subject for entry in indexed}
+        for entry in added if indexed else ():
+            if stem := without_version(entry.subject):
+                subject = cloned.get(stem, stem)
+                self._warn(
+                    f"{entry.path} becomes the subject {entry.subject}, because {INDEX_NAME} does not list it. "
+                    f"To add a version to {subject}, name the file after that subject, without a version"
+                )
+        return indexed + added
 
     def _take_indexed(self) -> list[Entry]:
         """Returns the files that the index lists, and removes them from `paths`."""

@@ -34,6 +34,12 @@ def folder_files(schemas: Iterable[SavedSchema]) -> dict[str, str]:
     return files | {INDEX_NAME: json.dumps({"format": _FORMAT, "schemas": index}, indent=2) + "\n"}
 
 
+def without_version(stem: str) -> str | None:
+    """Returns a file's stem without the version that folder_files() appends, or None if it has none."""
+    match = re.fullmatch(r"(.+)-[vV]\d+", stem)
+    return match[1] if match else None
+
+
 def read_index(text: str) -> dict[str, SavedSchema]:
     """Returns the schemas without their texts, by file name. Raises ValueError."""
     match _parsed(text):

@@ -22,6 +22,10 @@ FORMAT = "pykbroker topic 1"
 _END = {"end": True}
 END_LINE = json.dumps(_END) + "\n"
 _START = f'{{"format": "{FORMAT}"'
+_OTHER_FORMAT = (
+    f"its first line does not name the format {FORMAT!r}, "
+    "and it does not start with a whole JSON record of kcat -J, kafka-ui or consume --json"
+)
 _FIELDS = ("value", "key", "headers", "partition", "timestamp")
 _MAX_STEM = 50  # characters; the name of the temporary file must fit into 255 bytes
 
@@ -124,11 +128,13 @@ def stream_file(
         from pykbroker.serde.dumps import reader
 
         lines, probe = tee(lines)
-        tool = reader.tool_in(probe)
+        tool, missing = reader.tool_in(probe)
         del probe  # otherwise tee() would keep all lines
         if tool:
             dump = reader.read(lines, target, warn, is_converted=has_mark or encoding != "utf-8")
             return SavedTopic(dump.topic, dump.partitions, {}, [], is_dump=True), iter(dump.records)
+        if missing:
+            raise NotSavedTopic(_OTHER_FORMAT + missing)
     return stream(decoded_lines(lines, encoding, options))
 
 
@@ -150,10 +156,7 @@ def stream(lines: Iterable[str]) -> tuple[SavedTopic, Iterator[NewRecord]]:
             return SavedTopic(name, count, settings, [], schemas), _records(numbered, count, has_end="has_end" in head)
         case None if not line.endswith("\n") and _START.startswith(line[: len(_START)]):
             raise _incomplete(f"the file is truncated in line {number}")
-    raise NotSavedTopic(
-        f"its first line does not name the format {FORMAT!r}, "
-        "and it does not start with a whole JSON record of kcat -J, kafka-ui or consume --json"
-    )
+    raise NotSavedTopic(_OTHER_FORMAT)
 
 
 def _records(lines: Iterator[tuple[int, str]], partitions: int, *, has_end: bool) -> Iterator[NewRecord]:

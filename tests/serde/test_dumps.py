@@ -147,3 +147,13 @@ def test_other_files_are_no_dumps(data):
 
 def test_the_start_of_a_long_record_suffices_for_the_warning():
     assert "kcat -J" in envelope_warning(lines(KCAT | {"payload": "a" * 9000})[:4096], "load")
+
+
+@pytest.mark.parametrize(
+    ("whole", "name"), [(CONSUME, "timestamp"), (EXPORT, "Timestamp"), (API, "timestamp"), (KCAT, "offset")]
+)
+def test_a_missing_field_is_named(whole, name):
+    partial = {key: value for key, value in whole.items() if key != name}
+    for data in (lines(partial), lines([partial], indent=2), lines(whole, partial)):
+        with pytest.raises(ValueError, match=f"also needs '{name}'$"):
+            read(data)

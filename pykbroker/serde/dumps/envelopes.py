@@ -65,6 +65,20 @@ def shape_of(fields: Fields) -> Shape | None:
     return None
 
 
+def missing_fields(fields: Fields) -> str:
+    """Returns a sentence to append to an error if the object has most fields of an envelope, or else ""."""
+    names = _message(fields).keys()
+    for tool, required, is_similar in (
+        ("kcat -J", _KCAT, names <= _KCAT_ALL),
+        ("consume --json", _CONSUME, names <= _CONSUME_ALL),
+        ("kafka-ui", _EXPORT, names <= _EXPORT_ALL),
+        ("kafka-ui", _API, "timestampType" in names),
+    ):
+        if is_similar and 0 < len(missing := required - names) < len(required) / 2:
+            return f". A record of {tool} also needs {' and '.join(map(repr, sorted(missing)))}"
+    return ""
+
+
 def is_progress_event(fields: Fields) -> bool:
     """Returns whether this is one of the events that kafka-ui's API sends between the records."""
     return fields.get("type") in _EVENTS and ("phase" in fields or "consuming" in fields)

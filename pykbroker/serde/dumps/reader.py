@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from itertools import pairwise
 from typing import NamedTuple
 
-from pykbroker.serde.dumps.envelopes import Envelope, Fields, is_progress_event, shape_of
+from pykbroker.serde.dumps.envelopes import Envelope, Fields, is_progress_event, missing_fields, shape_of
 from pykbroker.serde.dumps.objects import Truncated, objects_in
 from pykbroker.serde.record import NewRecord, name_bytes
 from pykbroker.serde.text import File, in_memory, raw_text
@@ -42,17 +42,22 @@ def tool_of(file: File) -> str | None:
         return None  # the reader of the file's own format reports what is wrong
 
 
-def tool_in(lines: Iterator[str]) -> str | None:
-    """Works like tool_of(), for the lines of raw_text()."""
+def tool_in(lines: Iterator[str]) -> tuple[str | None, str]:
+    """Works like tool_of(), for the lines of raw_text(). Also returns missing_fields() of the first object."""
     try:
-        return _first_tool(lines)
+        _, fields = next(objects_in(lines), (0, Fields()))
     except ValueError:
-        return None
+        return None, ""
+    return _tool(fields), missing_fields(fields)
 
 
 def _first_tool(lines: Iterator[str]) -> str | None:
     """Returns the tool that printed the first object, if any. Raises ValueError if the lines do not start with one."""
     _, fields = next(objects_in(lines), (0, Fields()))
+    return _tool(fields)
+
+
+def _tool(fields: Fields) -> str | None:
     if shape := shape_of(fields):
         return shape.tool
     return "kafka-ui" if is_progress_event(fields) else None
@@ -86,7 +91,8 @@ def read(lines: Iterator[str], topic: str | None, warn: Callable[[str], object],
     for line, fields in _without_events(objects_in(lines), warn):
         shape, name = shape_of(fields), fields.get("topic", "")
         if shape is None or not isinstance(name, str):
-            raise ValueError(f"line {line} is not a record of a dump: its fields are {list(fields)!r:.200}")
+            cause = f"its fields are {list(fields)!r:.200}{missing_fields(fields)}"
+            raise ValueError(f"line {line} is not a record of a dump: {cause}")
         envelopes = topics[name]
         try:
             offset, record, doubt = shape.unpack(fields)

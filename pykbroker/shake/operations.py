@@ -23,7 +23,7 @@ from pykbroker.shake.observation.findings import Findings, findings
 from pykbroker.shake.observation.inspection import gather_evidence
 from pykbroker.shake.observation.recorder import Recorder
 from pykbroker.shake.observation.settling import note_absences, wait_for_quiet, wait_for_reaction, wait_for_return
-from pykbroker.shake.plan import kit_of
+from pykbroker.shake.service import kit_of
 from pykbroker.shake.table import Fact, Ruling, decide
 
 _OWN_TIMEOUT = "If the test sleeps or has a timeout of its own, allow for the delay or use the kit's waits."

@@ -4,7 +4,6 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
 from pykbroker.project.service import NAME_KEYS, Service, matches
 from pykbroker.shake.inference import Feeder, feeder_of
@@ -13,9 +12,8 @@ from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec
 from pykbroker.shake.mishaps.text import check_selection, kind_of, parse_exception
 from pykbroker.shake.mishaps.writes import WriteMishap
 from pykbroker.shake.observation.history import History, note_use
-from pykbroker.shake.observation.recorder import Declaration, Recorder
-from pykbroker.shake.service import kit_of as kit_of
-from pykbroker.shake.service import service_of
+from pykbroker.shake.observation.recorder import Declaration
+from pykbroker.shake.service import recorder_of, service_of
 from pykbroker.text.words import listed
 
 NO_CLIENT = "it uses no client"
@@ -53,11 +51,11 @@ async def plan_mishaps(
     mishaps than its entries, which are like those of `leave_out`.
     """
     check_selection(leave_out, also, only)
-    kit = kit_of(cluster)
-    if Recorder not in kit.parts:
-        raise ValueError("no run was recorded: call watch_for_mishaps() before the clients start")
-    history, service = kit.part(Recorder).history, service_of(kit)
-    plan = MishapPlan([], _obstacle(kit), [], [], service=service, used_names=_used_names(service, history))
+    recorder = recorder_of(cluster)
+    kit, history, service = recorder.kit, recorder.history, service_of(cluster)
+    # A test that makes its own faults usually asserts on requests or times, which a mishap would change.
+    not_shaken = recorder.own_disturbance() or (None if history.has_client else NO_CLIENT)
+    plan = MishapPlan([], not_shaken, [], [], service=service, used_names=_used_names(service, history))
     if plan.not_shaken:
         return plan
     exceptions, also, has_any = [parse_exception(entry) for entry in leave_out or ()], also or [], bool(only)
@@ -123,14 +121,3 @@ def _used_names(service: Service, history: History) -> list[str]:
 def _covers(entries: Sequence[Spec], *specs: Spec) -> bool:
     pairs = ((entry, spec) for entry in entries for spec in specs if entry.name == spec.name)
     return any(all(getattr(entry, key) in (None, getattr(spec, key)) for key in NAME_OPTIONS) for entry, spec in pairs)
-
-
-def _obstacle(kit: LocalCluster) -> str | None:
-    """A test that makes its own faults usually asserts on requests or times, which a mishap would change."""
-    if kit.part(Recorder).has_faults:
-        return "it injects faults"
-    if kit.part(Recorder).has_changed_brokers:
-        return "it stops or starts a broker"
-    if kit.part(Recorder).has_advanced_clock:
-        return "it advances the clock"
-    return None if kit.part(Recorder).history.has_client else NO_CLIENT

@@ -16,19 +16,12 @@ from pykbroker.shake.observation.inspection import LastRead, gather_evidence
 from pykbroker.shake.observation.recorder import Declaration, Recorder
 from pykbroker.shake.observation.settling import absent_groups, wait_for_clients
 from pykbroker.shake.operations import ShakenRun, examine, inject_mishap, use_shaken_waits, watch_for_mishaps
-from pykbroker.shake.plan import kit_of
-from pykbroker.shake.service import service_of
+from pykbroker.shake.service import recorder_of, service_of
 from pykbroker.shake.table import Fact
 from pykbroker.text import words
 
 # A test's own deadline gives a better message. The usual one is 10 s, and the kit's waits add RECOVERY_SECONDS.
 IDLE_SECONDS = 11.0 + RECOVERY_SECONDS
-
-
-def _recorder(cluster: Cluster) -> Recorder:
-    if Recorder not in cluster.parts:
-        raise ValueError("no run was recorded: call watch_for_mishaps() before the clients start")
-    return kit_of(cluster).part(Recorder)
 
 
 @operation(public=False)
@@ -51,14 +44,14 @@ async def settle_clients(cluster: Cluster) -> None:
     """Waits until the clients have settled, so that late damage shows. The wait is bounded."""
     shaken = cluster.part(ShakenRun)
     with settling():
-        await wait_for_clients(_recorder(cluster), shaken.mishap, shaken.baseline)
+        await wait_for_clients(recorder_of(cluster), shaken.mishap, shaken.baseline)
     shaken.settled_at = MACHINE.monotonic()
 
 
 @operation(public=False)
 async def take_baseline(cluster: Cluster) -> Baseline:
     """Returns what this clean run has stored, for prepare_shaken_run() in the later runs."""
-    history = (recorder := _recorder(cluster)).history
+    history = (recorder := recorder_of(cluster)).history
     run = await gather_evidence(recorder, None)
     topics = {topic: run.checksums(topic) for topic in history.topics} if history.is_complete else {}
     finished = list(filter(run.has_committed_all, run.service_groups))
@@ -72,9 +65,9 @@ async def take_baseline(cluster: Cluster) -> Baseline:
 @operation(public=False)
 async def find_damage(cluster: Cluster) -> list[Damage]:
     """Returns what went wrong in this run, whatever the test asserts, except what is allowed or in doubt."""
-    shaken, recorder = cluster.part(ShakenRun), _recorder(cluster)
+    shaken, recorder = cluster.part(ShakenRun), recorder_of(cluster)
     if (mishap := shaken.mishap) is None:
-        if recorder.has_faults or recorder.has_changed_brokers or recorder.has_advanced_clock:
+        if recorder.own_disturbance():
             return []  # The test expects whatever its own faults cause.
     elif mishap.what is None:
         return []
@@ -90,7 +83,7 @@ async def find_damage(cluster: Cluster) -> list[Damage]:
 @operation(public=False)
 async def why_stuck(cluster: Cluster) -> str | None:
     """Returns why the run can make no more progress, or None. It does not wait."""
-    recorder, mishap = _recorder(cluster), cluster.part(ShakenRun).mishap
+    recorder, mishap = recorder_of(cluster), cluster.part(ShakenRun).mishap
     over_at = mishap.reached_at + mishap.seconds if mishap and mishap.what else 0.0
     seconds = MACHINE.monotonic() - max(over_at, recorder.active_at)
     may_return = mishap and mishap.evicted_groups and MACHINE.monotonic() < mishap.reached_at + checks.RETURN_SECONDS
@@ -113,6 +106,6 @@ async def end_shaken_run(cluster: Cluster) -> None:
     if (mishap := cluster.part(ShakenRun).mishap) is not None:
         await cluster.part(Faults).get(mishap.id).lift()
     if Recorder in cluster.parts:
-        _recorder(cluster).stop()
+        recorder_of(cluster).stop()
     for part in (Recorder, LastRead, ShakenRun, ShakenWaits):
         cluster.parts.pop(part, None)

@@ -15,6 +15,18 @@ def kit_of(cluster: Cluster) -> LocalCluster:
     return cluster
 
 
+def recorder_of(cluster: Cluster) -> Recorder:
+    if Recorder not in kit_of(cluster).parts:
+        raise ValueError("no run was recorded: call watch_for_mishaps() before the clients start")
+    return kit_of(cluster).part(Recorder)
+
+
+@operation(public=False)
+async def project_file(cluster: Cluster) -> str | None:
+    """Returns the path of the project file from which the broker has started."""
+    return kit_of(cluster).options.project
+
+
 @operation(public=False)
 async def declare_service(cluster: Cluster, service: Service | None) -> None:
     """Limits the mishaps of this run and of later ones to the service. None withdraws the declaration."""

@@ -1,4 +1,4 @@
-"""Tells whether a test has used a broker that several tests share, and which project a broker has."""
+"""Tells whether a test has used a broker that several tests share."""
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.exchange import LoggedExchange
@@ -6,7 +6,7 @@ from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.operation import operation
 from pykbroker.protocol.apis import ApiKey
-from pykbroker.shake.plan import kit_of
+from pykbroker.shake.service import kit_of
 
 # An idle client of a wider fixture sends these during any test.
 _PERIODIC = frozenset(
@@ -34,9 +34,3 @@ class _Uses(Part):
 async def count_uses(cluster: Cluster) -> int:
     """Returns how many requests and writes there were since the first call, except those of idle clients."""
     return kit_of(cluster).part(_Uses).count
-
-
-@operation(public=False)
-async def project_file(cluster: Cluster) -> str | None:
-    """Returns the path of the project file from which the broker has started."""
-    return kit_of(cluster).options.project

@@ -6,7 +6,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from pykbroker.admin.faults.registry import Faults
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options
 from pykbroker.admin.local.project import kit_project
@@ -108,8 +107,7 @@ class Kits:
     async def _traits(self, cluster: LocalCluster, kit: _Kit) -> Traits:
         recorder, later_kits = cluster.part(Recorder), self._started - kit.birth.place - 1
         history = recorder.history
-        has_own_faults = len(cluster.part(Faults).all) > kit.has_mishap or recorder.has_changed_brokers
-        has_own_faults = has_own_faults or recorder.has_advanced_clock
+        has_own_faults = recorder.own_disturbance(kit.has_mishap) is not None
         names = masked([*history.topics, *history.groups])
         return Traits(kit.birth, names, masked(history.offsets_read), has_own_faults, later_kits)
 

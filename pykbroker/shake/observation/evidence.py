@@ -13,6 +13,7 @@ from pykbroker.serde.record import Record
 from pykbroker.shake.inference import Roles, roles_of
 from pykbroker.shake.observation.baseline import Baseline, Stay, by_current_name, checksum
 from pykbroker.shake.observation.history import Commit, Delivery, History, Write
+from pykbroker.text.words import listed
 
 Content = tuple[bytes | None, bytes | None]  # key and value
 _MAX_RANGES = 4
@@ -92,11 +93,7 @@ class Evidence:
     @cached_property
     def readable(self) -> dict[TopicPartition, set[int]]:
         """The offsets of the committed records."""
-        offsets: dict[TopicPartition, set[int]] = defaultdict(set)
-        for topic in self.stored.values():
-            for record in topic.committed:
-                offsets[partition_of(record)].add(record.offset)
-        return offsets
+        return offsets_of(record for topic in self.stored.values() for record in topic.committed)
 
     @cached_property
     def deliveries(self) -> dict[TopicPartition, Counter[tuple[int, int]]]:
@@ -134,13 +131,7 @@ class Evidence:
 
     @cached_property
     def partitions_by_group(self) -> dict[str, list[TopicPartition]]:
-        """The partitions that each group has fetched or committed, in order."""
-        partitions: dict[str, set[TopicPartition]] = defaultdict(set)
-        for start in self.history.starts:
-            partitions[start.group].add(start.partition)
-        for commit in (*self.history.commits, *self.history.moves):
-            partitions[commit.group].update(commit.offsets)
-        return {group: sorted(each) for group, each in partitions.items()}
+        return self.history.partitions_by_group
 
     def inputs_of(self, group: str) -> list[TopicPartition]:
         return [partition for partition in self.partitions_by_group.get(group, ()) if partition.topic in self.inputs]
@@ -243,10 +234,14 @@ class Evidence:
         return partition.topic if topic and topic.partitions == 1 else str(partition)
 
     def places(self, records: Iterable[Record]) -> str:
-        places: dict[TopicPartition, list[int]] = defaultdict(list)
-        for record in records:
-            places[partition_of(record)].append(record.offset)
-        return " and ".join(self.at(partition, offsets) for partition, offsets in places.items())
+        return " and ".join(self.at(partition, offsets) for partition, offsets in offsets_of(records).items())
+
+
+def offsets_of(records: Iterable[Record]) -> dict[TopicPartition, set[int]]:
+    offsets: dict[TopicPartition, set[int]] = defaultdict(set)
+    for record in records:
+        offsets[partition_of(record)].add(record.offset)
+    return offsets
 
 
 def partition_of(record: Record) -> TopicPartition:
@@ -274,5 +269,4 @@ def _offsets(offsets: Iterable[int]) -> str:
         parts += [f"{run[0]} to {run[-1]}"] if len(run) > 2 else map(str, run)
     if more := sum(map(len, runs[_MAX_RANGES:])):
         parts.append(f"{more:,} more")
-    listed = " and ".join(filter(None, [", ".join(parts[:-1]), parts[-1]]))
-    return f"offset{'' if len(ordered) == 1 else 's'} {listed}"
+    return f"offset{'' if len(ordered) == 1 else 's'} {listed(parts)}"

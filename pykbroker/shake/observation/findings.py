@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
 from pykbroker.serde.record import Record
-from pykbroker.shake.observation.evidence import Content, Evidence, Sent, partition_of
+from pykbroker.shake.observation.evidence import Content, Evidence, Sent, offsets_of, partition_of
 from pykbroker.text import words
 
 MAX_PER_KIND = 3  # sentences
@@ -110,10 +110,7 @@ def _committed_after_loss(run: Evidence) -> Iterator[str]:
 
 
 def _about_uncommitted(run: Evidence, records: Iterable[Record], ending: str) -> Iterator[str]:
-    places: dict[TopicPartition, list[int]] = defaultdict(list)
-    for record in records:
-        places[partition_of(record)].append(record.offset)
-    for partition, offsets in places.items():
+    for partition, offsets in offsets_of(records).items():
         where = f"{run.at(partition, offsets)} {were(len(offsets))}"
         yield sentence(f"{where} written in a transaction that was not committed, {ending}")
 

@@ -173,14 +173,18 @@ class History:
         return sum(end - start for start, end in ranges.values())
 
     @property
-    def topics_by_group(self) -> dict[str, set[str]]:
-        """The topics that each group has fetched as a member, or has committed."""
-        topics: dict[str, set[str]] = defaultdict(set)
+    def partitions_by_group(self) -> dict[str, list[TopicPartition]]:
+        """The partitions that each group has fetched as a member, or has committed, in order."""
+        partitions: dict[str, set[TopicPartition]] = defaultdict(set)
         for start in self.starts:
-            topics[start.group].add(start.partition.topic)
+            partitions[start.group].add(start.partition)
         for commit in (*self.commits, *self.moves):
-            topics[commit.group].update(partition.topic for partition in commit.offsets)
-        return dict(topics)
+            partitions[commit.group].update(commit.offsets)
+        return {group: sorted(each) for group, each in partitions.items()}
+
+    @property
+    def topics_by_group(self) -> dict[str, set[str]]:
+        return {group: {each.topic for each in read} for group, read in self.partitions_by_group.items()}
 
 
 def note_use(used: list[str], name: str) -> None:

@@ -86,20 +86,14 @@ class Recorder(Part):
         self.kit.before_write.remove(self._on_test_write)
         self.kit.on_offsets_read.remove(self.history.offsets_read.add)
 
-    @property
-    def has_changed_brokers(self) -> bool:
-        """Whether a broker was stopped, restarted or added."""
-        return self._brokers != {node.number: node.broker for node in self.kit.nodes.serving()}
-
-    @property
-    def has_faults(self) -> bool:
-        """Whether a fault was active at any time since the history began."""
+    def own_disturbance(self, mishaps: int = 0) -> str | None:
+        """Returns how the test itself has disturbed the brokers. Each of its `mishaps` is listed as a fault too."""
         faults = self.kit.part(Faults)
-        return len(faults.all) > self._faults or bool(faults.unlifted())
-
-    @property
-    def has_advanced_clock(self) -> bool:
-        return self.kit.clock.advanced_seconds > self._advanced_seconds
+        if max(len(faults.all) - self._faults, len(faults.unlifted())) > mishaps:
+            return "it injects faults"
+        if self._brokers != {node.number: node.broker for node in self.kit.nodes.serving()}:
+            return "it stops or starts a broker"
+        return "it advances the clock" if self.kit.clock.advanced_seconds > self._advanced_seconds else None
 
     @property
     def has_connections(self) -> bool:

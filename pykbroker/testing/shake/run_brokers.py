@@ -13,8 +13,7 @@ from pykbroker.shake.observation.baseline import Baseline
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.plan import MishapPlan, plan_mishaps
-from pykbroker.shake.service import declare_service
-from pykbroker.shake.use import project_file
+from pykbroker.shake.service import declare_service, project_file
 from pykbroker.testing.link import Face, method
 
 

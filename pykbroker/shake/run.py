@@ -59,7 +59,7 @@ async def take_baseline(cluster: Cluster) -> Baseline:
         name: Stay(history.absences.get(name), name in history.absent_in_waits, each.commits_at_close, name in finished)
         for name, each in history.attendance.items()
     }
-    return Baseline(topics, groups if recorder.ended_at else {}, run.outputs, service_of(cluster))
+    return Baseline(topics, groups if recorder.ended_at else {}, run.outputs, service_of(cluster), run.redelivered)
 
 
 @operation(public=False)

@@ -115,6 +115,12 @@ def test_a_consumer_that_had_no_time_to_return_is_a_doubt():
     assert "did not return" not in damage_under_mishap(run, ["g"], has_waited=False)[0].text
 
 
+def test_a_retry_that_the_clean_run_has_too_allows_no_failure():
+    run = evidence("@0 0-3 a 1-3 b c c3", CLEAN, service=LENIENT)
+    run.baseline = run.baseline._replace(redelivered=2)
+    assert rulings(run, Strike("small-fetches")) == "passed/broke"
+
+
 def test_an_allowed_duplicate_hides_no_other_damage():
     run = evidence("@0 0-1 a @0 0-1 a @3", CLEAN, service=LENIENT)
     damage = damage_under_mishap(run)

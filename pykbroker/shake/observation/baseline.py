@@ -28,6 +28,7 @@ class Baseline(NamedTuple):
     groups: dict[str, Stay]
     outputs: list[str]
     service: Service | None = None
+    redelivered: int = 0  # A service may retry a record by seeking back to it.
 
 
 def checksum(record: Record) -> int:

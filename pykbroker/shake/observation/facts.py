@@ -50,13 +50,14 @@ def facts_of(run: Evidence, strike: Strike, damage: Sequence[checks.Damage]) -> 
     present = [history.attendance[group].is_present for group in groups if group in history.attendance]
     is_same = not damage and _has_clean_output(run)
     has_group = bool(history.commits and run.outputs) or any(start.tick <= strike.tick for start in history.starts)
+    own_retries = run.baseline.redelivered if run.baseline and history.declared and not evicted else 0
     holds = {
         Fact.SILENT: Fact.DROPPED in facts and not has_group,
         Fact.RETRIABLE: Fact.DROPPED in facts and strike.name != "write-failed",
         Fact.READING: not groups and _has_kept_reading(run, strike),
         Fact.PENDING: bool(checks.given_up(run)) and not facts & {Fact.LOST, Fact.DROPPED},
         Fact.DIVERTED: checks.has_diverted(run),
-        Fact.REDELIVERED: run.redelivered > 0,
+        Fact.REDELIVERED: run.redelivered > own_retries,
         Fact.REORDERED: is_reordered,
         Fact.READ_ABORTED: any(uncommitted_delivered(run, run.inputs)),
         Fact.ABORTED_OUTPUT: any(uncommitted_delivered(run, run.stored.keys() - run.inputs)),

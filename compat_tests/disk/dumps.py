@@ -5,7 +5,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from compat_tests.java.tools import run
+from compat_tests.java.tools import run_in_shared_jvm
 from tests.support.brokers import ROOT
 
 DUMP = "org.apache.kafka.tools.DumpLogSegments"
@@ -49,7 +49,7 @@ def complaints(data: Path, options: list[str], patterns: Iterable[str]) -> Itera
     found = (path for pattern in patterns for path in data.glob(pattern))
     files = sorted(str(path) for path in found if not path.parent.name.endswith("-delete"))
     assert files, patterns
-    lines = run(DUMP, *options, "--files", ",".join(files)).splitlines()
+    lines = run_in_shared_jvm(DUMP, *options, "--files", ",".join(files)).splitlines()
     for number, line in enumerate(lines):
         found = any(complaint in line.split("payload:")[0] for complaint in COMPLAINTS) or is_gap(lines, number)
         if found and not is_said_of_kafka_too(lines, number):

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from compat_tests.java.test_java_tools import CONSUMER, GROUPS, PRODUCER, topics
-from compat_tests.java.tools import command, run
+from compat_tests.java.tools import command, run, run_in_shared_jvm
 
 pytestmark = pytest.mark.java
 
@@ -22,13 +22,13 @@ def test_console_consumer_group_is_described_listed_and_deleted(bootstrap: str, 
     arguments += ["--consumer-property", "group.protocol=consumer", "--max-messages", "100"]
     output = run(CONSUMER, "--include", f"{topic}|none-such", *arguments)
     assert sorted(line for line in output.splitlines() if line.startswith("line ")) == sorted(lines)
-    described = run(GROUPS, "--bootstrap-server", bootstrap, "--describe", "--group", group, "--offsets")
+    described = run_in_shared_jvm(GROUPS, "--bootstrap-server", bootstrap, "--describe", "--group", group, "--offsets")
     assert [line.split()[5] for line in described.splitlines() if line.split()[1:2] == [topic]] == ["0", "0", "0"]
-    state = run(GROUPS, "--bootstrap-server", bootstrap, "--describe", "--group", group, "--state")
+    state = run_in_shared_jvm(GROUPS, "--bootstrap-server", bootstrap, "--describe", "--group", group, "--state")
     assert "Empty" in state
-    listed = run(GROUPS, "--bootstrap-server", bootstrap, "--list", "--type", "consumer")
+    listed = run_in_shared_jvm(GROUPS, "--bootstrap-server", bootstrap, "--list", "--type", "consumer")
     assert group in listed
-    run(GROUPS, "--bootstrap-server", bootstrap, "--delete", "--group", group)
+    run_in_shared_jvm(GROUPS, "--bootstrap-server", bootstrap, "--delete", "--group", group)
 
 
 @pytest.mark.timeout(240)

@@ -6,7 +6,7 @@ import pytest
 from kafka import KafkaProducer
 
 from compat_tests.java.test_java_tools import CONSUMER
-from compat_tests.java.tools import CONFIGS, ToolShell, run
+from compat_tests.java.tools import CONFIGS, ToolShell, run, run_in_shared_jvm
 
 TOPICS = "org.apache.kafka.tools.TopicCommand"
 WORKER = Path(__file__).with_name("ShareWorker.java")
@@ -29,7 +29,7 @@ def set_up(bootstrap: str, group: str, queue: str) -> None:
     settings = {**SETTINGS, "errors.deadletterqueue.topic.name": queue}
     config = ",".join(f"{name}={value}" for name, value in settings.items())
     who = ("--entity-type", "groups", "--entity-name", group)
-    run(CONFIGS, "--bootstrap-server", bootstrap, "--alter", *who, "--add-config", config)
+    run_in_shared_jvm(CONFIGS, "--bootstrap-server", bootstrap, "--alter", *who, "--add-config", config)
 
 
 def work(bootstrap: str, topic: str, group: str, deliveries: int) -> list[str]:

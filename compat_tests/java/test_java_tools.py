@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from compat_tests.java.tools import CONFIGS, run
+from compat_tests.java.tools import CONFIGS, run, run_in_shared_jvm
 from tests.support.brokers import pykbroker
 
 pytestmark = pytest.mark.java
@@ -25,7 +25,7 @@ DUMP = "org.apache.kafka.tools.DumpLogSegments"
 
 
 def topics(bootstrap: str, *arguments: str) -> str:
-    return run(TOPICS, "--bootstrap-server", bootstrap, *arguments)
+    return run_in_shared_jvm(TOPICS, "--bootstrap-server", bootstrap, *arguments)
 
 
 def test_topics_are_created_altered_described_and_deleted(bootstrap: str, topic: str) -> None:
@@ -89,35 +89,39 @@ def test_groups_are_described_reset_and_deleted(bootstrap: str, topic: str, grou
         "30000",
     )
     base = ("--bootstrap-server", bootstrap)
-    described = run(GROUPS, *base, "--describe", "--group", group)
+    described = run_in_shared_jvm(GROUPS, *base, "--describe", "--group", group)
     assert re.search(rf"{group}\s+{topic}\s+0\s+3\s+3\s+0", described), described
-    assert group in run(GROUPS, *base, "--list")
-    run(GROUPS, *base, "--reset-offsets", "--to-earliest", "--topic", topic, "--group", group, "--execute")
-    assert re.search(rf"{group}\s+{topic}\s+0\s+0\s+3\s+3", run(GROUPS, *base, "--describe", "--group", group))
-    run(GROUPS, *base, "--delete", "--group", group)
-    assert group not in run(GROUPS, *base, "--list").split()
+    assert group in run_in_shared_jvm(GROUPS, *base, "--list")
+    run_in_shared_jvm(
+        GROUPS, *base, "--reset-offsets", "--to-earliest", "--topic", topic, "--group", group, "--execute"
+    )
+    assert re.search(
+        rf"{group}\s+{topic}\s+0\s+0\s+3\s+3", run_in_shared_jvm(GROUPS, *base, "--describe", "--group", group)
+    )
+    run_in_shared_jvm(GROUPS, *base, "--delete", "--group", group)
+    assert group not in run_in_shared_jvm(GROUPS, *base, "--list").split()
 
 
 def test_delete_records_moves_the_earliest_offset(bootstrap: str, topic: str, tmp_path: Path) -> None:
     run(PRODUCER, "--bootstrap-server", bootstrap, "--topic", topic, stdin="".join(f"{i}\n" for i in range(10)))
     base = ("--bootstrap-server", bootstrap, "--topic", topic)
-    assert f"{topic}:0:10" in run(OFFSETS, *base)
+    assert f"{topic}:0:10" in run_in_shared_jvm(OFFSETS, *base)
     plan = tmp_path / "plan.json"
     plan.write_text(json.dumps({"partitions": [{"topic": topic, "partition": 0, "offset": 4}], "version": 1}))
-    run(DELETE_RECORDS, "--bootstrap-server", bootstrap, "--offset-json-file", str(plan))
-    assert f"{topic}:0:4" in run(OFFSETS, *base, "--time", "earliest")
+    run_in_shared_jvm(DELETE_RECORDS, "--bootstrap-server", bootstrap, "--offset-json-file", str(plan))
+    assert f"{topic}:0:4" in run_in_shared_jvm(OFFSETS, *base, "--time", "earliest")
 
 
 def test_configs_are_altered_and_log_dirs_are_described(bootstrap: str, topic: str) -> None:
     topics(bootstrap, "--create", "--topic", topic)
     base = ("--bootstrap-server", bootstrap, "--entity-type", "topics", "--entity-name", topic)
-    run(CONFIGS, *base, "--alter", "--add-config", "max.message.bytes=4321")
-    described = run(CONFIGS, *base, "--describe")
+    run_in_shared_jvm(CONFIGS, *base, "--alter", "--add-config", "max.message.bytes=4321")
+    described = run_in_shared_jvm(CONFIGS, *base, "--describe")
     assert "max.message.bytes=4321" in described
     assert "DYNAMIC_TOPIC_CONFIG:max.message.bytes=4321" in described
-    run(CONFIGS, *base, "--alter", "--delete-config", "max.message.bytes")
-    assert "4321" not in run(CONFIGS, *base, "--describe")
-    assert f'"partition":"{topic}-0"' in run(
+    run_in_shared_jvm(CONFIGS, *base, "--alter", "--delete-config", "max.message.bytes")
+    assert "4321" not in run_in_shared_jvm(CONFIGS, *base, "--describe")
+    assert f'"partition":"{topic}-0"' in run_in_shared_jvm(
         LOG_DIRS, "--bootstrap-server", bootstrap, "--describe", "--topic-list", topic
     )
 
@@ -186,16 +190,18 @@ def test_dump_log_reads_what_we_wrote(tmp_path: Path, unique: Callable[[str], st
         )
     segments = sorted((data / f"{name}-0").glob("*.log"))
     assert len(segments) > 2
-    dumped = run(DUMP, "--deep-iteration", "--files", ",".join(map(str, segments)))
+    dumped = run_in_shared_jvm(DUMP, "--deep-iteration", "--files", ",".join(map(str, segments)))
     assert dumped.count("isvalid: true") == dumped.count("isvalid:")
     indexes = ",".join(str(path) for path in sorted((data / f"{name}-0").glob("*index")))
-    assert "mismatch" not in run(DUMP, "--index-sanity-check", "--files", indexes).lower()
-    assert "Found" not in run(DUMP, "--verify-index-only", "--files", indexes)
-    metadata = run(
+    assert "mismatch" not in run_in_shared_jvm(DUMP, "--index-sanity-check", "--files", indexes).lower()
+    assert "Found" not in run_in_shared_jvm(DUMP, "--verify-index-only", "--files", indexes)
+    metadata = run_in_shared_jvm(
         DUMP, "--cluster-metadata-decoder", "--files", str(next((data / "__cluster_metadata-0").glob("*.log")))
     )
     assert '"type":"TOPIC_RECORD"' in metadata
     assert name in metadata
     assert "error" not in metadata.lower()
-    offsets = run(DUMP, "--offsets-decoder", "--files", str(next((data / "__consumer_offsets-0").glob("*.log"))))
+    offsets = run_in_shared_jvm(
+        DUMP, "--offsets-decoder", "--files", str(next((data / "__consumer_offsets-0").glob("*.log")))
+    )
     assert '"type":"2"' in offsets or '"group":"g"' in offsets

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from compat_tests.java.tools import run
+from compat_tests.java.tools import run_in_shared_jvm
 from pykbroker.clock import ManualClock
 from tests.support.controller_nodes import ControllerNode, records_of
 from tests.support.metadata_logs import FRESH_LEVELS, NOW, PARTITION
@@ -42,7 +42,7 @@ def files(node: ControllerNode, pattern: str) -> str:
 
 
 def dump(node: ControllerNode, pattern: str, *options: str) -> str:
-    output = run(DUMP, *options, "--files", files(node, pattern))
+    output = run_in_shared_jvm(DUMP, *options, "--files", files(node, pattern))
     for complaint in ("Exception", "Mismatches", "Could not", "invalid", "not yet", "isvalid: false", "unknown"):
         assert complaint not in output, output
     return output

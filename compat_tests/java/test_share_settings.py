@@ -5,7 +5,7 @@ import time
 import pytest
 from kafka import KafkaProducer
 
-from compat_tests.java.tools import CONFIGS, run
+from compat_tests.java.tools import CONFIGS, run, run_in_shared_jvm
 
 TOPICS = "org.apache.kafka.tools.TopicCommand"
 CONSUMER = "org.apache.kafka.tools.consumer.ConsoleShareConsumer"
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.java, pytest.mark.timeout(240)]  # each tool starts a 
 
 def configure(bootstrap: str, group: str, settings: str) -> None:
     who = ("--entity-type", "groups", "--entity-name", group)
-    run(CONFIGS, "--bootstrap-server", bootstrap, "--alter", *who, "--add-config", settings)
+    run_in_shared_jvm(CONFIGS, "--bootstrap-server", bootstrap, "--alter", *who, "--add-config", settings)
 
 
 def consumed(bootstrap: str, topic: str, group: str, count: int) -> list[str]:
@@ -27,7 +27,7 @@ def consumed(bootstrap: str, topic: str, group: str, count: int) -> list[str]:
 
 
 def test_read_committed_skips_aborted_records(bootstrap: str, topic: str, group: str) -> None:
-    run(TOPICS, "--bootstrap-server", bootstrap, "--create", "--topic", topic, "--partitions", "1")
+    run_in_shared_jvm(TOPICS, "--bootstrap-server", bootstrap, "--create", "--topic", topic, "--partitions", "1")
     configure(bootstrap, group, "share.auto.offset.reset=earliest,share.isolation.level=read_committed")
     with KafkaProducer(bootstrap_servers=bootstrap, transactional_id=f"tx-{topic}") as producer:
         producer.init_transactions()
@@ -42,7 +42,7 @@ def test_read_committed_skips_aborted_records(bootstrap: str, topic: str, group:
 
 
 def test_reset_by_duration_skips_older_records(bootstrap: str, topic: str, group: str) -> None:
-    run(TOPICS, "--bootstrap-server", bootstrap, "--create", "--topic", topic, "--partitions", "1")
+    run_in_shared_jvm(TOPICS, "--bootstrap-server", bootstrap, "--create", "--topic", topic, "--partitions", "1")
     configure(bootstrap, group, "share.auto.offset.reset=by_duration:PT90M")
     now = int(time.time() * 1000)
     with KafkaProducer(bootstrap_servers=bootstrap) as producer:

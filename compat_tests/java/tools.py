@@ -1,7 +1,9 @@
 """Runs Kafka's command-line tools by class name, from the jars that tools/oracle fetches."""
 
+import atexit
 import base64
 import subprocess
+from functools import cache
 from pathlib import Path
 from typing import Self
 
@@ -62,3 +64,19 @@ class ToolShell:
         code, output = self.call(tool, *arguments)
         assert code == expect, f"{tool} {arguments} exited with {code}:\n{output[-4000:]}"
         return output
+
+
+def run_in_shared_jvm(tool: str, *arguments: str, expect: int = 0) -> str:
+    """Works like run(), but saves the start of a JVM. Do not use it for clients or in a network namespace."""
+    try:
+        return _shared_shell().run(tool, *arguments, expect=expect)
+    except BaseException:
+        _shared_shell.cache_clear()  # after a timeout, the next test would read this tool's output
+        raise
+
+
+@cache
+def _shared_shell() -> ToolShell:
+    shell = ToolShell()
+    atexit.register(shell.__exit__)
+    return shell

@@ -10,7 +10,7 @@ import pytest
 from confluent_kafka.admin import AdminClient
 
 from compat_tests.java.test_java_tools import CONFIGS
-from compat_tests.java.tools import run
+from compat_tests.java.tools import run_in_shared_jvm
 from compat_tests.streams.word_count import INPUT, Application, Counts, create_topics, running, say
 from tests.support.brokers import oracle, pykbroker
 from tests.support.waiting import eventually
@@ -44,7 +44,7 @@ def bootstrap(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
 
 
 def tool(bootstrap: str, *arguments: str, expect: int = 0) -> str:
-    return run(GROUPS, "--bootstrap-server", bootstrap, *arguments, expect=expect)
+    return run_in_shared_jvm(GROUPS, "--bootstrap-server", bootstrap, *arguments, expect=expect)
 
 
 def twice(words: Counter[str]) -> Counter[str]:
@@ -108,7 +108,9 @@ def test_standby_takes_over_from_a_crashed_instance(bootstrap: str, group: str, 
     """After the session expires, the standby resumes from the last committed transaction."""
     create_topics(bootstrap, partitions=2)
     group_config = ("--alter", "--entity-type", "groups", "--entity-name", group)
-    run(CONFIGS, "--bootstrap-server", bootstrap, *group_config, "--add-config", "streams.num.standby.replicas=1")
+    run_in_shared_jvm(
+        CONFIGS, "--bootstrap-server", bootstrap, *group_config, "--add-config", "streams.num.standby.replicas=1"
+    )
     first = Application(bootstrap, group, tmp_path / "first", **SETTINGS)
     second = Application(bootstrap, group, tmp_path / "second", **SETTINGS)
     with closing(Counts(bootstrap)) as counts, running(first, second):
@@ -128,7 +130,9 @@ def test_standby_takes_over_from_a_crashed_instance(bootstrap: str, group: str, 
 def test_static_instance_restarts_without_a_rebalance(bootstrap: str, group: str, tmp_path: Path) -> None:
     create_topics(bootstrap, partitions=2)
     group_config = ("--alter", "--entity-type", "groups", "--entity-name", group)
-    run(CONFIGS, "--bootstrap-server", bootstrap, *group_config, "--add-config", "streams.session.timeout.ms=60000")
+    run_in_shared_jvm(
+        CONFIGS, "--bootstrap-server", bootstrap, *group_config, "--add-config", "streams.session.timeout.ms=60000"
+    )
     first = Application(bootstrap, group, tmp_path / "first", group_instance_id="one", **SETTINGS)
     second = Application(bootstrap, group, tmp_path / "second", group_instance_id="two", **SETTINGS)
     with closing(Counts(bootstrap)) as counts, running(first, second):

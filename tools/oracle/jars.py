@@ -21,7 +21,12 @@ BEFORE_4 = POM.with_name("before_4.xml")
 HOME = Path(os.environ.get("KAFKA_ORACLE") or Path.home() / ".cache" / "kafka-oracle")
 ATTEMPTS = 2  # a download may fail once
 # JVM options that save a third of the CPU time of a short-lived process.
-SMALL = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
+SMALL = (
+    "-XX:TieredStopAtLevel=1",
+    "-XX:+UseSerialGC",
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:-BytecodeVerificationRemote",
+)
 
 
 class OracleError(Exception):

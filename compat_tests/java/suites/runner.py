@@ -35,7 +35,9 @@ def run(selection: Mapping[str, Collection[str]], folder: Path, seconds: int = 9
     cluster.
     """
     classpath = f"{jars(pom=SUITES)}/*"
-    subprocess.run(["javac", "-nowarn", "-cp", classpath, "-d", folder, *SOURCES], check=True)
+    subprocess.run(
+        ["javac", *(f"-J{flag}" for flag in SMALL), "-nowarn", "-cp", classpath, "-d", folder, *SOURCES], check=True
+    )
     reports = folder / "reports"
     command = ["java", "-Xmx1g", *SMALL, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", f"-Dpykbroker={PYKBROKER}"]
     command += [f"-Dlogs={folder}", f"-Dports={','.join(map(str, free_ports(100)))}"]

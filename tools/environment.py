@@ -29,7 +29,8 @@ OLDEST_PYTHON = "3.11"
 BUILD_TOOLS = ("pip", "hatchling", "hatch-fancy-pypi-readme", "mypy", "editables", "setuptools")
 # Only tools/dist.py installs these.
 RELEASE_TOOLS = ("twine", "auditwheel; sys_platform == 'linux'", "patchelf; sys_platform == 'linux'")
-PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check")
+# Compiling every module takes most of an installation's time, and the tests import only a few of them.
+PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check")
 
 
 def run(

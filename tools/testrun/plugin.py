@@ -1,6 +1,7 @@
 """The pytest plugin of this repository: it selects the quick or the slow tests, skips by marker, and counts."""
 
 import faulthandler
+import gc
 import os
 import re
 import tempfile
@@ -47,6 +48,16 @@ def pytest_timeout_set_timer(item: pytest.Item, settings: Any) -> None:
 @pytest.hookimpl(optionalhook=True)
 def pytest_timeout_cancel_timer() -> None:
     faulthandler.cancel_dump_traceback_later()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Pauses the garbage collector, which would scan the growing heap of modules and tests many times."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.enable()
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -8,13 +8,14 @@ from pathlib import Path
 from tools.image.trial import programs as docker
 from tools.windows import wine
 
-BROWSERS = ("chromium", "chromium-browser", "google-chrome")
+# The headless shell is Chromium without its own user interface, so it needs less CPU time.
+BROWSERS = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome")
 # The programs of each toolchain marker. A test declares any other program with the marker `program(*names)`.
 TOOLCHAINS = {"java": ("java", "javac", "keytool", "mvn"), "go": ("go",), "node": ("node", "npm")}
 MARKERS = (*TOOLCHAINS, "browser", "docker", "root", "windows", "program")
 # CI installs the package if the program is missing.
 DEBIAN_PACKAGES = {
-    "chromium": "chromium",
+    "chromium-headless-shell": "chromium-headless-shell",
     "zsh": "zsh",
     "fish": "fish",
     "kcat": "kcat",

@@ -29,7 +29,7 @@ OLDEST_PYTHON = "3.11"
 BUILD_TOOLS = ("pip", "hatchling", "hatch-fancy-pypi-readme", "mypy", "editables", "setuptools")
 # Only tools/dist.py installs these.
 RELEASE_TOOLS = ("twine", "auditwheel; sys_platform == 'linux'", "patchelf; sys_platform == 'linux'")
-# Compiling every module takes most of an installation's time, and the tests import only a few of them.
+# The tests import only some of the installed modules, so each is compiled at its first import.
 PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check")
 
 

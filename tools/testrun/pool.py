@@ -12,7 +12,7 @@ CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os
 MIN_JOBS = CORES + 1
 MAX_JOBS = CORES + 4  # a job may run several JVMs, so this also limits the memory
 SAMPLE_SECONDS = 3
-MIN_IDLE_CORES = 0.25
+MIN_IDLE_CORES = 0.5
 
 
 def run(jobs: Mapping[str, Callable[[], Summary]]) -> Summary:

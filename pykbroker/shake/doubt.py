@@ -40,8 +40,13 @@ class Doubt(StrEnum):
     )
     OTHER_OUTPUT = (
         "input was delivered again, and the output has other values than in the clean run, which may be random or "
-        "wrong. Let the test accept duplicates and check the values"
+        'wrong. If they must be exact, declare duplicates = "forbidden" in [service]'
     )
+    CRASH = (
+        "input was delivered again and never committed, so the service may have crashed on it. Let the test accept "
+        "duplicates and call wait_until_consumed()"
+    )
+    EXIT = "a commit has failed, and the service may have stopped because of that. Let the test restart it"
     RECOVERED = "no record was lost after the failed write. Declare what the service promises in [service]"
     DEAD_LETTER = "the missing output may have gone to another topic. Declare dead_letters in [service]"
     NOT_CHECKED = "the broker could not follow the records. Use fewer records, and delete them only in a fixture"

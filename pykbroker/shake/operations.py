@@ -158,7 +158,8 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
 
 def _remedy(mishap: Mishap, damage: list[checks.Damage], facts: set[Fact]) -> str:
     if damage or Fact.LATE in facts:
-        return damage[0].advice if damage else _OWN_TIMEOUT
+        losses = [each for each in damage if each.kind == checks.COMMITTED_UNWRITTEN]  # A restart would not help.
+        return (losses or damage)[0].advice if damage else _OWN_TIMEOUT
     if Fact.UNFINISHED in facts:
         return f"{mishap.remedy} {_STOPPED}"
     return _REPEATED if Fact.REDELIVERED in facts and mishap.spec.name == "evict-before-commit" else mishap.remedy

@@ -11,6 +11,7 @@ from pykbroker.shake.mishaps import NAMES, RUN_ORDER, is_on_by_default
 from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec
 from pykbroker.shake.mishaps.text import check_selection, kind_of, parse_exception
 from pykbroker.shake.mishaps.writes import WriteMishap
+from pykbroker.shake.observation.evidence import Evidence
 from pykbroker.shake.observation.history import History, note_use
 from pykbroker.shake.observation.recorder import Declaration
 from pykbroker.shake.service import recorder_of, service_of
@@ -88,7 +89,7 @@ async def plan_mishaps(
             if issubclass(kind, WriteMishap) and (feeder := feeder_of(history, options["topic"])):
                 doubts[named.text] = Feeder(feeder.topic, is_likely=False) if name in also else feeder
     impossible = [_left_out(names, reason) for reason, names in obstacles.items()]
-    plan = plan._replace(left_out=left_out_lines(objections) + impossible, doubts=doubts)
+    plan = plan._replace(left_out=left_out_lines(objections) + impossible + _undeclared(history), doubts=doubts)
     if plan.mishaps:
         return plan._replace(accepts_redelivery=any(each.name == "evict-before-commit" for each in exceptions))
     if history.declared and not plan.used_names:
@@ -106,6 +107,16 @@ def left_out_lines(names_by_objection: Mapping[str, Sequence[str]]) -> list[str]
 
 def _left_out(names: Sequence[str], reason: str) -> str:
     return f"{listed(names)} {'were' if names[1:] else 'was'} left out, because {reason}"
+
+
+def _undeclared(history: History) -> list[str]:
+    """Names the topics that may be missing from `writes`."""
+    run = Evidence(history, {})
+    producers = {each for topic in run.roles.outputs for each in history.producers(topic)}
+    others = (topic for topic in run.reactions if history.declared and topic not in run.roles.outputs)
+    topics = [topic for topic in others if topic not in run.inputs or producers & history.producers(topic)]
+    advice = "If the service makes them, declare them in `writes` of [service]"
+    return [f"the writes to {listed(topics)} were not shaken. {advice}"] if topics else []
 
 
 def _used_names(service: Service, history: History) -> list[str]:

@@ -38,6 +38,9 @@ class Fact(StrEnum):
 
     FINAL_ERROR = auto()  # A write has failed in a way that a client library passes on to the program.
     UNFINISHED = auto()  # The service got an error, and has not finished its work since.
+    COMMIT_FAILED = auto()
+    LAGGING = auto()  # A group has not committed all its input, unlike in the clean run.
+    STALLED = auto()  # Its consumer stayed connected, and did nothing.
     CLOSED = auto()  # A group of the service has no consumer at the end, or the service has no group.
     READING = auto()  # The service has no group, and its consumer kept running after the mishap.
     AWAY = auto()  # A consumer has left by itself, and was still away when the test ended.
@@ -102,15 +105,18 @@ TABLE = (
     Row({F.DROPPED, F.SILENT, F.INFERRED}, WARNING, Doubt.NO_INPUT),
     Row({F.DROPPED, F.SILENT, F.MAY_STOP}, WARNING, Doubt.NO_INPUT),
     Row({F.DROPPED, F.MAY_STOP}, DOUBT, Doubt.NO_INPUT),
+    Row({F.STALLED, F.MAY_STOP, F.FAILED}, DOUBT, Doubt.STILL_RUNNING),
     Row({F.UNFINISHED, F.MAY_STOP, F.CLOSED, F.FAILED}, ALLOWED, BY_RESTARTS),
     Row({F.UNFINISHED, F.MAY_STOP, F.AWAY}, ALLOWED, BY_RESTARTS),
     Row({F.UNFINISHED, F.MAY_STOP, F.FAILED}, DOUBT, Doubt.STILL_RUNNING),
     Row({F.FAILED, F.AT_CLOSE}, DOUBT, Doubt.AT_CLOSE),
     Row({F.UNFINISHED, F.MUST_NOT_STOP, F.FAILED}, BROKE),
+    Row({F.STALLED, F.MUST_NOT_STOP, F.FAILED}, BROKE),
     # The test fails because of something that the declaration allows.
     Row({F.FAILED, F.DECLARED, F.DIVERTED}, ALLOWED, BY_DEAD_LETTERS),
     Row({F.FAILED, F.MAY_REPEAT, F.DUPLICATED}, ALLOWED, BY_DUPLICATES),
     Row({F.FAILED, F.MAY_REPEAT, F.REDELIVERED, F.OTHER_OUTPUT}, DOUBT, Doubt.OTHER_OUTPUT),
+    Row({F.FAILED, F.MAY_REPEAT, F.REDELIVERED, F.LAGGING}, DOUBT, Doubt.CRASH),
     Row({F.FAILED, F.MAY_REPEAT, F.REDELIVERED}, ALLOWED, BY_DUPLICATES),
     # Only a declaration could say whether this reaction to a failed write is right.
     Row({F.INFERRED, F.FINAL_ERROR, F.UNCHECKED, F.FAILED}, DOUBT, Doubt.NOT_CHECKED),
@@ -122,6 +128,9 @@ TABLE = (
     # Any other failure
     Row({F.FAILED, F.DECLARED, F.ABORTED_OUTPUT}, DOUBT, Doubt.ABORTED_OUTPUT),
     Row({F.FAILED, F.INFERRED, F.REDELIVERED, F.SAME_OUTPUT}, WARNING, Doubt.DUPLICATES),
+    Row({F.FAILED, F.MUST_NOT_REPEAT, F.REDELIVERED}, BROKE),
+    Row({F.FAILED, F.MAY_STOP, F.COMMIT_FAILED, F.AWAY}, ALLOWED, BY_RESTARTS),
+    Row({F.FAILED, F.MAY_STOP, F.COMMIT_FAILED}, DOUBT, Doubt.EXIT),
     Row({F.FAILED}, BROKE),
     # The test has passed.
     Row({F.INFERRED, F.DROPPED}, DOUBT, Doubt.NO_INPUT),

@@ -58,7 +58,8 @@ def _details(result: Result, state: MishapState) -> list[str]:
 
 def allowed(mishap: str, result: Result, state: MishapState, key: str) -> str:
     what = "it passed, with damage" if result.passed else "it failed, but only after something"
-    return " ".join([f"{mishap}: {what} that the declaration allows ({key}).", *_details(result, state)])
+    unchecked = [] if result.passed else ["Check the failure, because the broker cannot see a loss outside Kafka."]
+    return " ".join([f"{mishap}: {what} that the declaration allows ({key}).", *unchecked, *_details(result, state)])
 
 
 def why_not_reached(state: MishapState | None) -> str:

@@ -11,9 +11,10 @@ from pykbroker.shake.observation.damage import damage_under_mishap
 from pykbroker.shake.observation.facts import Strike, facts_of, reportable
 from pykbroker.shake.observation.history import Attendance, Commit, Delivery, Start
 from pykbroker.shake.operations import MishapState
+from pykbroker.shake.plan import _undeclared
 from pykbroker.shake.program_errors import with_program_errors
 from pykbroker.shake.table import TABLE, Fact, Ruling, decide
-from tests.admin.test_shake_damage import CLEAN, ORDERS, evidence, kinds
+from tests.admin.test_shake_damage import CLEAN, ORDERS, STAYS, evidence, kinds
 
 STRICT = Service(groups=("g",), writes=("bills",))
 LENIENT = STRICT._replace(duplicates="allowed", restarts=True, dead_letters=("park*",))
@@ -113,6 +114,40 @@ def test_a_consumer_that_had_no_time_to_return_is_a_doubt():
     run = after_leaving("@0 0-3 a", STRICT)
     assert rulings(run, EVICTION._replace(seconds=3, ended_at=10), has_waited=False) == "doubt/doubt"
     assert "did not return" not in damage_under_mishap(run, ["g"], has_waited=False)[0].text
+
+
+@pytest.mark.parametrize(("script", "expected"), [("parked:a! b c c3", "broke/broke"), ("parked:a!", "doubt/doubt")])
+def test_a_dead_letter_is_lost_if_its_input_is_committed(script, expected):
+    run = evidence(f"@0 0-3 {script}", "@0 0-3 parked:a b c c3", service=LENIENT)
+    assert rulings(run, FAILED_WRITE) == expected
+
+
+@pytest.mark.parametrize(
+    ("strike", "script", "restarts", "left_at", "expected"),
+    [
+        (FAILED_WRITE, "@0 0-3 a!", True, 1, "allowed"),
+        (FAILED_WRITE, "@0 0-3 a!", True, 9, "doubt"),
+        (EVICTION, "@0 0-3 a @0 0-3 b c", False, 1, "doubt"),
+        (EVICTION, "@0 0-3 a @0 0-3 b c", False, 9, "broke"),
+    ],
+)
+def test_no_declaration_allows_a_service_to_hang(strike, script, restarts, left_at, expected):
+    stay, service = STAYS._replace(has_committed_all=True), LENIENT._replace(restarts=restarts)
+    run = evidence(script, CLEAN, stay=stay, service=service)
+    run.history.attendance["g"].left_at = left_at
+    assert rulings(run, strike).endswith(f"/{expected}")
+
+
+@pytest.mark.parametrize(("again", "expected"), [("", "passed/doubt"), ("@0 0-3", "passed/broke")])
+def test_a_failed_commit_may_explain_an_exit_but_no_forbidden_duplicate(again, expected):
+    run = evidence(f"@0 0-3 a {again} b c c3", CLEAN, service=STRICT._replace(restarts=True))
+    run.history.commits.append(Commit(3, "g", {ORDERS: 1}, True, False, "COORDINATOR_LOAD_IN_PROGRESS"))
+    assert rulings(run, Strike("coordinator-loading", 3)) == expected
+
+
+def test_an_output_that_is_not_declared_is_named():
+    [line] = _undeclared(evidence("setup:a @0 0-3 a audit:a parked:b", service=LENIENT).history)
+    assert line.startswith("the writes to audit were not shaken")
 
 
 def test_a_retry_that_the_clean_run_has_too_allows_no_failure():

@@ -108,7 +108,7 @@ def lost_output(run: Evidence) -> list[Damage]:
 
 def unreported_loss(run: Evidence) -> list[Damage]:
     """Returns the refused records that no uncommitted input would bring back."""
-    has_input = set(run.outputs) if run.service_groups else set()
+    has_input = {*run.outputs, *run.dead_letters} if run.service_groups else set()
     lost = (sent for sent in given_up(run) if sent.write.partition.topic not in has_input)
     advice = "Check each delivery report, also that of the last write. Write the record again, or report the error."
     return damage_of(UNREPORTED_LOSS, about_refused(lost), advice)
@@ -144,7 +144,7 @@ def _is_diverted(run: Evidence, topic: str) -> bool:
 def _commit_of(run: Evidence, sent: Sent) -> str | None:
     """Says which commit covers the input of a refused record. That input was delivered before the record was sent."""
     topic = sent.write.partition.topic
-    if topic not in run.outputs:
+    if topic not in (*run.outputs, *run.dead_letters):
         return None
     ends = {each.partition: each.end for each in run.history.deliveries if each.tick < sent.write.tick}
     done: dict[str, list[str]] = {}

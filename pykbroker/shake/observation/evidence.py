@@ -65,14 +65,23 @@ class Evidence:
         return self.roles.inputs
 
     @cached_property
+    def reactions(self) -> list[str]:
+        """The topics that clients began to write only after the service had received input."""
+        began = min((each.tick for each in self.input_deliveries), default=self.history.tick)
+        earlier = {write.partition.topic for write in self.history.writes if write.tick <= began}
+        topics = dict.fromkeys(write.partition.topic for write in self.history.writes)
+        return [topic for topic in topics if topic not in earlier]
+
+    @cached_property
+    def dead_letters(self) -> list[str]:
+        return list(filter(service.is_dead_letter, self.reactions)) if (service := self.history.declared) else []
+
+    @cached_property
     def outputs(self) -> list[str]:
         """The topics that the service writes in response to input, except those for dead letters."""
         history = self.history
         if service := history.declared:
-            written = {write.partition.topic: write.tick for write in history.writes[::-1]}
-            began = min((each.tick for each in self.input_deliveries), default=history.tick)
-            outputs = [topic for topic, tick in written.items() if tick > began and service.writes_to(topic)]
-            outputs = [topic for topic in self.roles.outputs if topic in outputs and not service.is_dead_letter(topic)]
+            outputs = [topic for topic in self.reactions if service.writes_to(topic) and topic not in self.dead_letters]
         else:
             outputs = [topic for topic in self.roles.outputs if topic not in history.written_by_test]
         clean = self.baseline.outputs if self.baseline else []

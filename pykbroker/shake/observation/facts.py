@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from math import inf
 from typing import NamedTuple
 
+from pykbroker.admin.shaken_waits import RECOVERY_SECONDS
 from pykbroker.project.service import Service
 from pykbroker.shake.observation import damage as checks
 from pykbroker.shake.observation.evidence import Evidence
@@ -51,7 +52,12 @@ def facts_of(run: Evidence, strike: Strike, damage: Sequence[checks.Damage]) -> 
     is_same = not damage and _has_clean_output(run)
     has_group = bool(history.commits and run.outputs) or any(start.tick <= strike.tick for start in history.starts)
     own_retries = run.baseline.redelivered if run.baseline and history.declared and not evicted else 0
+    finished = [group for group in groups if (clean := run.clean_groups.get(group)) and clean.has_committed_all]
+    lagging = [group for group in finished if not run.has_committed_all(group)]
     holds = {
+        Fact.LAGGING: bool(lagging),
+        Fact.STALLED: any(_has_idled(run, strike, group) for group in lagging),
+        Fact.COMMIT_FAILED: any(commit.error and commit.group in groups for commit in history.commits),
         Fact.SILENT: Fact.DROPPED in facts and not has_group,
         Fact.RETRIABLE: Fact.DROPPED in facts and strike.name != "write-failed",
         Fact.READING: not groups and _has_kept_reading(run, strike),
@@ -85,6 +91,17 @@ def _not_resumed(run: Evidence, strike: Strike) -> set[str]:
     """Returns the evicted groups that have neither fetched nor committed since."""
     fetched = {start.group for start in run.history.starts if start.tick > strike.tick}
     return set(strike.evicted_groups) - fetched - {move.group for move in run.history.moves if move.tick > strike.tick}
+
+
+def _has_idled(run: Evidence, strike: Strike, group: str) -> bool:
+    """Returns whether the group kept its consumer, without progress, for longer than clients get to recover."""
+    if (attendance := run.history.attendance.get(group)) is None:
+        return False
+    ended = min(strike.ended_at, attendance.left_at or inf)
+    times = [*strike.progress, *(move.time for move in run.history.moves), attendance.join_began_at]
+    return (
+        ended - max([strike.reached_at + strike.seconds, *(each for each in times if each < ended)]) > RECOVERY_SECONDS
+    )
 
 
 def _has_kept_reading(run: Evidence, strike: Strike) -> bool:

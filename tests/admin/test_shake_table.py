@@ -145,6 +145,12 @@ def test_a_failed_commit_may_explain_an_exit_but_no_forbidden_duplicate(again, e
     assert rulings(run, Strike("coordinator-loading", 3)) == expected
 
 
+def test_a_group_with_a_random_name_is_recognized_although_the_tests_reader_never_starts():
+    run = evidence("@0 0-3 a", CLEAN, service=STRICT._replace(groups=("g*",)))
+    run.baseline = run.baseline._replace(groups={"g-4711": STAYS, "reader": STAYS})
+    assert run.clean_groups == {"g": STAYS}
+
+
 def test_an_output_that_is_not_declared_is_named():
     [line] = _undeclared(evidence("setup:a @0 0-3 a audit:a parked:b", service=LENIENT).history)
     assert line.startswith("the writes to audit were not shaken")

@@ -93,7 +93,10 @@ class Evidence:
 
     @cached_property
     def clean_groups(self) -> dict[str, Stay]:
-        return by_current_name(self.baseline.groups, list(self.history.attendance)) if self.baseline else {}
+        """Leaves out the groups of the test if it can, because a run that fails early does not use them all."""
+        is_own = self.history.declared.has_group if self.history.declared else bool
+        clean = {name: stay for name, stay in self.baseline.groups.items() if is_own(name)} if self.baseline else {}
+        return by_current_name(clean, list(filter(is_own, self.history.attendance)))
 
     @cached_property
     def sent(self) -> list[Sent]:

@@ -66,7 +66,7 @@ IN_PYTHON = {
         CONFLUENT, "test_parcels", "rebalance-mid-input", {", on_revoke=lambda *_: parcel.clear()": ""}
     ),
     "confluent_ignores_delivery_reports": Bug(
-        CONFLUENT, "test_shipments", "write-outage", GIVES_UP_EARLY | IGNORES_REPORTS
+        CONFLUENT, "test_shipments", "write-outage", GIVES_UP_EARLY | IGNORES_REPORTS, ("write-failed",)
     ),
     "confluent_does_not_recover_from_a_timeout": Bug(
         CONFLUENT,
@@ -121,6 +121,7 @@ IN_PYTHON = {
                 'with suppress(KafkaError): await producer.send_and_wait("shipments", order.value)'
             ),
         },
+        ("write-failed",),
     ),
 }
 IN_JAVA = Bug(

@@ -85,8 +85,8 @@ def test_a_planted_bug_is_found_and_the_pasted_marker_replays_it(
     output = run(project, "pytest", "--kafka-shake", *also, "-vv", *files, expect=1)
     assert blamed(output) == expected
 
-    # Each finding has a replay line, and one "To accept it" line ends a test's findings.
-    markers = re.findall(r"^To replay it:  ([^\n]+).*?^To accept it:", output, re.MULTILINE | re.DOTALL)
+    # Each finding has a replay line. This takes the first one below each test's heading.
+    markers = re.findall(r"^_+ test _+$.*?^To replay it:  ([^\n]+)", output, re.MULTILINE | re.DOTALL)
     for name, marker in zip(names, markers, strict=True):
         write_test(project, name, marker, is_declared)
     assert blamed(run(project, "pytest", "-vv", *files, expect=1)) == expected

@@ -27,8 +27,8 @@ def import_operations() -> None:
     package = import_module("pykbroker.admin")
     for module in walk_packages(package.__path__, f"{package.__name__}."):
         import_module(module.name)
-    import_module("pykbroker.shake.run")
-    import_module("pykbroker.shake.use")
+    for name in ("operations", "plan", "run", "service", "use"):
+        import_module(f"pykbroker.shake.{name}")
 
 
 def catalog(*, internal: bool = False) -> dict[str, Entry]:

@@ -85,9 +85,9 @@ def test_a_planted_bug_is_found_and_the_pasted_marker_replays_it(
     output = run(project, "pytest", "--kafka-shake", *also, "-vv", *files, expect=1)
     assert blamed(output) == expected
 
-    # Each finding has a replay line. This takes the first one below each test's heading.
-    markers = re.findall(r"^_+ test _+$.*?^To replay it:  ([^\n]+)", output, re.MULTILINE | re.DOTALL)
-    for name, marker in zip(names, markers, strict=True):
+    # Each finding has a replay line, and a declaration also makes a finding of a duplicate that no assertion sees.
+    for name, report in zip(names, re.split(r"(?m)^_+ test _+$", output)[1:], strict=True):
+        marker = re.search(rf'(?m)^To replay it:  (.*mishap="{expected[name]}.*)', report)[1]
         write_test(project, name, marker, is_declared)
     assert blamed(run(project, "pytest", "-vv", *files, expect=1)) == expected
 

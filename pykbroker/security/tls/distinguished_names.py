@@ -1,5 +1,6 @@
 """Formats a certificate's subject as Java does, and maps it to a principal with ssl.principal.mapping.rules."""
 
+import os
 import re
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -9,8 +10,6 @@ from pykbroker.security.tls.der import elements, object_identifier
 if TYPE_CHECKING:
     import regex
 
-# The limit of one search. It counts CPU time, except on Windows, so a busy machine does not reach it.
-_TIMEOUT_SECONDS: Final = 2.0
 _KEYWORDS: Final = {
     "2.5.4.3": "CN",
     "2.5.4.6": "C",
@@ -60,6 +59,7 @@ class Rule(NamedTuple):
     pattern: "regex.Pattern[str] | re.Pattern[str] | None" = None
     replacement: str = ""
     letter_case: str = ""
+    timeout: float | None = None  # of one search, in seconds of CPU time (on Windows, of wall time)
 
     def apply(self, name: str) -> str | None:
         """Returns the mapped name, or None if the pattern does not match all of `name`.
@@ -69,7 +69,7 @@ class Rule(NamedTuple):
         if self.pattern is None:
             return name
         has_timeout = not isinstance(self.pattern, re.Pattern)
-        limits: dict[str, Any] = {"concurrent": False, "timeout": _TIMEOUT_SECONDS} if has_timeout else {}
+        limits: dict[str, Any] = {"concurrent": False, "timeout": self.timeout} if has_timeout else {}
         if self.pattern.fullmatch(name, **limits) is None:
             return None
         # Replace all matches, including an empty match at the end, as Kafka does with Java's replaceAll().
@@ -93,12 +93,22 @@ def parse_rules(text: str) -> tuple[Rule, ...]:
         if match[1] is None:
             rules.append(Rule())
         else:
+            timeout = _timeout()
             try:
-                rules.append(Rule(_compile(match[1]), match[2], match[3]))
+                rules.append(Rule(_compile(match[1]), match[2], match[3], timeout))
             except ValueError as error:
                 raise ValueError(f"cannot use the regular expression {match[1]}: {error}") from None
         rest = rest[match.end() :]
     return tuple(rules)
+
+
+def _timeout() -> float | None:
+    """Returns None by default, because Kafka has no limit."""
+    if not (text := os.environ.get("PYKBROKER_PRINCIPAL_RULE_SECONDS", "").strip()):
+        return None
+    if not re.fullmatch(r"[0-9]{1,6}(\.[0-9]+)?", text) or not float(text):
+        raise ValueError(f"PYKBROKER_PRINCIPAL_RULE_SECONDS must be a positive number such as 2 or 0.5, not {text!r}")
+    return float(text)
 
 
 def _compile(pattern: str) -> "regex.Pattern[str] | re.Pattern[str]":

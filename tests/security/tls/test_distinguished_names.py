@@ -4,7 +4,6 @@ import pytest
 from cryptography import x509
 from cryptography.x509.oid import NameOID
 
-from pykbroker.security.tls import distinguished_names
 from pykbroker.security.tls.distinguished_names import parse_rules, principal_of, rfc2253
 from tests.security.tls.rule_cases import RULES, class_rules
 from tests.support.certificates import name
@@ -90,8 +89,15 @@ def test_unsupported_syntax_is_named(pattern, cause):
         parse_rules(f"RULE:{pattern}/x/")
 
 
+def test_a_rule_has_a_timeout_only_if_a_valid_one_is_set(monkeypatch):
+    assert parse_rules("RULE:unlimited/x/")[0].timeout is None
+    monkeypatch.setenv("PYKBROKER_PRINCIPAL_RULE_SECONDS", "2s")
+    with pytest.raises(ValueError, match="must be a positive number"):
+        parse_rules("RULE:limited/x/")
+
+
 def test_a_rule_that_times_out_does_not_pass_the_subject_to_the_next(monkeypatch):
-    monkeypatch.setattr(distinguished_names, "_TIMEOUT_SECONDS", 0.01)
+    monkeypatch.setenv("PYKBROKER_PRINCIPAL_RULE_SECONDS", "0.01")
     with pytest.raises(ValueError, match=r"rule 1 of ssl\.principal\.mapping\.rules timed out on CN=a"):
         principal_of(f"CN={'a' * 100}!", r"RULE:CN=(a|aa)+\1/x/,DEFAULT")
 

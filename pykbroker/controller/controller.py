@@ -71,7 +71,6 @@ class Controller:
 
     image: the newest image, including writes that are not yet committed.
     is_active: false on a standby, which rejects writes with NOT_CONTROLLER. See node/failover.py.
-    abandoned_requests: counts the requests that got NOT_CONTROLLER.
     voter: this node's part in elections, or None while it is the only voter. `start_elections` creates it.
     on_write: set by ControllerLoop and called when a write needs an fsync. If it is None, writes are synced inline.
     leader_state: the Raft state served to other nodes.
@@ -112,7 +111,6 @@ class Controller:
         self.heartbeats = BrokerHeartbeats(config.broker_session_timeout_ms / 1000)
         self.on_write: Callable[[], None] | None = None
         self.is_active = False
-        self.abandoned_requests = 0
         self.voter: Voter | None = None
         self.start_elections: Callable[[], None]
         self.local_voter = local_voter(node_id, directory_id, endpoints)
@@ -205,7 +203,6 @@ class Controller:
             raise self._not_controller()
 
     def _not_controller(self) -> KafkaError:
-        self.abandoned_requests += 1
         return KafkaError(ErrorCode.NOT_CONTROLLER, f"Node {self.node_id} is not the active controller.")
 
     def _registration(self) -> tuple[list[tuple[str, str, int, int]], Mapping[str, tuple[int, int]]]:

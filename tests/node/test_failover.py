@@ -4,6 +4,8 @@ Node 1 is real. The test plays voters 2 and 3.
 """
 
 import pytest
+import trio
+import trio.testing
 
 from pykbroker.controller.result import ControllerResult
 from pykbroker.errors import KafkaError
@@ -11,17 +13,27 @@ from pykbroker.ids import ZERO_UUID, Uuid
 from pykbroker.node.failover import Failover
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.messages import vote
+from pykbroker.protocol.messages import alter_configs, incremental_alter_configs, vote
 from pykbroker.protocol.persisted.metadata.begin_transaction_record import BeginTransactionRecord
 from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
 from pykbroker.raft import quorum_state
 from pykbroker.raft.single_voter import leader_state
 from pykbroker.raft.voter import Role, Voter
 from pykbroker.raft.voter_set import VoterNode
+from tests.controller.wire import Wire, frame
+from tests.handlers.controller.test_envelope import envelope, eventually_answered
 from tests.support.controller_nodes import ControllerNode
 
 VOTERS = {number: ("controller", 9090 + number) for number in (1, 2, 3)}
 SETTING = "log.retention.ms"
+NAMES = (SETTING, "min.insync.replicas")  # AlterConfigs replaces all settings, and may not remove the second
+CONFIG_CHANGES = [
+    request([api.AlterConfigsResource(4, "", [api.AlterableConfig(name=name, value="1") for name in NAMES])])
+    for api, request in (
+        (alter_configs, alter_configs.AlterConfigsRequest),
+        (incremental_alter_configs, incremental_alter_configs.IncrementalAlterConfigsRequest),
+    )
+]
 
 
 class Member:
@@ -127,6 +139,26 @@ def test_a_deposed_controller_forgets_what_it_has_not_committed(member):
     # The record is still in its log, so it takes effect if this node wins again.
     member.activate()
     assert value_in(member.controller.image) == "uncommitted"
+
+
+@pytest.mark.parametrize(("is_committed", "expected"), [(True, ErrorCode.NONE), (False, ErrorCode.NOT_CONTROLLER)])
+@pytest.mark.parametrize("change", CONFIG_CHANGES)
+async def test_a_broker_must_repeat_only_an_uncommitted_forwarded_request(member, change, is_committed, expected):
+    """A repetition of a committed request would fail, for example with TOPIC_ALREADY_EXISTS or VOTER_NOT_FOUND."""
+    member.activate()
+
+    async def resign():
+        await trio.testing.wait_all_tasks_blocked()
+        assert value_in(member.controller.image) == "1"
+        if is_committed:
+            member.replicate()
+        member.set("another client's")
+        member.depose()
+
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(resign)
+        response = await eventually_answered(Wire(member.node), envelope(bytes(frame(change, 1))))
+    assert response.error_code == expected
 
 
 def test_a_new_leader_aborts_an_open_metadata_transaction(member):

@@ -36,6 +36,12 @@ async def handle(controller: Controller, ctx: RequestContext, request: AlterConf
     )
 
 
+def error_response(request: AlterConfigsRequest, error: KafkaError, version: int) -> AlterConfigsResponse:
+    """Sets the error on every resource (AlterConfigsRequest.getErrorResponse)."""
+    entries = [_response_entry((each.resource_type, each.resource_name), error) for each in request.resources]
+    return AlterConfigsResponse(responses=entries)
+
+
 def _response_entry(resource: Resource, error: KafkaError | None) -> AlterConfigsResourceResponse:
     return AlterConfigsResourceResponse(
         error_code=error.code if error else 0,

@@ -5,6 +5,7 @@ Kafka: EnvelopeUtils.
 
 import ipaddress
 
+from pykbroker.capture.entries import errors_in
 from pykbroker.controller.controller import Controller
 from pykbroker.dispatch.session import Session
 from pykbroker.errors import KafkaError, MalformedFrame
@@ -12,7 +13,8 @@ from pykbroker.ids import TokenPrincipal
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.embedded.default_principal import DefaultPrincipalData
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.headers import decode_request_header
+from pykbroker.protocol.headers import decode_request_header, decode_response_header
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
 from pykbroker.request import RequestContext
 
@@ -29,13 +31,14 @@ async def handle(controller: Controller, ctx: RequestContext, request: EnvelopeR
     frame = memoryview(bytes(request.request_data))
     _check_forwardable(controller, frame)
     controller.check_is_active()
-    abandoned = controller.abandoned_requests
+    epoch = controller.leader_state.epoch
     session = controller.open_forwarded(ctx, host, principal)
     try:
         response = await _inner_response(session, frame, ctx.received_at)
     except MalformedFrame as error:
         raise KafkaError(ErrorCode.UNSUPPORTED_VERSION, f"Failed to parse forwarded request: {error}") from None
-    if controller.abandoned_requests != abandoned:
+    has_resigned = not controller.is_active or controller.leader_state.epoch != epoch
+    if has_resigned and _has_not_controller(frame, response):
         # The broker repeats the request at the new controller only if the envelope itself has this error.
         raise KafkaError(ErrorCode.NOT_CONTROLLER)
     return EnvelopeResponse(response_data=response)
@@ -48,6 +51,14 @@ async def _inner_response(session: Session, frame: memoryview, received_at: floa
         response = await response.finish()
     assert isinstance(response, bytearray)  # only Fetch and Produce return other types, and neither is forwardable
     return bytes(memoryview(response)[_LENGTH:])
+
+
+def _has_not_controller(request: memoryview, response: bytes) -> bool:
+    """Returns whether the inner response has that error. It has none if the request was committed in time."""
+    header = decode_request_header(request)
+    _, position = decode_response_header(response, header.api_key, header.api_version)
+    decoded, _ = response_class(header.api_key).decode(response, header.api_version, position)
+    return any(code == ErrorCode.NOT_CONTROLLER for code, _ in errors_in(decoded))
 
 
 def _check_forwardable(controller: Controller, frame: memoryview) -> None:

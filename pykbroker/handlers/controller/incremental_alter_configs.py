@@ -39,6 +39,14 @@ async def handle(
     return IncrementalAlterConfigsResponse(responses=entries)
 
 
+def error_response(
+    request: IncrementalAlterConfigsRequest, error: KafkaError, version: int
+) -> IncrementalAlterConfigsResponse:
+    """Sets the error on every resource (IncrementalAlterConfigsRequest.getErrorResponse)."""
+    entries = [_response_entry((each.resource_type, each.resource_name), error) for each in request.resources]
+    return IncrementalAlterConfigsResponse(responses=entries)
+
+
 def _response_entry(resource: Resource, error: KafkaError | None) -> AlterConfigsResourceResponse:
     return AlterConfigsResourceResponse(
         error_code=error.code if error else 0,

@@ -3,14 +3,16 @@
 from math import inf
 
 import pytest
-from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from compat_tests.testing.test_mishaps import SECONDS, bill, fill, member, read, send
+from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from pykbroker.shake.mishaps import arrival_order
 from pykbroker.testing import KafkaBroker
 from tests.support.raw_client import RawClient
+from tests.support.requests.socket_asker import SocketAsker
+from tests.support.requests.transactions import TransactionalProducer
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker
@@ -124,18 +126,16 @@ def test_aborted_input_is_excused_without_a_transactional_producer(kafka):
 
 
 def test_an_outage_has_only_delayed_the_records_that_a_new_transaction_repeats(kafka):
+    """Sends single requests, because librdkafka's abort can time out while it retries a write."""
     kafka.inject_mishap("write-outage topic=bills seconds=0.3")
-    producer = Producer({**kafka.client_config(), "transactional.id": "t", "retry.backoff.ms": 20})
-    producer.list_topics("bills", SECONDS)
-    producer.init_transactions(SECONDS)
-    producer.begin_transaction()
-    producer.produce("bills", "a", timestamp=1)
-    while not kafka.mishap_state().reached:
-        producer.poll(0.01)
-    producer.abort_transaction(SECONDS)
-    producer.begin_transaction()
-    producer.produce("bills", "a", timestamp=2)
-    producer.commit_transaction(SECONDS)
+    asker = SocketAsker(kafka.bootstrap_servers)
+    with asker.client:
+        topic, producer = asker.create(name="bills"), TransactionalProducer(asker)
+        assert producer.init() == 0
+        assert producer.produce(topic, timestamp=1).error_code == ErrorCode.NOT_ENOUGH_REPLICAS
+        assert producer.end(commit=False) == 0
+        eventually(lambda: producer.produce(topic, timestamp=2).error_code == 0)
+        assert producer.end(commit=True) == 0
     assert kafka.mishap_state().is_only_late
 
 

@@ -90,6 +90,7 @@ async def test_response_is_not_delayed_by_a_later_waiting_request() -> None:
         client = await server.connect()
         await client.send(b"first", b"wait second", b"third")
         assert await client.receive() == b"first"
+        await trio.testing.wait_all_tasks_blocked()  # On a busy machine, the turn ends after the first request.
         (connection,) = server.connections
         assert connection.state == WAITING
         assert server.seen == [b"first", b"wait second"]

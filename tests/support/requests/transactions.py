@@ -91,11 +91,19 @@ class TransactionalProducer:
         return int(eventually(lambda: self.try_add_offsets(group, version), lambda code: code not in LATER))
 
     def produce(
-        self, topic: Topic, partition: int = 0, sequence: int = 0, version: int = 12, identity: Identity | None = None
+        self,
+        topic: Topic,
+        partition: int = 0,
+        sequence: int = 0,
+        version: int = 12,
+        identity: Identity | None = None,
+        **fields: Any,
     ) -> Any:
         """Produces one transactional batch and returns the partition response."""
         producer_id, epoch = identity or self.identity
-        records = batch(producer_id=producer_id, producer_epoch=epoch, base_sequence=sequence, is_transactional=True)
+        records = batch(
+            producer_id=producer_id, producer_epoch=epoch, base_sequence=sequence, is_transactional=True, **fields
+        )
         return produce(self.asker, topic, [(partition, records)], version, transactional_id=self.id)[partition]
 
     def try_end(self, commit: bool, version: int = 5, identity: Identity | None = None) -> int:

@@ -29,7 +29,8 @@ OLDEST_PYTHON = "3.11"
 BUILD_TOOLS = ("pip", "hatchling", "hatch-fancy-pypi-readme", "mypy", "editables", "setuptools")
 # Only tools/dist.py installs these.
 RELEASE_TOOLS = ("twine", "auditwheel; sys_platform == 'linux'", "patchelf; sys_platform == 'linux'")
-PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check")
+# The tests import only some of the installed modules, so each is compiled at its first import.
+PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check")
 
 
 def run(

@@ -15,6 +15,8 @@ from tests.support.waiting import eventually
 from tools.oracle.cluster import free_ports
 
 CLIENTS = 500  # of each kind
+# With OpenSSL 3.0, a silent client takes 17 KiB, and one of each kind take 81. With 3.6, they take 24 and 100.
+MAX_SILENT_KIB, MAX_BOTH_KIB = (24, 96) if ssl.OPENSSL_VERSION_INFO < (3, 5) else (31, 115)
 
 
 def free_port() -> int:
@@ -61,14 +63,14 @@ def test_stalled_handshakes_take_bounded_memory_and_block_no_client(secured: tup
         for _ in range(CLIENTS):
             connect()
         eventually(lambda: broker.descriptors() >= descriptors + CLIENTS - 1)
-        assert broker.peak() - before < CLIENTS * 24 * 1024
+        assert broker.peak() - before < CLIENTS * MAX_SILENT_KIB * 1024
         hanging = [connect() for _ in range(CLIENTS)]
         for client in hanging:
             client.sendall(start)
         assert broker.is_serving()
         for client in hanging:
             assert client.recv(1) == b"\x16"
-        assert broker.peak() - before < CLIENTS * 96 * 1024
+        assert broker.peak() - before < CLIENTS * MAX_BOTH_KIB * 1024
         with context.wrap_socket(connect(), server_hostname="localhost") as late:
             late.sendall(framed(header(ApiKey.API_VERSIONS, 0)))
             assert late.recv(1)

@@ -28,7 +28,8 @@ def name_of(path: str) -> str:
 
 def can_be_read_twice(path: str) -> bool:
     """Returns whether `path` is a regular file, which can be validated before the first record is written."""
-    return path != "-" and os.path.isfile(path) and not path.startswith("/dev/")
+    # On macOS, a second open() of a descriptor's path continues at the same position.
+    return path != "-" and os.path.isfile(path) and not path.startswith(("/dev/stdin", "/dev/fd/"))
 
 
 @contextmanager

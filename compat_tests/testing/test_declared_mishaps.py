@@ -53,6 +53,18 @@ def test_the_plan_has_only_the_declared_names(kafka):
     ]
 
 
+def test_a_group_without_a_commit_is_reported_as_not_evicted(kafka):
+    declare(kafka, groups=("g",))
+    fill(kafka)
+    with member(kafka) as consumer:
+        read(consumer, 1)
+        [line] = kafka.plan_mishaps().left_out
+        assert line.startswith("evict-before-commit and evict-after-commit were left out, because group g committed no")
+        assert kafka.plan_mishaps(["evict-before-commit", "evict-after-commit group=g"]).left_out == []
+        consumer.commit(asynchronous=False)
+    assert kafka.plan_mishaps().left_out == []
+
+
 def test_a_position_skips_the_topics_of_the_test(kafka):
     declare(kafka, writes=("bills-*",))
     kafka.inject_mishap("write-failed topic=#1")

@@ -64,19 +64,26 @@ async def plan_mishaps(
     objections: dict[str, list[str]] = {}
     obstacles: dict[str, list[str]] = {}
     doubts: dict[str, Feeder] = {}
+
+    def is_selected(*specs: Spec) -> bool:
+        return not _covers(exceptions, *specs) and (not chosen or _covers(chosen, *specs))
+
     # A program that calls this operation itself may rely on the released order.
     for name in RUN_ORDER if kit.part(Declaration).has_front_end else NAMES:
         is_on = name in also or "all" in also or is_on_by_default(name, is_declared=not service.is_inferred)
         if not (any(each.name == name for each in chosen) if chosen else is_on):
             continue
         kind = kind_of(name)
+        for options, reason in kind.unplannable(history):
+            if is_selected(Spec(name, **options)):
+                note_use(obstacles.setdefault(reason, []), name)
         for options in kind.plan(history):
             spec = Spec(name, **options)
             named, numbered = (kind.planned_spec(kit, spec, by_position=each) for each in (False, True))
             if named is None or numbered is None:
                 continue
             has_any = True
-            if _covers(exceptions, spec, numbered) or (chosen and not _covers(chosen, spec, numbered)):
+            if not is_selected(spec, numbered):
                 continue
             if obstacle := kind.obstacle(history, spec):
                 note_use(obstacles.setdefault(obstacle, []), name)

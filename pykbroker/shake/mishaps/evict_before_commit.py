@@ -53,6 +53,13 @@ class EvictBeforeCommit(Mishap, Fail):
                     numbers |= {len(commits), *(1 + sum(each.tick < tick for each in commits[:-1]) for tick in firsts)}
                 yield from ({"group": group, "nth": nth} for nth in sorted(numbers))
 
+    @classmethod
+    def unplannable(cls, history: History) -> Iterator[tuple[dict[str, Any], str]]:
+        for group in roles_of(history).groups if history.declared else ():
+            if not history.accepted_commits(group):
+                advice = "If it commits later, let the test call wait_until_consumed()"
+                yield {"group": group}, f"group {group} committed no record. {advice}"
+
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         if self.what is not None:
             is_evicted = exchange.session is self._evicted_session and request.group_id in self.evicted_groups

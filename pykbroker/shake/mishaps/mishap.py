@@ -67,6 +67,11 @@ class Mishap(Rule):
         return None
 
     @classmethod
+    def unplannable(cls, history: History) -> Iterator[tuple[dict[str, Any], str]]:
+        """Yields the options that plan() lacks because the test does too little, each with the reason."""
+        yield from ()
+
+    @classmethod
     def may_strike(cls, history: History, option: str, name: str) -> bool:
         """Returns false for a name outside the declared service. Subclasses decide about topics."""
         if (service := history.declared) is None or option == "topic":

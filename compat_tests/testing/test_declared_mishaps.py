@@ -59,10 +59,25 @@ def test_a_group_without_a_commit_is_reported_as_not_evicted(kafka):
     with member(kafka) as consumer:
         read(consumer, 1)
         [line] = kafka.plan_mishaps().left_out
-        assert line.startswith("evict-before-commit and evict-after-commit were left out, because group g committed no")
+        assert line.startswith("evict-before-commit and evict-after-commit were left out, because no member of group g")
         assert kafka.plan_mishaps(["evict-before-commit", "evict-after-commit group=g"]).left_out == []
         consumer.commit(asynchronous=False)
     assert kafka.plan_mishaps().left_out == []
+
+
+def test_a_commit_from_outside_the_group_hides_no_eviction(kafka):
+    fill(kafka)
+    with member(kafka) as consumer:
+        read(consumer, 1)
+        consumer.commit(asynchronous=False)
+    with closing(Consumer(config(kafka, group_id="g"))) as outsider:
+        outsider.commit(offsets=[TopicPartition("orders", 0, 2)], asynchronous=False)
+    only = ["evict-before-commit", "evict-after-commit"]
+    [line] = kafka.plan_mishaps(only=only).left_out
+    assert "a non-member also commits for group g" in line
+    declare(kafka, groups=("g",))
+    plan = kafka.plan_mishaps(only=only)
+    assert (plan.mishaps, plan.left_out) == ([f"{name} group=g nth=1" for name in only], [])
 
 
 def test_a_position_skips_the_topics_of_the_test(kafka):

@@ -7,7 +7,7 @@ from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.capture.entries import first_error
 from pykbroker.protocol.apis import ApiKey
-from pykbroker.shake.mishaps.evict_before_commit import HEARTBEAT_SECONDS, EvictBeforeCommit
+from pykbroker.shake.mishaps.evict_before_commit import HEARTBEAT_SECONDS, EvictBeforeCommit, evictable_commits
 from pykbroker.shake.observation.history import Commit, History
 from pykbroker.text import words
 
@@ -27,8 +27,8 @@ class EvictAfterCommit(EvictBeforeCommit):
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
         for group in history.groups:
-            commits = history.accepted_commits(group)
-            if commits and all(commit.is_by_member and not commit.is_transactional for commit in commits):
+            commits = evictable_commits(history, group)
+            if commits and not any(commit.is_transactional for commit in commits):
                 yield {"group": group, "nth": 1}
                 if _covers_several_records(commits[0], history):
                     yield {"group": group, "nth": 1, "seconds": HEARTBEAT_SECONDS}

@@ -16,13 +16,20 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.shake.inference import roles_of
 from pykbroker.shake.mishaps.mishap import Mishap, ordinal
-from pykbroker.shake.observation.history import History
+from pykbroker.shake.observation.history import Commit, History
 from pykbroker.shake.observation.recorder import COMMITS, owners
 from pykbroker.state.groups import find_group
 from pykbroker.text import words
 
 HEARTBEAT_SECONDS = 3.2  # a little longer than the clients' default heartbeat.interval.ms
 REDELIVERY_SECONDS = 1.0  # the time for a member that has rejoined to fetch from its committed offset
+
+
+def evictable_commits(history: History, group: str) -> list[Commit]:
+    """Returns the commits up to a member's last one. An undeclared group with other committers may be the test's."""
+    commits = history.accepted_commits(group)
+    ends = [number for number, commit in enumerate(commits, 1) if commit.is_by_member]
+    return commits[: ends[-1]] if ends and (history.declared or len(ends) == len(commits)) else []
 
 
 class EvictBeforeCommit(Mishap, Fail):
@@ -42,8 +49,7 @@ class EvictBeforeCommit(Mishap, Fail):
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
         for group in history.groups:
-            commits = history.accepted_commits(group)
-            if commits and all(commit.is_by_member for commit in commits):
+            if commits := evictable_commits(history, group):
                 numbers = {1}
                 # A run with transactions takes seconds, because only a heartbeat shows the consumer its removal.
                 if not commits[-1].is_transactional:
@@ -55,10 +61,14 @@ class EvictBeforeCommit(Mishap, Fail):
 
     @classmethod
     def unplannable(cls, history: History) -> Iterator[tuple[dict[str, Any], str]]:
-        for group in roles_of(history).groups if history.declared else ():
-            if not history.accepted_commits(group):
+        joined = {start.group for start in history.starts}
+        for group in roles_of(history).groups:
+            has_committed = any(commit.is_by_member for commit in history.accepted_commits(group))
+            if history.declared and not has_committed and group in joined:
                 advice = "If it commits later, let the test call wait_until_consumed()"
-                yield {"group": group}, f"group {group} committed no record. {advice}"
+                yield {"group": group}, f"no member of group {group} committed a record. {advice}"
+            elif has_committed and not evictable_commits(history, group):
+                yield {"group": group}, f"a non-member also commits for group {group}. Declare groups in [service]"
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         if self.what is not None:

@@ -68,7 +68,7 @@ class Mishap(Rule):
 
     @classmethod
     def unplannable(cls, history: History) -> Iterator[tuple[dict[str, Any], str]]:
-        """Yields the options that plan() lacks because the test does too little, each with the reason."""
+        """Yields the options that plan() lacks although a user would expect them, each with the reason."""
         yield from ()
 
     @classmethod

@@ -59,15 +59,11 @@ async def plan_mishaps(
     plan = MishapPlan([], not_shaken, [], [], service=service, used_names=_used_names(service, history))
     if plan.not_shaken:
         return plan
-    exceptions, also, has_any = [parse_exception(entry) for entry in leave_out or ()], also or [], bool(only)
+    exceptions, also, has_any = [parse_exception(entry) for entry in leave_out or ()], also or [], False
     chosen = [parse_exception(entry) for entry in only or ()]
     objections: dict[str, list[str]] = {}
     obstacles: dict[str, list[str]] = {}
     doubts: dict[str, Feeder] = {}
-
-    def is_selected(*specs: Spec) -> bool:
-        return not _covers(exceptions, *specs) and (not chosen or _covers(chosen, *specs))
-
     # A program that calls this operation itself may rely on the released order.
     for name in RUN_ORDER if kit.part(Declaration).has_front_end else NAMES:
         is_on = name in also or "all" in also or is_on_by_default(name, is_declared=not service.is_inferred)
@@ -75,15 +71,16 @@ async def plan_mishaps(
             continue
         kind = kind_of(name)
         for options, reason in kind.unplannable(history):
-            if is_selected(Spec(name, **options)):
+            spec = Spec(name, **options)
+            if not _covers(exceptions, spec) and (not chosen or _covers(chosen, spec)):
                 note_use(obstacles.setdefault(reason, []), name)
         for options in kind.plan(history):
             spec = Spec(name, **options)
             named, numbered = (kind.planned_spec(kit, spec, by_position=each) for each in (False, True))
-            if named is None or numbered is None:
+            if named is None or numbered is None or (chosen and not _covers(chosen, spec, numbered)):
                 continue
             has_any = True
-            if not is_selected(spec, numbered):
+            if _covers(exceptions, spec, numbered):
                 continue
             if obstacle := kind.obstacle(history, spec):
                 note_use(obstacles.setdefault(obstacle, []), name)
@@ -101,7 +98,8 @@ async def plan_mishaps(
         return plan._replace(accepts_redelivery=any(each.name == "evict-before-commit" for each in exceptions))
     if history.declared and not plan.used_names:
         return plan._replace(not_shaken="it uses no group or topic of the declared service")
-    return plan._replace(not_shaken=ALL_LEFT_OUT if has_any else "no mishap applies to its requests")
+    none_applies = f"no {'selected ' if chosen else ''}mishap applies to its requests"
+    return plan._replace(not_shaken=ALL_LEFT_OUT if has_any else none_applies)
 
 
 def left_out_lines(names_by_objection: Mapping[str, Sequence[str]]) -> list[str]:

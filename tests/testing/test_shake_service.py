@@ -106,6 +106,28 @@ def test_two(kafka, pytestconfig):
     result.stdout.fnmatch_lines([f'To replay it: *"{MISHAP}")', "E * no bill", "*before it was shaken completely"])
 
 
+def test_the_report_has_the_findings_even_if_no_signal_handler_runs(pytester):
+    pytester.makepyfile(f"""{IMPORTS}
+import os
+
+def test_two(kafka):
+    assert write(kafka), "no bill"
+    with KafkaBroker(topics=["bills"]) as second:
+        if not write(second):
+            kafka.close(), second.close()
+            os._exit(9)
+""")
+    assert (pytester.runpytest_subprocess(*SHAKE).ret, verdicts(pytester)) == (9, {"test_two": "broke"})
+
+
+@pytest.mark.parametrize("only", ["evict-before-commit", "write-failed topic=bils"])
+def test_a_selection_that_applies_to_no_test_fails_the_run(run, only):
+    module = f'{MODULE}\n@pytest.mark.kafka(topics=["bills"])\ndef test_bills(kafka): write(kafka)'
+    result = run(module, *SHAKE, "--kafka-shake-only", only)
+    assert result.ret == 1
+    result.stdout.fnmatch_lines(["*not shaken: no selected mishap applies to its requests", "Nothing was shaken, so*"])
+
+
 def test_an_autouse_fixture_starts_its_broker(run):
     module = """
 from pykbroker.testing import kafka_fixture

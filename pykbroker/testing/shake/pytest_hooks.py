@@ -55,9 +55,10 @@ class Shaker:
             _read(config, "only", read_entries),
             _service(config, project),
         )
-        self._stage = Stage(Judging(self._is_strict), selection, self._line.show_step)
+        self._stage = Stage(Judging(self._is_strict), selection, self._on_step)
         self._report = _report_file(config) if self._has_summary else None
         self._report_error: str | None = None
+        self._saved_findings = 0
         self._held: list[ShakenTest] = []  # they have had their first run, and are not logged yet
         self._held_by_workers = HeldReports(config)
         if self._is_shaking:
@@ -211,14 +212,26 @@ class Shaker:
         if run := self._stage.run:
             run.alarm.cancel()
 
+    def _on_step(self, text: str) -> None:
+        """Saves each new finding, because no signal handler runs while a client hangs in C code."""
+        self._line.show_step(text)
+        tallies = self._tallies_so_far() if self._report else {}
+        if (findings := sum(len(tally.findings) for tally in tallies.values())) > self._saved_findings:
+            self._saved_findings = findings
+            self._write_report(tallies)
+
+    def _tallies_so_far(self) -> dict[str, Tally]:
+        held = {test.item.nodeid: tally for test in self._held if (tally := test.tally())}
+        return self._tallies | held | self._held_by_workers.tallies()
+
     def _save_findings(self) -> list[str]:
         """Writes the report with the unfinished tests, and returns all findings as lines."""
-        held = {test.item.nodeid: tally for test in self._held if (tally := test.tally())}
-        self._write_report(tallies := self._tallies | held | self._held_by_workers.tallies())
+        self._write_report(tallies := self._tallies_so_far())
         return [*failures_of(tallies), *warnings_of(tallies)]
 
     def _write_report(self, tallies: dict[str, Tally]) -> None:
         if self._report:
+            self._report_error = None
             try:
                 write_report(self._report, tallies)
             except OSError as error:

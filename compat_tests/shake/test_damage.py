@@ -12,11 +12,16 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
+from compat_tests.testing.test_mishaps import member, read
+from pykbroker.project.service import Service
+from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.shake import run as shaken
 from pykbroker.shake.observation import settling
 from pykbroker.shake.operations import MishapState
+from pykbroker.shake.service import declare_service
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.link import method
+from tests.support.raw_client import RawClient
 
 pytestmark = pytest.mark.own_broker
 SECONDS = 30
@@ -309,6 +314,25 @@ def test_a_broker_is_shaken_again_without_its_earlier_records():
             baseline = baseline or method(shaken.take_baseline)(kafka)
             method(shaken.end_shaken_run)(kafka)
         assert kafka.extra_wait_seconds() == 0
+
+
+def test_the_broker_does_not_wait_for_a_consumer_that_the_test_closes_before_its_result():
+    """That wait would count as the consumer's absence."""
+    baseline = None
+    for mishap in (None, EVICTION):
+        with KafkaBroker() as kafka:
+            method(declare_service)(kafka, Service(groups=("billing",)))
+            method(shaken.prepare_shaken_run)(kafka, mishap, baseline)
+            kafka.produce("orders", "a")
+            with RawClient(kafka.bootstrap_servers) as other_client:
+                other_client.ask(ApiVersionsRequest(), 0)
+                with member(kafka, group_id="billing", enable_auto_commit=True) as consumer:
+                    read(consumer, 1)
+                method(shaken.settle_after_test)(kafka)
+                method(shaken.settle_clients)(kafka)
+            assert method(shaken.find_damage)(kafka) == []
+            assert mishap is None or kafka.mishap_state().reached
+            baseline = method(shaken.take_baseline)(kafka)
 
 
 def test_a_run_is_stuck_only_after_its_mishap_is_over(monkeypatch):

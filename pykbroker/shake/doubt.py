@@ -11,6 +11,10 @@ class Doubt(StrEnum):
         "the commit that failed may be that of close(), which a consumer cannot repeat. Call wait_until_consumed() "
         "before the consumer closes"
     )
+    CLOSED_EARLY = (
+        "the consumer left with uncommitted input, and either the test or the error may have stopped it. Call "
+        "wait_until_consumed() before the consumer closes"
+    )
     OWN_CLIENT = "the client that the mishap struck may belong to the test. Declare groups and writes in [service]"
     ABORTED_OUTPUT = "a consumer of the output has read aborted records. Set isolation.level=read_committed in it"
     CHANGED_OFFSETS = (

@@ -168,13 +168,17 @@ def _remedy(mishap: Mishap, damage: list[checks.Damage], facts: set[Fact]) -> st
 @operation(deprecated=True)
 async def settle_after_mishap(cluster: Cluster) -> None:
     """Waits until the clients have reacted to the mishap, so that its damage shows. The wait is bounded."""
+    await let_clients_react(cluster, is_at_result=False)
+
+
+async def let_clients_react(cluster: Cluster, *, is_at_result: bool) -> None:
     # The mishap may be about to happen, for example at the commit that follows the last write. A run without a mishap
     # waits too, so that a failure that the wait alone causes is not blamed on a mishap.
     await wait_for_quiet(cluster)
     if (mishap := cluster.part(ShakenRun).mishap) is not None and mishap.what is not None:
         await wait_for_reaction(mishap)
         if mishap.history.declared:  # Only a declaration promises that the consumer returns.
-            await wait_for_return(mishap, cluster.part(ShakenRun).baseline)
+            await wait_for_return(mishap, cluster.part(ShakenRun).baseline, is_at_result=is_at_result)
 
 
 @operation(deprecated=True)

@@ -15,7 +15,14 @@ from pykbroker.shake.observation.facts import reportable
 from pykbroker.shake.observation.inspection import LastRead, gather_evidence
 from pykbroker.shake.observation.recorder import Declaration, Recorder
 from pykbroker.shake.observation.settling import absent_groups, wait_for_clients
-from pykbroker.shake.operations import ShakenRun, examine, inject_mishap, use_shaken_waits, watch_for_mishaps
+from pykbroker.shake.operations import (
+    ShakenRun,
+    examine,
+    inject_mishap,
+    let_clients_react,
+    use_shaken_waits,
+    watch_for_mishaps,
+)
 from pykbroker.shake.service import recorder_of, service_of
 from pykbroker.shake.table import Fact
 from pykbroker.text import words
@@ -40,6 +47,16 @@ async def prepare_shaken_run(cluster: Cluster, mishap: str | None, baseline: Bas
 
 
 @operation(public=False)
+async def settle_after_test(cluster: Cluster) -> None:
+    """Lets the clients react when a test has reported its result, because they may be closed before the kit ends."""
+    recorder = recorder_of(cluster)
+    if recorder.has_connections:
+        with settling():
+            await let_clients_react(cluster, is_at_result=True)
+    recorder.history.absent_at_results.update(await absent_groups(recorder))
+
+
+@operation(public=False)
 async def settle_clients(cluster: Cluster) -> None:
     """Waits until the clients have settled, so that late damage shows. The wait is bounded."""
     shaken = cluster.part(ShakenRun)
@@ -56,7 +73,13 @@ async def take_baseline(cluster: Cluster) -> Baseline:
     topics = {topic: run.checksums(topic) for topic in history.topics} if history.is_complete else {}
     finished = list(filter(run.has_committed_all, run.service_groups))
     groups = {
-        name: Stay(history.absences.get(name), name in history.absent_in_waits, each.commits_at_close, name in finished)
+        name: Stay(
+            history.absences.get(name),
+            name in history.absent_in_waits,
+            each.commits_at_close,
+            name in finished,
+            name in history.absent_at_results,
+        )
         for name, each in history.attendance.items()
     }
     return Baseline(topics, groups if recorder.ended_at else {}, run.outputs, service_of(cluster), run.redelivered)

@@ -39,7 +39,8 @@ class Fact(StrEnum):
     FINAL_ERROR = auto()  # A write has failed in a way that a client library passes on to the program.
     UNFINISHED = auto()  # The service got an error, and has not finished its work since.
     COMMIT_FAILED = auto()
-    LAGGING = auto()  # A group has not committed all its input, unlike in the clean run.
+    UNCOMMITTED = auto()  # A group has not committed all its input.
+    LAGGING = auto()  # It had done so in the clean run.
     STALLED = auto()  # Its consumer stayed connected, and did nothing.
     CLOSED = auto()  # A group of the service has no consumer at the end, or the service has no group.
     READING = auto()  # The service has no group, and its consumer kept running after the mishap.
@@ -140,6 +141,7 @@ TABLE = (
     Row({F.DUPLICATED, F.MAY_REPEAT}, ALLOWED, BY_DUPLICATES),
     Row({F.DAMAGED}, WARNING),
     Row({F.INFERRED, F.DIVERTED}, DOUBT, Doubt.DEAD_LETTER),
+    Row({F.MUST_NOT_STOP, F.UNFINISHED, F.UNCOMMITTED, F.CLOSED}, DOUBT, Doubt.CLOSED_EARLY),
     Row(set(), PASSED),
 )
 

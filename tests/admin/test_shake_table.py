@@ -110,6 +110,13 @@ def test_a_service_may_stop_only_if_it_restarts(strike, script, undeclared):
     assert found == [undeclared, "broke/broke", "allowed/allowed"]
 
 
+@pytest.mark.parametrize(("script", "expected"), [("@0 0-3 a b c", "doubt"), ("@0 0-3 a b c c3", "passed")])
+def test_a_consumer_that_the_test_may_have_closed_passes_only_if_it_has_finished(script, expected):
+    run = evidence(script, CLEAN, stay=STAYS._replace(absent_seconds=0.1), service=STRICT)
+    run.history.attendance["g"], run.history.absences = Attendance(left_at=0.1, learned_at=0.1), {"g": 0.5}
+    assert rulings(run, EVICTION).startswith(expected)
+
+
 def test_a_consumer_that_had_no_time_to_return_is_a_doubt():
     run = after_leaving("@0 0-3 a", STRICT)
     assert rulings(run, EVICTION._replace(seconds=3, ended_at=10), has_waited=False) == "doubt/doubt"

@@ -3,6 +3,7 @@
 import json
 from contextlib import contextmanager
 from itertools import count
+from unittest.mock import MagicMock
 from urllib.request import Request, urlopen
 
 import pytest
@@ -10,6 +11,7 @@ from confluent_kafka import Producer
 
 from pykbroker.cli.main import main
 from pykbroker.cli.run import whole_command
+from pykbroker.cli.run.kits import ShakenKits
 from pykbroker.cli.run.matching import Birth, Traits, confusable, masked
 from pykbroker.system import foreground
 
@@ -147,6 +149,14 @@ def test_a_run_is_stuck_only_if_it_is_old_and_all_its_used_kits_are(run, monkeyp
     monkeypatch.setattr("pykbroker.cli.run.kits.why_stuck", why_stuck)
     run(script, *ONE_MISHAP)
     assert seen == [False, False, True]
+
+
+def test_a_command_that_waits_for_its_kit_to_settle_is_not_stuck():
+    kits, kit = ShakenKits.at(None, 0), MagicMock(is_read=False)
+    kits._live[kit.link] = kit
+    kit.link.call.return_value = "idle"
+    kit.lock.locked.side_effect = [True, False]
+    assert [kits.why_stuck(), kits.why_stuck()] == [[None], ["idle"]]
 
 
 def test_kits_beyond_the_limit_are_named(run, monkeypatch):

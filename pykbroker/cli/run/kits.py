@@ -9,16 +9,22 @@ from typing import NamedTuple
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options
 from pykbroker.admin.local.project import kit_project
-from pykbroker.admin.shaken_waits import settling
 from pykbroker.cli.run.matching import Birth, Traits, candidates, masked
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.project.service import Service
 from pykbroker.shake.observation.baseline import Baseline
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.observation.recorder import Recorder
-from pykbroker.shake.operations import MishapState, ShakenRun, mishap_state, settle_after_mishap, watch_for_mishaps
+from pykbroker.shake.operations import MishapState, ShakenRun, mishap_state, watch_for_mishaps
 from pykbroker.shake.plan import MishapPlan, plan_mishaps
-from pykbroker.shake.run import find_damage, prepare_shaken_run, settle_clients, take_baseline, why_stuck
+from pykbroker.shake.run import (
+    find_damage,
+    prepare_shaken_run,
+    settle_after_test,
+    settle_clients,
+    take_baseline,
+    why_stuck,
+)
 from pykbroker.shake.service import declare_service
 from pykbroker.testing.thread_link import ThreadLink
 
@@ -73,11 +79,10 @@ class Kits:
             self._ranks[chosen] += 1
 
     def settle(self, link: ThreadLink) -> None:
-        """Lets the clients react to the mishap after a test, because they may be closed before the kit ends."""
         if kit := self._live.get(link):
             with kit.lock:
                 if not kit.is_read:
-                    link.call(_settle_after_test)
+                    link.call(settle_after_test)
 
     def ending(self, link: ThreadLink) -> None:
         if (kit := self._live.get(link)) is None:
@@ -172,8 +177,11 @@ class ShakenKits(Kits):
         """Returns for each running kit that has had a client why it can make no more progress, or None."""
         reasons: list[str | None] = []
         for kit in self._running():
+            is_settling = kit.lock.locked()  # The command then waits for the broker, and is idle for that reason.
             with kit.lock:
-                if not kit.is_read and kit.link.call(_has_client):
+                if is_settling:
+                    reasons.append(None)
+                elif not kit.is_read and kit.link.call(_has_client):
                     reasons.append(kit.link.call(why_stuck))
         return reasons
 
@@ -194,12 +202,6 @@ class ShakenKits(Kits):
 
 async def _has_client(cluster: LocalCluster) -> bool:
     return cluster.part(Recorder).history.has_client
-
-
-async def _settle_after_test(cluster: LocalCluster) -> None:
-    if cluster.part(Recorder).has_connections:
-        with settling():
-            await settle_after_mishap(cluster)
 
 
 async def _set_baseline(cluster: LocalCluster, baseline: Baseline) -> None:

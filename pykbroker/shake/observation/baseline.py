@@ -13,12 +13,14 @@ T = TypeVar("T")
 class Stay(NamedTuple):
     """How long a group had a consumer. `absent_seconds` is the time without one before the test ended, or None if the
     consumer stayed. `is_absent_in_wait`: the group had no consumer when one of the kit's waits returned.
-    `commits_at_close`: it left immediately after its last commit."""
+    `commits_at_close`: it left immediately after its last commit. `is_absent_at_result`: the group had no consumer
+    when a test reported its result, so the test closes the consumer itself."""
 
     absent_seconds: float | None
     is_absent_in_wait: bool
     commits_at_close: bool = False
     has_committed_all: bool = False
+    is_absent_at_result: bool = False
 
 
 class Baseline(NamedTuple):

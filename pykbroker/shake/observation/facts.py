@@ -55,6 +55,7 @@ def facts_of(run: Evidence, strike: Strike, damage: Sequence[checks.Damage]) -> 
     finished = [group for group in groups if (clean := run.clean_groups.get(group)) and clean.has_committed_all]
     lagging = [group for group in finished if not run.has_committed_all(group)]
     holds = {
+        Fact.UNCOMMITTED: not all(map(run.has_committed_all, groups)),
         Fact.LAGGING: bool(lagging),
         Fact.STALLED: any(_has_idled(run, strike, group) for group in lagging),
         Fact.COMMIT_FAILED: any(commit.error and commit.group in groups for commit in history.commits),

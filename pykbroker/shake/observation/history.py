@@ -123,6 +123,7 @@ class History:
     attendance: dict[str, Attendance] = field(default_factory=dict)  # by group, in the order of their first request
     kept_positions: set[str] = field(default_factory=set)  # groups whose client library ignored its removal
     absent_in_waits: set[str] = field(default_factory=set)  # groups without a consumer when a wait of the kit returned
+    absent_at_results: set[str] = field(default_factory=set)  # likewise, when a test reported its result to `run`
     # The groups without a consumer when the clients had settled, and for how long before the test's end they had none.
     absences: dict[str, float] = field(default_factory=dict)
     topics: list[str] = field(default_factory=list)

@@ -45,7 +45,7 @@ async def wait_for_clients(recorder: Recorder, mishap: Mishap | None, baseline: 
     recorder.history.absences = {group: max(ended_at - since, 0) for group, since in absent.items()}
 
 
-async def wait_for_return(mishap: Mishap, baseline: Baseline | None) -> None:
+async def wait_for_return(mishap: Mishap, baseline: Baseline | None, *, is_at_result: bool = False) -> None:
     """Waits for the consumers that have left with work to do, if the clean run still had them at this point."""
 
     async def has_returned(group: str) -> bool | None:
@@ -57,6 +57,7 @@ async def wait_for_return(mishap: Mishap, baseline: Baseline | None) -> None:
     run = await gather_evidence(recorder, baseline)
     for group, clean in run.clean_groups.items():
         is_expected = clean.absent_seconds is None if recorder.ended_at else not clean.is_absent_in_wait
+        is_expected &= not (is_at_result and clean.is_absent_at_result)
         if is_expected and group in absent and group in run.service_groups and not run.has_committed_all(group):
             left = mishap.reached_at + damage.RETURN_SECONDS - MACHINE.monotonic()
             if await mishap.kit.within(left, partial(has_returned, group)):

@@ -84,6 +84,8 @@ def read_values(servers: str, topic: str) -> list[bytes]:
     admin = AdminClient({"bootstrap.servers": servers})
 
     def ends(level: IsolationLevel) -> list[int]:
+        # librdkafka's list_offsets() keeps using a cached leader after an election, also with Kafka.
+        admin.list_topics(topic, SECONDS)
         asked = {TopicPartition(topic, number): OffsetSpec.latest() for number in range(PARTITIONS)}
         found = admin.list_offsets(asked, isolation_level=level)
         return [found[partition].result(SECONDS).offset for partition in asked]

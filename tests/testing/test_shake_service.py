@@ -106,6 +106,28 @@ def test_two(kafka, pytestconfig):
     result.stdout.fnmatch_lines([f'To replay it: *"{MISHAP}")', "E * no bill", "*before it was shaken completely"])
 
 
+def test_sigterm_prints_the_findings_and_ends_a_run_that_hangs_in_c_code(pytester):
+    pytester.makepyfile(f"""{IMPORTS}
+import ctypes
+from pykbroker.testing.shake import termination
+
+termination.GRACE_SECONDS = 0
+
+def close_client():
+    ctypes.CDLL(None).system(b"kill $PPID; while kill -0 $PPID; do :; done")
+
+def test_two(kafka):
+    assert write(kafka), "no bill"
+    with KafkaBroker(topics=["bills"]) as second:
+        if not write(second):
+            kafka.close(), second.close()
+            close_client()
+""")
+    result = pytester.runpytest_subprocess(*SHAKE, timeout=50)
+    assert (result.ret, verdicts(pytester)) == (128 + signal.SIGTERM, {"test_two": "broke"})
+    result.stderr.fnmatch_lines(["Findings before SIGTERM:", f"*mishap: {MISHAP}", "*in C code*", "* in close_client"])
+
+
 def test_the_report_has_the_findings_even_if_no_signal_handler_runs(pytester):
     pytester.makepyfile(f"""{IMPORTS}
 import os

@@ -213,7 +213,7 @@ class Shaker:
             run.alarm.cancel()
 
     def _on_step(self, text: str) -> None:
-        """Saves each new finding, because no signal handler runs while a client hangs in C code."""
+        """Saves each new finding, because CI may kill pytest, and a client's C code may crash it."""
         self._line.show_step(text)
         tallies = self._tallies_so_far() if self._report else {}
         if (findings := sum(len(tally.findings) for tally in tallies.values())) > self._saved_findings:

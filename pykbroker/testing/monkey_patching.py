@@ -62,6 +62,11 @@ def start_native_thread(work: Callable[[], None]) -> None:
     _original("_thread", "start_new_thread")(work, ())
 
 
+def native_thread_id() -> int:
+    """Returns the id of the current thread, never that of a greenlet."""
+    return int(_original("_thread", "get_ident")())
+
+
 def start_beside_asyncio(work: Callable[[], None]) -> None:
     """Starts `work` in a patched process, so that it runs while the caller's asyncio loop waits."""
     # Use a greenlet even if threads are not patched, because gevent's Popen fails in a native thread.

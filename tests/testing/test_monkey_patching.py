@@ -124,3 +124,18 @@ sys.addaudithook(watch)
 print(hasattr(select, "epoll"))
 """
     assert python("-c", program).split() == ["True", "False"]
+
+
+@pytest.mark.parametrize("patch", ["gevent"], indirect=True)
+def test_shaking_prints_its_findings_when_sigterm_arrives_in_the_hub(patch):
+    program = f"""{patch}
+import signal
+from pykbroker.testing.shake.termination import Termination
+
+Termination(lambda: ["a finding"]).install()
+green.get_hub().loop.run_callback(signal.raise_signal, signal.SIGTERM)
+green.wait()
+"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=100, check=False)
+    assert "Findings before SIGTERM:\na finding" in done.stderr
+    assert "KeyboardInterrupt: SIGTERM" in done.stderr

@@ -106,12 +106,17 @@ def test_two(kafka, pytestconfig):
     result.stdout.fnmatch_lines([f'To replay it: *"{MISHAP}")', "E * no bill", "*before it was shaken completely"])
 
 
-def test_sigterm_prints_the_findings_and_ends_a_run_that_hangs_in_c_code(pytester):
+@pytest.mark.parametrize("left_handler", ["previous", "signal.SIG_DFL"])
+def test_sigterm_prints_the_findings_and_ends_a_run_that_hangs_in_c_code(pytester, left_handler):
     pytester.makepyfile(f"""{IMPORTS}
-import ctypes
+import ctypes, signal
 from pykbroker.testing.shake import termination
 
 termination.GRACE_SECONDS = 0
+
+def test_own_handler():
+    previous = signal.signal(signal.SIGTERM, print)
+    signal.signal(signal.SIGTERM, {left_handler})
 
 def close_client():
     ctypes.CDLL(None).system(b"kill $PPID; while kill -0 $PPID; do :; done")
@@ -126,6 +131,20 @@ def test_two(kafka):
     result = pytester.runpytest_subprocess(*SHAKE, timeout=50)
     assert (result.ret, verdicts(pytester)) == (128 + signal.SIGTERM, {"test_two": "broke"})
     result.stderr.fnmatch_lines(["Findings before SIGTERM:", f"*mishap: {MISHAP}", "*in C code*", "* in close_client"])
+
+
+def test_sigterm_ends_a_child_that_has_just_been_forked(pytester):
+    pytester.makepyfile("""
+import os, signal
+
+os.register_at_fork(after_in_child=lambda: signal.raise_signal(signal.SIGTERM))
+
+def test_child():
+    child = os.fork() or os._exit(0)
+    assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == -signal.SIGTERM
+    assert signal.SIGTERM not in signal.pthread_sigmask(signal.SIG_BLOCK, [])
+""")
+    assert pytester.runpytest_subprocess(*SHAKE).ret == 0
 
 
 def test_the_report_has_the_findings_even_if_no_signal_handler_runs(pytester):

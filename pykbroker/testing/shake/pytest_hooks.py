@@ -59,6 +59,7 @@ class Shaker:
         self._report = _report_file(config) if self._has_summary else None
         self._report_error: str | None = None
         self._saved_findings = 0
+        self._termination: Termination | None = None
         self._held: list[ShakenTest] = []  # they have had their first run, and are not logged yet
         self._held_by_workers = HeldReports(config)
         if self._is_shaking:
@@ -73,9 +74,9 @@ class Shaker:
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtestloop(self) -> Generator[None, Any, None]:
         if self._has_summary:
-            termination = Termination(self._save_findings)
-            termination.install()
-            self._config.add_cleanup(termination.close)
+            self._termination = Termination(self._save_findings)
+            self._termination.install()
+            self._config.add_cleanup(self._termination.close)
         self._stage.survivors.install()
         WATCHERS.append(self._stage)
         yield
@@ -180,6 +181,8 @@ class Shaker:
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_setup(self) -> Generator[None, Any, None]:
+        if self._termination:
+            self._termination.install()
         self._stage.is_setting_up = True
         yield
         self._stage.is_setting_up = False

@@ -17,6 +17,7 @@ processes       starts another Python, and creates private files
 ports           the rules for binding TCP ports
 runtime         the folder in which a user's processes find each other
 scratch         the fastest location for temporary data
+signal_pipe     reports a signal while the main thread is in C code, on Linux and macOS
 terminal        encodings, colours, window closing, the default data folder, shell quoting
 threads         the GIL switch interval for CPU-bound threads
 usage           the resource usage of this process

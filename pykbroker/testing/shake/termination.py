@@ -1,6 +1,5 @@
 """Lets pytest report its findings, and the tests that wait to be shaken, before SIGTERM ends it."""
 
-import faulthandler
 import os
 import signal
 import sys
@@ -9,6 +8,7 @@ import traceback
 from collections.abc import Callable
 from contextlib import suppress
 
+from pykbroker.system.signal_pipe import SignalPipe, reset_after_fork
 from pykbroker.testing.monkey_patching import Signal, native_lock, native_thread_id, start_native_thread
 
 GRACE_SECONDS = 10.0  # A test may catch the KeyboardInterrupt, and a teardown may hang.
@@ -17,22 +17,19 @@ _STACK_FRAMES = 5
 
 
 class Termination:
-    """Turns SIGTERM into a KeyboardInterrupt. The signal still ends the process, at close() or after GRACE_SECONDS.
-
-    Python runs no handler while the main thread is in C code, so faulthandler also wakes a thread through a pipe.
-    signal.set_wakeup_fd() cannot do that, because the tests' event loops need it.
-    """
+    """Turns SIGTERM into a KeyboardInterrupt. The signal still ends the process, at close() or after GRACE_SECONDS."""
 
     def __init__(self, save_findings: Callable[[], list[str]]) -> None:
         """The lines of `save_findings` are printed at the signal, because CI may not wait for pytest's report."""
         self._save_findings = save_findings
         self._stderr = os.dup(2)  # pytest redirects the original during a test
-        self._wakeup_pipe: int | None = None
         self._is_terminated = Signal()
         self._reporting = native_lock()
         self._has_reported = self._is_child = False
         self._main_thread = native_thread_id()
-        self._forking = threading.local()
+        self._pipe = SignalPipe(signal.SIGTERM)
+        start_native_thread(self._watch)  # tests that look for leaked threads must not see it
+        reset_after_fork(signal.SIGTERM, self._reset_child)
 
     def install(self) -> None:
         """Installs the handler, also after a test has reset it. Does nothing while the project has its own."""
@@ -41,44 +38,24 @@ class Termination:
         if not (is_free and is_main) or self._is_terminated.is_set:
             return
         signal.signal(signal.SIGTERM, self._interrupt)
-        if sys.platform != "win32":
-            if self._wakeup_pipe is None:
-                reader, self._wakeup_pipe = os.pipe()
-                os.set_blocking(self._wakeup_pipe, False)
-                start_native_thread(lambda: self._watch(reader))  # tests that look for leaked threads must not see it
-                os.register_at_fork(before=self._block, after_in_parent=self._unblock, after_in_child=self._reset_child)
-            faulthandler.unregister(signal.SIGTERM)  # it does not notice that signal() has replaced its handler
-            faulthandler.register(signal.SIGTERM, self._wakeup_pipe, all_threads=False, chain=True)
+        self._pipe.connect()
 
     def close(self) -> None:
         self._uninstall()
         os.close(self._stderr)
-        if (pipe := self._wakeup_pipe) is not None:
-            self._wakeup_pipe = None
-            os.close(pipe)
+        self._pipe.close()
         if self._is_terminated.is_set:
             sys.stdout.flush()
             signal.raise_signal(signal.SIGTERM)
 
     def _uninstall(self) -> None:
         if signal.getsignal(signal.SIGTERM) == self._interrupt:
-            if sys.platform != "win32":
-                faulthandler.unregister(signal.SIGTERM)
+            self._pipe.disconnect()
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
-
-    def _block(self) -> None:
-        """Keeps the signal pending during a fork, because the child must not run the parent's handler."""
-        if sys.platform != "win32":
-            self._forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
-
-    def _unblock(self) -> None:
-        if sys.platform != "win32":
-            signal.pthread_sigmask(signal.SIG_SETMASK, self._forking.mask)
 
     def _reset_child(self) -> None:
         self._is_child = True
         self._uninstall()
-        self._unblock()
 
     def _interrupt(self, *_: object) -> None:
         __tracebackhide__ = True
@@ -88,13 +65,11 @@ class Termination:
         self._report_once()
         raise KeyboardInterrupt("SIGTERM")
 
-    def _watch(self, reader: int) -> None:
+    def _watch(self) -> None:
         """Reports the findings and ends the process if the main thread does not handle the signal."""
-        with open(reader, "rb", buffering=0) as pipe:
-            if not pipe.read(1) or self._is_terminated.wait(_HANDLER_SECONDS):
-                return
+        if not self._pipe.wait() or self._is_terminated.wait(_HANDLER_SECONDS):
+            return
         self._report_once()
-        # faulthandler writes the stack of whichever thread has received the signal.
         frame = sys._current_frames()[self._main_thread]  # noqa: SLF001  # documented
         stack = "".join(traceback.format_stack(frame, _STACK_FRAMES))
         self._print("pytest cannot handle SIGTERM while it is blocked in C code:", stack)

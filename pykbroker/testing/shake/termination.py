@@ -70,7 +70,7 @@ class Termination:
         if not self._pipe.wait() or self._is_terminated.wait(_HANDLER_SECONDS):
             return
         self._report_once()
-        frame = sys._current_frames()[self._main_thread]  # noqa: SLF001  # documented
+        frame = sys._current_frames()[self._main_thread]  # noqa: SLF001  # public API despite its underscore
         stack = "".join(traceback.format_stack(frame, _STACK_FRAMES))
         self._print("pytest cannot handle SIGTERM while it is blocked in C code:", stack)
         if not self._is_terminated.wait(GRACE_SECONDS):

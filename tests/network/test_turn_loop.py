@@ -9,11 +9,11 @@ import pytest
 import trio
 import trio.testing
 
-from pykbroker.clock import Clock, ManualClock, SystemClock
+from pykbroker.clock import ManualClock
 from pykbroker.network.turn_loop import IDLE, MORE, WAITS, TurnLoop, make_turn_loop
 
 Pair = tuple[socket.socket, socket.socket]
-pytestmark = pytest.mark.skipif(make_turn_loop(SystemClock()) is None, reason="there is no epoll")
+pytestmark = pytest.mark.skipif(make_turn_loop(ManualClock()) is None, reason="there is no epoll")
 
 
 class Reader:
@@ -46,8 +46,9 @@ class Reader:
 
 
 @asynccontextmanager
-async def running(clock: Clock | None = None) -> AsyncIterator[TurnLoop]:
-    loop = TurnLoop(clock or SystemClock(), select.epoll())
+async def running() -> AsyncIterator[TurnLoop]:
+    # With a real clock, a pass would end early whenever the system preempts this process.
+    loop = TurnLoop(ManualClock(), select.epoll())
     async with trio.open_nursery() as nursery:
         nursery.start_soon(loop.run)
         yield loop
@@ -91,7 +92,7 @@ async def test_request_that_arrives_during_a_pass_is_served_in_that_pass(
             return True
 
     readers = [Talker(ours, lambda it: WAITS if len(it.heard) > 9 else IDLE) for ours in socket_pair]
-    async with running(ManualClock()) as loop:
+    async with running() as loop:
         seats = [loop.join(reader) for reader in readers]
         async with trio.open_nursery() as nursery:
             for seat in seats:
@@ -223,4 +224,4 @@ async def test_responses_of_a_pass_are_sent_after_all_its_turns() -> None:
 
 def test_no_turn_loop_without_epoll(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pykbroker.network.turn_loop.open_epoll", lambda: None)
-    assert make_turn_loop(SystemClock()) is None
+    assert make_turn_loop(ManualClock()) is None

@@ -205,9 +205,14 @@ async def test_start_fails_if_no_controller_returns_the_cluster_id(tmp_path: Pat
     assert not (tmp_path / "broker").exists(), "nothing is formatted for a cluster that nobody knows"
 
 
-async def test_start_fails_if_no_metadata_arrives(tmp_path: Path) -> None:
-    controllers = answers({60: DESCRIBED_CLUSTER, 1: NodeUnreachable("127.0.0.1:9: Connection refused")})
-    message = await start_error(tmp_path, controllers, initial_broker_registration_timeout_ms="50")
+async def test_start_fails_if_no_metadata_arrives(tmp_path: Path, mock_clock) -> None:
+    def answer(_: object, key: int, __: object) -> Message | Exception:
+        if key == 60:
+            return DESCRIBED_CLUSTER
+        mock_clock.autojump_threshold = 0  # No time passes before the first Fetch, however busy the machine is.
+        return NodeUnreachable("127.0.0.1:9: Connection refused")
+
+    message = await start_error(tmp_path, Controllers(answer), initial_broker_registration_timeout_ms="50")
     assert "No metadata came from a controller within 0.05 s" in message
     assert "the last attempt: 127.0.0.1:9: Connection refused" in message
 

@@ -4,6 +4,7 @@ from collections.abc import Awaitable
 from typing import Any, TypeVar
 
 import trio
+import trio.testing
 
 from pykbroker.clock import ManualClock
 from pykbroker.config.broker_config import BrokerConfig
@@ -88,7 +89,7 @@ class SharePlay:
             with trio.fail_after(1):
                 return await awaitable
 
-        response = trio.run(answer)
+        response = trio.run(answer, clock=trio.testing.MockClock(autojump_threshold=0))
         self.check_log()
         return response
 

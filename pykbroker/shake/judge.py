@@ -111,7 +111,7 @@ class _Trial(Generic[R]):
         self._planned_facts: list[Fact] = []  # what the clean run has shown about the mishap that is being tried
         self._service: Service | None = None  # of the broker that gets that mishap
         self._has_random_names = self._accepts_redelivery = False
-        self._passes_again: bool | None = None  # the result of the last control run
+        self._control: R | None = None  # the last control run
 
     def steps(self, plans: Sequence[MishapPlan]) -> Generator[Step, R, Verdict[R]]:
         verdict = self._verdict
@@ -142,10 +142,8 @@ class _Trial(Generic[R]):
                 done = f"after {number - 1} of {count(len(todo), 'mishap')}, " if number > 1 else ""
                 verdict.not_shaken = f"{done}{error}"
                 break
-            if self._passes_again is False:
-                if untried := len(todo) - number:
-                    reason = "because the test fails when it is repeated. Reset the state that it leaves behind"
-                    verdict.left_out.append(f"left out {count(untried, 'more mishap')}, {reason}")
+            if self._control and not self._control.passed:
+                verdict.left_out.append(wording.not_repeatable(len(todo) - number, self._control))
                 break
         for index, finding in enumerate(verdict.findings):
             if finding.others:
@@ -213,11 +211,10 @@ class _Trial(Generic[R]):
             verdict.unstable.append(f"{text}: it failed {failures} of {failures + 1} times")
             self._note(text, first if first.passed else result)
             return
-        if not (origin and self._passes_again):
-            control = yield from self._run(None, f"{place} checking without a mishap")
-            self._passes_again = control.passed
-            self._usual_damage.update(damage.kind for damage in control.damage)
-        if not self._passes_again:
+        if not (origin and self._control):
+            self._control = yield from self._run(None, f"{place} checking without a mishap")
+            self._usual_damage.update(damage.kind for damage in self._control.damage)
+        if not self._control.passed:
             verdict.unstable.append(f"{text}: it failed, but also when it was repeated without a mishap")
         elif not (state and state.reached):
             verdict.unstable.append(f"{text}: it failed before the mishap was reached")

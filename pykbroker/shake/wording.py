@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.verdict import Origin, Result
-from pykbroker.text.words import listed
+from pykbroker.text.words import count, listed
 
 _MAX_ERROR_LENGTH = 300
 FAILS_ANYWAY = "it does not pass on a healthy Kafka"
@@ -45,6 +45,12 @@ def also_under(mishaps: Sequence[str]) -> str:
 def _failed_with(result: Result) -> list[str]:
     error = None if result.passed else result.error
     return [f"  The failure: {error[:_MAX_ERROR_LENGTH]}{'…' if error[_MAX_ERROR_LENGTH:] else ''}"] if error else []
+
+
+def not_repeatable(untried: int, control: Result) -> str:
+    what = f"left out {count(untried, 'more mishap')}" if untried else "the last mishap was not judged"
+    headline = f"{what}, because the test fails when it is repeated. Reset the state that it leaves behind"
+    return ". ".join([headline, *map(str.strip, _failed_with(control))])
 
 
 def doubted(mishap: str, result: Result, state: MishapState, doubt: str) -> str:

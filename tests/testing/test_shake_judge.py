@@ -102,6 +102,13 @@ def test_any_other_failure_is_unstable(script, reason):
     assert text.startswith(f"a topic=x: {reason}")
 
 
+@pytest.mark.parametrize(("script", "start"), [("ff", "left out 1 more mishap"), ("Pff", "the last mishap was not")])
+def test_the_summary_names_the_error_of_a_test_that_cannot_be_repeated(script, start):
+    line = summary({"test": tally_of(judged(script)[0])}, is_verbose=False)[0]
+    assert line.startswith(f"test: {start}")
+    assert line.endswith("The failure: assert 1 == 2")
+
+
 def test_a_failure_after_a_cut_batch_gives_one_warning_and_no_finding():
     verdict, _ = judged("CCCpCCCp")
     headline, what, _, excuse, error, others, _, line = summary({"test": tally_of(verdict)}, is_verbose=False)

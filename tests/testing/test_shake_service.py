@@ -147,7 +147,7 @@ def test_child():
     assert pytester.runpytest_subprocess(*SHAKE).ret == 0
 
 
-def test_the_report_has_the_findings_even_if_no_signal_handler_runs(pytester):
+def test_the_report_and_the_log_have_the_findings_even_if_no_signal_handler_runs(pytester):
     pytester.makepyfile(f"""{IMPORTS}
 import os
 
@@ -158,7 +158,9 @@ def test_two(kafka):
             kafka.close(), second.close()
             os._exit(9)
 """)
-    assert (pytester.runpytest_subprocess(*SHAKE).ret, verdicts(pytester)) == (9, {"test_two": "broke"})
+    result = pytester.runpytest_subprocess(*SHAKE)
+    assert (result.ret, verdicts(pytester)) == (9, {"test_two": "broke"})
+    assert result.stderr.str().count(f"::test_two: found a failure under {MISHAP}") == 1
 
 
 @pytest.mark.parametrize("only", ["evict-before-commit", "write-failed topic=bils"])

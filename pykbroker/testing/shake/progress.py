@@ -28,16 +28,24 @@ class ProgressLine:
 
     def show_step(self, text: str) -> None:
         """Shows the run that starts. Without a terminal, it logs some of the runs to standard error."""
-        # A worker of pytest-xdist shares only standard error with the controller, which draws the line.
-        is_worker = hasattr(self._config, "workerinput")
-        if self._can_draw(sys.stderr if is_worker else sys.stdout):
+        if self._has_terminal():
             self.show(text)
         elif text and MACHINE.monotonic() >= self._next_log_at:
             self._next_log_at = MACHINE.monotonic() + _LOG_INTERVAL
-            if reporter := self._config.pluginmanager.get_plugin("terminalreporter"):
-                reporter.ensure_newline()  # pytest then repeats the test's name before its outcome
-                reporter.flush()
-            print(f"shaking {one_line(text)}", file=sys.stderr, flush=True)
+            self.log(text)
+
+    def log(self, text: str) -> None:
+        """Prints a line to standard error. Does nothing on a terminal."""
+        if self._has_terminal():
+            return
+        if reporter := self._config.pluginmanager.get_plugin("terminalreporter"):
+            reporter.ensure_newline()  # pytest then repeats the test's name before its outcome
+            reporter.flush()
+        print(f"shaking {one_line(text)}", file=sys.stderr, flush=True)
+
+    def _has_terminal(self) -> bool:
+        # A worker of pytest-xdist shares only standard error with the controller, which draws the line.
+        return self._can_draw(sys.stderr if hasattr(self._config, "workerinput") else sys.stdout)
 
     def _can_draw(self, stream: TextIO) -> bool:
         is_capturing = self._config.getoption("capture", "no") != "no"

@@ -55,7 +55,7 @@ class Shaker:
             _read(config, "only", read_entries),
             _service(config, project),
         )
-        self._stage = Stage(Judging(self._is_strict), selection, self._on_step)
+        self._stage = Stage(Judging(self._is_strict), selection, self._on_step, self._line.log)
         self._report = _report_file(config) if self._has_summary else None
         self._report_error: str | None = None
         self._saved_findings = 0

@@ -51,7 +51,7 @@ class ShakenTest:
         self._started: list[Face] = []  # by the first run
         self._listeners: list[dict[str, str]] = []  # of the shared brokers that fixtures start
         self._has_same_ports = False
-        self._more_runs = 0
+        self._more_runs = self._logged_findings = 0
         self._baselines: list[Baseline | None] = []
         self._verdict: Verdict[ItemRun] | None = None  # None for a test that is not counted
         self._note: str | None = None
@@ -190,7 +190,7 @@ class ShakenTest:
     def _shake(self, first: ItemRun, limit: float) -> Verdict[ItemRun]:
         def run(step: Step) -> ItemRun:
             self.hold()
-            self._stage.show_progress(f"{self.item.name}: {step.progress}")
+            self._show_progress(f"{self.item.name}: {step.progress}")
             return self._run(step, limit, stuck_after(clean.reports["call"].duration))
 
         # What earlier tests have left in a shared broker is not part of the other runs, so it must not shape the plan.
@@ -203,8 +203,16 @@ class ShakenTest:
         else:
             verdict = Verdict(not_shaken=self._why_not_again(clean))
         verdict.runs = 1 + self._more_runs
-        self._stage.show_progress("")
+        self._show_progress("")
         return verdict
+
+    def _show_progress(self, text: str) -> None:
+        """Also logs the new findings, because a service's own SIGTERM handler or SIGKILL can prevent the summary."""
+        for finding in self._verdict.findings[self._logged_findings :] if self._verdict else ():
+            self._logged_findings += 1
+            where = f"under {finding.mishap}" if finding.mishap else "in the clean run"
+            self._stage.log(f"{self.item.nodeid}: found a {finding.level} {where}")
+        self._stage.show_progress(text)
 
     def _run_alone(self, limit: float) -> ItemRun:
         """Makes a clean run, and finds out whether the new brokers need the ports of the shared ones.

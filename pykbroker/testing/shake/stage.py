@@ -42,8 +42,10 @@ def _count(broker: Face) -> int | None:
 class Stage:
     """The watcher of the running brokers. It gives each broker that starts to the run in progress."""
 
-    def __init__(self, judging: Judging, selection: Selection, show_progress: Callable[[str], None]) -> None:
-        self.judging, self.selection, self.show_progress = judging, selection, show_progress
+    def __init__(
+        self, judging: Judging, selection: Selection, show_progress: Callable[[str], None], log: Callable[[str], None]
+    ) -> None:
+        self.judging, self.selection, self.show_progress, self.log = judging, selection, show_progress, log
         self.survivors, self.elsewhere = Survivors(), Elsewhere()
         self.of_fixtures: WeakSet[Face] = WeakSet()  # a teardown closes these, and the next setup starts new ones
         self.is_setting_up = False

@@ -160,7 +160,7 @@ def test_two(kafka):
 """)
     result = pytester.runpytest_subprocess(*SHAKE)
     assert (result.ret, verdicts(pytester)) == (9, {"test_two": "broke"})
-    assert result.stderr.str().count(f"::test_two: found a failure under {MISHAP}") == 1
+    assert result.stderr.str().count(f"::test_two: found a failure under {MISHAP}. Passes on a healthy Kafka") == 1
 
 
 @pytest.mark.parametrize("only", ["evict-before-commit", "write-failed topic=bils"])

@@ -211,7 +211,7 @@ class ShakenTest:
         for finding in self._verdict.findings[self._logged_findings :] if self._verdict else ():
             self._logged_findings += 1
             where = f"under {finding.mishap}" if finding.mishap else "in the clean run"
-            self._stage.log(f"{self.item.nodeid}: found a {finding.level} {where}")
+            self._stage.log(f"{self.item.nodeid}: found a {finding.level} {where}. {finding.text}")
         self._stage.show_progress(text)
 
     def _run_alone(self, limit: float) -> ItemRun:

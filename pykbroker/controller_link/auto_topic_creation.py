@@ -4,10 +4,10 @@ from collections.abc import Awaitable, Callable, Collection, Iterable
 from logging import getLogger
 from typing import TYPE_CHECKING, cast
 
-from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH
-from pykbroker.diagnostics.events.journal import note
-from pykbroker.diagnostics.events.topics import MAX_TOPICS, TopicsAutoCreated
 from pykbroker.errors import KafkaError
+from pykbroker.events.connections import MAX_NAME_LENGTH
+from pykbroker.events.journal import note
+from pykbroker.events.topics import MAX_TOPICS, TopicsAutoCreated
 from pykbroker.metadata.topic_names import (
     GROUP_METADATA_TOPIC,
     SHARE_GROUP_STATE_TOPIC,

@@ -1,11 +1,10 @@
 """Diagnoses common client and broker problems, for `pykbroker why` and the `why:` log lines.
 
-Sampled requests and other events are written to a journal. Once a second, why_loop passes the journal to the rules
-and lets them check the broker's state (a "sweep"). The rules return findings. Repeated findings about one subject
+Sampled requests and other events are written to a journal (pykbroker.events). Once a second, why_loop passes it to the
+rules and lets them check the broker's state (a "sweep"). The rules return findings. Repeated findings about one subject
 form an episode, which is reported once. To add a rule, add a file to rules/.
 
 rule, rules/     the base class of rules; one file for each problem
-events/          the journal, and the events that other packages write to it
 requests, view   the sampled requests and the broker state that rules read
 container        the listeners that no client outside the container can reach
 recent           a bounded dict for the state of a rule

@@ -5,11 +5,11 @@ The rejections of one client on one port are reported as one problem, until the 
 
 from typing import ClassVar, NamedTuple
 
-from pykbroker.diagnostics.events.connections import Caller
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import SampledRequest
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.connections import Caller
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
 

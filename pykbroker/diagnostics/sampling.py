@@ -10,9 +10,9 @@ from itertools import islice
 
 from pykbroker.capture.exchange import Arrival
 from pykbroker.capture.tap import Subscriber, resume
-from pykbroker.diagnostics.events.journal import Journal
 from pykbroker.diagnostics.requests import Closed, SampledRequest, SampledResponse, peer_of
 from pykbroker.dispatch.session import Session
+from pykbroker.events.journal import Journal
 from pykbroker.protocol.apis import ApiKey
 
 # How many requests of each of these APIs are sampled per connection in one sweep (one run of the rules).

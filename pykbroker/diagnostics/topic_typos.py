@@ -5,11 +5,11 @@ A difference in digits, in a word of up to three letters, or in a replaced last 
 
 from typing import NamedTuple
 
-from pykbroker.diagnostics.events.topics import TopicsAutoCreated, TopicsDeleted
 from pykbroker.diagnostics.fetch_positions import positions
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import SampledRequest
 from pykbroker.diagnostics.view import View
+from pykbroker.events.topics import TopicsAutoCreated, TopicsDeleted
 from pykbroker.text.near_names import spellings
 
 _MAX_SEARCHES = 3  # searches per sweep

@@ -9,10 +9,10 @@ import trio
 
 from pykbroker.diagnostics.container import unreachable_listeners
 from pykbroker.diagnostics.event import Event
-from pykbroker.diagnostics.events.journal import Journal
-from pykbroker.diagnostics.events.topics import MAX_TOPICS, PartitionsAdded, TopicsDeleted
 from pykbroker.diagnostics.requests import Closed, SampledRequest, SampledResponse
 from pykbroker.diagnostics.sampling import Sampler
+from pykbroker.events.journal import Journal
+from pykbroker.events.topics import MAX_TOPICS, PartitionsAdded, TopicsDeleted
 from pykbroker.pending import Turn, in_thread
 
 if TYPE_CHECKING:

@@ -4,12 +4,12 @@ import struct
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH, CredentialsRejected, LoginMismatch
-from pykbroker.diagnostics.events.journal import note
 from pykbroker.dispatch.responses import Answer, Later, encode_error, encode_response_frame
 from pykbroker.dispatch.served import ServedApi
 from pykbroker.dispatch.session import HEADER, Session, SessionHost
 from pykbroker.errors import AuthenticationFailed, KafkaError, MalformedFrame
+from pykbroker.events.connections import MAX_NAME_LENGTH, CredentialsRejected, LoginMismatch
+from pykbroker.events.journal import note
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.request import ANONYMOUS, RequestContext

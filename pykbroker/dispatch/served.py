@@ -200,7 +200,7 @@ class ServedApi:
 
     def note_removed_version(self, client_id: str | None, version: int, *, was_accepted: bool) -> None:
         """Records that a client has sent a version that Kafka 4 has removed."""
-        from pykbroker.diagnostics.events.removed import RemovedInKafka4, note_removed
+        from pykbroker.events.removed import RemovedInKafka4, note_removed
 
         note_removed(RemovedInKafka4(client_id or "", "request version", f"{self.name} v{version}", was_accepted))
 

@@ -12,8 +12,6 @@ from functools import partial
 from types import CoroutineType
 from typing import TYPE_CHECKING, Final, Protocol
 
-from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH, Caller, SentRemovedVersion
-from pykbroker.diagnostics.events.journal import note
 from pykbroker.dispatch.responses import (
     LARGE_REQUEST,
     PREFIX,
@@ -28,6 +26,8 @@ from pykbroker.dispatch.responses import (
 )
 from pykbroker.dispatch.served import ServedApi
 from pykbroker.errors import MalformedFrame, VersionRemoved
+from pykbroker.events.connections import MAX_NAME_LENGTH, Caller, SentRemovedVersion
+from pykbroker.events.journal import note
 from pykbroker.handlers.response_cache import MAX_CACHED_REQUEST_BYTES
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode

@@ -14,8 +14,6 @@ from typing import Any, Final, Protocol, TypeVar
 import trio
 
 from pykbroker.clock import Clock
-from pykbroker.diagnostics.events.connections import Caller
-from pykbroker.diagnostics.events.journal import JOURNAL, note
 from pykbroker.errors import (
     AuthenticationFailed,
     FrameTooLarge,
@@ -24,6 +22,8 @@ from pykbroker.errors import (
     VersionRemoved,
     drop_traceback,
 )
+from pykbroker.events.connections import Caller
+from pykbroker.events.journal import JOURNAL, note
 from pykbroker.network.buffer_pool import BufferPool
 from pykbroker.network.guess_protocol import guess_mistake, guess_protocol
 from pykbroker.network.memory_budget import Claim, MemoryBudget

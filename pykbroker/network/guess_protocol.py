@@ -2,7 +2,7 @@
 
 import struct
 
-from pykbroker.diagnostics.events.connections import Caller, SentHttp, SentPlaintext, SentTls
+from pykbroker.events.connections import Caller, SentHttp, SentPlaintext, SentTls
 from pykbroker.protocol.apis import API_TABLE
 
 _TEXTS = {b"GET ": "HTTP", b"POST": "HTTP", b"PUT ": "HTTP", b"HEAD": "HTTP", b"DELE": "HTTP", b"OPTI": "HTTP"}

@@ -24,12 +24,12 @@ from pykbroker.config.sources.hosts import is_unreachable_for_local_client
 from pykbroker.config.validate import advertised_listeners, client_listeners
 from pykbroker.controller_link.auto_topic_creation import AutoTopicCreation, InternalTopic
 from pykbroker.controller_link.lifecycle_loop import LifecycleLoop
-from pykbroker.diagnostics.events.journal import JOURNAL
 from pykbroker.diagnostics.why_loop import Why
 from pykbroker.dispatch.dispatcher import Dispatcher
 from pykbroker.dispatch.served import ALL_APIS
 from pykbroker.dispatch.session import Session
 from pykbroker.errors import KafkaError
+from pykbroker.events.journal import JOURNAL
 from pykbroker.ids import DIRECTORY_UNASSIGNED, Endpoint, TopicPartition, Uuid
 from pykbroker.log.cleaner.cleaner_loop import CleanerLoop
 from pykbroker.log.directory.log_dir import LogDirError

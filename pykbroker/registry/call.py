@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from typing import Any, Final, NamedTuple, TypeVar
 
-from pykbroker.diagnostics.events.schemas import SchemaHazard
+from pykbroker.events.schemas import SchemaHazard
 from pykbroker.registry import subjects
 from pykbroker.registry.content import LATEST, number_in
 from pykbroker.registry.contracts import Json

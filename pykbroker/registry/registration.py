@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from pykbroker.diagnostics.events.schemas import SchemaHazard
+from pykbroker.events.schemas import SchemaHazard
 from pykbroker.registry import compatibility, contracts, format_rules, settings, subjects
 from pykbroker.registry.call import Call, Decision, version_in
 from pykbroker.registry.candidate import Candidate, Request, read_request

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import NamedTuple, Protocol, Self, TypeVar
 
-from pykbroker.diagnostics.events.schemas import SchemaHazard
+from pykbroker.events.schemas import SchemaHazard
 
 
 class TailPosition(NamedTuple):

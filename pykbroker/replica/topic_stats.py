@@ -2,7 +2,7 @@
 
 from collections import OrderedDict
 
-from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH
+from pykbroker.events.connections import MAX_NAME_LENGTH
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.request import NODE, RequestContext
 

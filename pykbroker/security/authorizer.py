@@ -9,8 +9,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from itertools import chain
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from pykbroker.diagnostics.events.journal import note
-from pykbroker.diagnostics.events.permissions import Denied
+from pykbroker.events.journal import note
+from pykbroker.events.permissions import Denied
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
 from pykbroker.request import NODE

@@ -14,7 +14,7 @@ from pykbroker.admin.local.options import Options
 from pykbroker.admin.project import StartState, apply, prepare
 from pykbroker.admin.topics import ProjectTopics
 from pykbroker.config.errors import ConfigError
-from pykbroker.diagnostics.events.removed import REMOVED_USES, RemovedUses
+from pykbroker.events.removed import REMOVED_USES, RemovedUses
 from pykbroker.node.advanceable_clock import AdvanceableClock
 from pykbroker.testing import forks
 from pykbroker.testing.link import Operation, P, T

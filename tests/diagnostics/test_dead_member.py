@@ -3,9 +3,9 @@
 from types import SimpleNamespace
 
 from pykbroker.diagnostics.diagnosis import Diagnosis
-from pykbroker.diagnostics.events.group_members import MemberJoined, SessionExpired
 from pykbroker.diagnostics.requests import Closed
 from pykbroker.diagnostics.rules.groups import dead_member
+from pykbroker.events.group_members import MemberJoined, SessionExpired
 
 
 def test_an_expiry_between_the_events_and_the_sweep_continues_the_episode(monkeypatch):

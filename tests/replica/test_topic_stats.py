@@ -2,7 +2,7 @@ from contextlib import closing
 
 import pytest
 
-from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH
+from pykbroker.events.connections import MAX_NAME_LENGTH
 from pykbroker.metadata.topics import RECOVERING
 from pykbroker.pending import MANY
 from pykbroker.replica.topic_stats import MAX_FLOWS, Flows

@@ -11,7 +11,7 @@ from pykbroker.admin.upgrade.summary import summary
 from pykbroker.cli import serve
 from pykbroker.cli.main import main
 from pykbroker.config.parse import load
-from pykbroker.diagnostics.events.removed import MAX_CLIENTS, MAX_USES, RemovedInKafka4, RemovedUses
+from pykbroker.events.removed import MAX_CLIENTS, MAX_USES, RemovedInKafka4, RemovedUses
 from pykbroker.image.settings import add_defaults
 from pykbroker.testing import ConfigError, KafkaBroker
 from pykbroker.testing.link import method

@@ -21,8 +21,8 @@ from pykbroker.admin.records.remote_partitions import log_at
 from pykbroker.admin.records.sending import Appended, Batch, Target, send, target_of
 from pykbroker.admin.rpc.other_nodes import OtherNodes, catch_up_with_controller
 from pykbroker.admin.topics import ensure_topic
-from pykbroker.diagnostics.events.schemas import SchemaHazard
 from pykbroker.errors import KafkaError
+from pykbroker.events.schemas import SchemaHazard
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, SCHEMAS_TOPIC
 from pykbroker.pending import in_turns
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode

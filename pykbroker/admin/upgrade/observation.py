@@ -6,7 +6,7 @@ from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
 from pykbroker.config.sources.old_values import is_old_value
-from pykbroker.diagnostics.events.removed import REMOVED_USES, RemovedInKafka4
+from pykbroker.events.removed import REMOVED_USES, RemovedInKafka4
 
 
 class Observation(NamedTuple):

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pykbroker.admin.upgrade.observation import Observation
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.values import checked_release
-from pykbroker.diagnostics.events.removed import MAX_USES, OTHER_CLIENTS, RemovedInKafka4
+from pykbroker.events.removed import MAX_USES, OTHER_CLIENTS, RemovedInKafka4
 from pykbroker.protocol.releases.release import RELEASES
 from pykbroker.text import words
 from pykbroker.text.escaping import one_line

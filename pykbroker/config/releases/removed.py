@@ -6,7 +6,7 @@ from typing import Literal
 
 from pykbroker.config.definitions import Row
 from pykbroker.config.types import LATEST, Definitions, is_valid
-from pykbroker.diagnostics.events.removed import RemovedInKafka4, note_removed
+from pykbroker.events.removed import RemovedInKafka4, note_removed
 from pykbroker.protocol.releases.configs import CHANGES
 
 Kind = Literal["broker", "topic"]

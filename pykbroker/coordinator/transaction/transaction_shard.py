@@ -25,9 +25,9 @@ from pykbroker.coordinator.transaction.transaction_records import (
     transaction_tombstone,
     value_version,
 )
-from pykbroker.diagnostics.events.journal import note
-from pykbroker.diagnostics.events.transactions import ProducerFenced, ProducerReplaced, TransactionTimedOut
 from pykbroker.errors import KafkaError
+from pykbroker.events.journal import note
+from pykbroker.events.transactions import ProducerFenced, ProducerReplaced, TransactionTimedOut
 from pykbroker.protocol.error_codes import ErrorCode
 
 if TYPE_CHECKING:

@@ -6,8 +6,8 @@ With one replica, every acks level is satisfied once the batch is appended, or f
 from functools import partial
 from typing import Any, Final
 
-from pykbroker.diagnostics.events.produced import BatchRejected, note_rejection
 from pykbroker.errors import KafkaError, MalformedFrame, drop_traceback
+from pykbroker.events.produced import BatchRejected, note_rejection
 from pykbroker.handlers.authorization import is_unrestricted, may
 from pykbroker.handlers.cluster_view import endpoints
 from pykbroker.handlers.large_messages import GC_TUNING, empty

@@ -2,9 +2,9 @@
 
 import logging
 
-from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH, Caller, LoginMismatch
-from pykbroker.diagnostics.events.journal import JOURNAL, note
 from pykbroker.errors import KafkaError
+from pykbroker.events.connections import MAX_NAME_LENGTH, Caller, LoginMismatch
+from pykbroker.events.journal import JOURNAL, note
 from pykbroker.observability.repeats import once
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.sasl_handshake import SaslHandshakeRequest, SaslHandshakeResponse

@@ -19,8 +19,8 @@ from pykbroker.admin.records.write import Appended
 from pykbroker.client import admin
 from pykbroker.client.cluster import Client
 from pykbroker.client.errors import BrokerError, ClientError, check
-from pykbroker.diagnostics.events.schemas import SchemaHazard
 from pykbroker.errors import KafkaError
+from pykbroker.events.schemas import SchemaHazard
 from pykbroker.ids import TopicPartition
 from pykbroker.image.schema_registry.writer_lock import WriterLock
 from pykbroker.protocol.enums import ConfigResourceType

@@ -5,10 +5,10 @@ from collections import deque
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from pykbroker.diagnostics.events.journal import note
+from pykbroker.events.journal import note
 
 if TYPE_CHECKING:
-    from pykbroker.diagnostics.events.disks import StoredTopic
+    from pykbroker.events.disks import StoredTopic
     from pykbroker.log.unified_log import UnifiedLog
 
 _HOUR = 3600.0
@@ -25,7 +25,7 @@ class Growth:
     def check(self, now: float, total: int, free: int, logs: Iterable["UnifiedLog"]) -> None:
         if free >= total * _SCARCE:
             return
-        from pykbroker.diagnostics.events.disks import DiskFilling
+        from pykbroker.events.disks import DiskFilling
 
         size, largest = _measure(logs)
         self._sizes.append((now, size))
@@ -37,14 +37,14 @@ class Growth:
 
 def note_if_full(directory: str, error: Exception, logs: Iterable["UnifiedLog"]) -> None:
     if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT):
-        from pykbroker.diagnostics.events.disks import DiskFull
+        from pykbroker.events.disks import DiskFull
 
         note(DiskFull(directory, _measure(logs)[1]))
 
 
 def _measure(logs: Iterable["UnifiedLog"]) -> "tuple[int, StoredTopic | None]":
     """Returns the total size of the logs, and the largest topic."""
-    from pykbroker.diagnostics.events.disks import StoredTopic
+    from pykbroker.events.disks import StoredTopic
 
     sizes: dict[str, int] = {}
     max_size, largest = 0, None

@@ -10,8 +10,8 @@ from logging import DEBUG, WARNING, getLogger
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from pykbroker.diagnostics.events.journal import note
 from pykbroker.errors import KafkaError
+from pykbroker.events.journal import note
 from pykbroker.log.follower_append import NOTHING, FollowerAppendInfo, UnexpectedAppendOffset, append_as_follower
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.damage import CorruptBatch, InvalidRecord
@@ -230,7 +230,7 @@ class Follower:
             self._report_loss(offset, end, committed_end)
 
     def _report_loss(self, start: int, end: int, committed_end: int) -> None:
-        from pykbroker.diagnostics.events.replicas import ReplicaTruncated
+        from pykbroker.events.replicas import ReplicaTruncated
 
         doubt = "" if start < committed_end else "; they may never have been acknowledged"
         logger.warning("%s has lost offsets %d to %d in an unclean leader election%s", self.name, start, end - 1, doubt)

@@ -5,9 +5,9 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from pykbroker.coordinator.group.classic.member import ClassicMember, Protocols
 from pykbroker.coordinator.group.classic.subscription import CONSUMER, subscribed_topics
-from pykbroker.diagnostics.events.group_members import InstanceFenced
-from pykbroker.diagnostics.events.journal import note
 from pykbroker.errors import KafkaError
+from pykbroker.events.group_members import InstanceFenced
+from pykbroker.events.journal import note
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.verify import check
 

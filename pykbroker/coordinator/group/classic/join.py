@@ -22,9 +22,9 @@ from pykbroker.coordinator.group.classic.rebalance import (
 )
 from pykbroker.coordinator.group.classic.records import classic_group_record
 from pykbroker.coordinator.shard import Outcome, Replies, Reply
-from pykbroker.diagnostics.events.group_members import MemberJoined
-from pykbroker.diagnostics.events.journal import note
 from pykbroker.errors import KafkaError
+from pykbroker.events.group_members import MemberJoined
+from pykbroker.events.journal import note
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.sync_group import SyncGroupResponse
 

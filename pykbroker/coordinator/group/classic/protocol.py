@@ -24,9 +24,9 @@ from pykbroker.coordinator.group.classic.replay import loaded_group
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
 from pykbroker.coordinator.group.group_types import SHARE, STREAMS
 from pykbroker.coordinator.shard import CoordinatorRecord, Outcome, Replies, Reply
-from pykbroker.diagnostics.events.group_members import MemberLeft
-from pykbroker.diagnostics.events.journal import note
 from pykbroker.errors import KafkaError
+from pykbroker.events.group_members import MemberLeft
+from pykbroker.events.journal import note
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
 from pykbroker.protocol.messages.leave_group import (

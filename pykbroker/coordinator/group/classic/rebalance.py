@@ -19,8 +19,8 @@ from pykbroker.coordinator.group.classic.lookups import Lookups
 from pykbroker.coordinator.group.classic.member import ClassicMember, heartbeat_timer
 from pykbroker.coordinator.group.classic.records import classic_group_record
 from pykbroker.coordinator.shard import Outcome
-from pykbroker.diagnostics.events.group_members import MemberLeft, SessionExpired
-from pykbroker.diagnostics.events.journal import note
+from pykbroker.events.group_members import MemberLeft, SessionExpired
+from pykbroker.events.journal import note
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.join_group import JoinGroupResponse, JoinGroupResponseMember
 from pykbroker.protocol.messages.sync_group import SyncGroupResponse

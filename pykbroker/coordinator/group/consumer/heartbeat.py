@@ -37,9 +37,9 @@ from pykbroker.coordinator.group.modern.metadata_hash import MetadataHasher
 from pykbroker.coordinator.group.modern.static_members import check_released, known_static_member
 from pykbroker.coordinator.shard import TIMER_RETRY_MS, Outcome
 from pykbroker.coordinator.timeline import Timeline
-from pykbroker.diagnostics.events.group_members import MemberJoined, MemberLeft, SessionExpired
-from pykbroker.diagnostics.events.journal import note
 from pykbroker.errors import KafkaError
+from pykbroker.events.group_members import MemberJoined, MemberLeft, SessionExpired
+from pykbroker.events.journal import note
 from pykbroker.ids import Uuid
 from pykbroker.protocol.error_codes import ErrorCode
 

@@ -3,9 +3,9 @@
 from typing import Protocol, TypeVar
 
 from pykbroker.coordinator.group.modern.member import LEAVE_STATIC
-from pykbroker.diagnostics.events.group_members import InstanceFenced
-from pykbroker.diagnostics.events.journal import note
 from pykbroker.errors import KafkaError
+from pykbroker.events.group_members import InstanceFenced
+from pykbroker.events.journal import note
 from pykbroker.protocol.error_codes import ErrorCode
 
 

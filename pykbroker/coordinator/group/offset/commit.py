@@ -19,9 +19,9 @@ from pykbroker.coordinator.group.offset.offsets import GroupOffsetTable
 from pykbroker.coordinator.group.offset.plain_commit import PartitionCommit, PlainCommit
 from pykbroker.coordinator.group.offset.records import offset_record, offset_tombstone
 from pykbroker.coordinator.shard import CoordinatorRecord, Outcome, Producer
-from pykbroker.diagnostics.events.journal import note
-from pykbroker.diagnostics.events.offsets import MAX_PARTITIONS, OffsetsExpired
 from pykbroker.errors import KafkaError
+from pykbroker.events.journal import note
+from pykbroker.events.offsets import MAX_PARTITIONS, OffsetsExpired
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.fast_offset_commit import Committer

@@ -46,9 +46,9 @@ from pykbroker.coordinator.group.streams.timers import INITIAL, REBALANCE, STREA
 from pykbroker.coordinator.group.streams.topology import Topology, topology_from
 from pykbroker.coordinator.shard import TIMER_RETRY_MS, Outcome
 from pykbroker.coordinator.timeline import Timeline
-from pykbroker.diagnostics.events.group_members import SessionExpired
-from pykbroker.diagnostics.events.journal import note
 from pykbroker.errors import KafkaError
+from pykbroker.events.group_members import SessionExpired
+from pykbroker.events.journal import note
 from pykbroker.protocol.error_codes import ErrorCode
 
 if TYPE_CHECKING:

@@ -3,9 +3,9 @@
 Only followers report this, for an hour: as an error if they know that the records were committed, or else as a warning.
 """
 
-from pykbroker.diagnostics.events.replicas import ReplicaTruncated
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.replicas import ReplicaTruncated
 from pykbroker.text import words
 
 _REPORTED_FOR = 3600.0  # seconds

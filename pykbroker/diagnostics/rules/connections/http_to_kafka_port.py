@@ -1,8 +1,8 @@
 """A browser, curl or a health check sends HTTP to a Kafka listener."""
 
-from pykbroker.diagnostics.events.connections import SentHttp
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.connections import SentHttp
 
 
 class HttpToKafkaPort(Rule):

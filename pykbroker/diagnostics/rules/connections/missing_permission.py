@@ -4,11 +4,11 @@ A denial is reported only if the response has an error code, because omitting un
 """
 
 from pykbroker.diagnostics.error_rows import APIS_AFTER_AUTHENTICATION, error_rows
-from pykbroker.diagnostics.events.permissions import Denied
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.permissions import Denied
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode

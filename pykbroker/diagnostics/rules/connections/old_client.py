@@ -1,8 +1,8 @@
 """A client sends a version that Kafka 4 has removed (KIP-896), and sees only a closed connection."""
 
-from pykbroker.diagnostics.events.connections import SentRemovedVersion
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.connections import SentRemovedVersion
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.text import words
 

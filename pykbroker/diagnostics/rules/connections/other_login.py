@@ -1,9 +1,9 @@
 """A client and a listener disagree on whether to use SASL, or on the mechanism."""
 
-from pykbroker.diagnostics.events.connections import LoginMismatch
 from pykbroker.diagnostics.refusal_rule import RejectionRule
 from pykbroker.diagnostics.rule import Findings
 from pykbroker.diagnostics.view import View
+from pykbroker.events.connections import LoginMismatch
 from pykbroker.text import words
 
 

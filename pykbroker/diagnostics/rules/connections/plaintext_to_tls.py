@@ -1,9 +1,9 @@
 """A client sends an unencrypted request to a listener with TLS."""
 
-from pykbroker.diagnostics.events.connections import SentPlaintext
 from pykbroker.diagnostics.refusal_rule import RejectionRule
 from pykbroker.diagnostics.rule import Findings
 from pykbroker.diagnostics.view import View
+from pykbroker.events.connections import SentPlaintext
 
 
 class PlaintextToTls(RejectionRule):

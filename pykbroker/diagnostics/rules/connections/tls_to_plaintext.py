@@ -1,9 +1,9 @@
 """A client begins a TLS handshake on a listener without TLS."""
 
-from pykbroker.diagnostics.events.connections import SentTls
 from pykbroker.diagnostics.refusal_rule import RejectionRule
 from pykbroker.diagnostics.rule import Findings
 from pykbroker.diagnostics.view import View
+from pykbroker.events.connections import SentTls
 
 
 class TlsToPlaintext(RejectionRule):

@@ -1,9 +1,9 @@
 """A client repeatedly fails to authenticate. The diagnosis reveals neither the user name nor whether it exists."""
 
-from pykbroker.diagnostics.events.connections import CredentialsRejected
 from pykbroker.diagnostics.refusal_rule import RejectionRule
 from pykbroker.diagnostics.rule import Findings
 from pykbroker.diagnostics.view import View
+from pykbroker.events.connections import CredentialsRejected
 from pykbroker.text import words
 
 

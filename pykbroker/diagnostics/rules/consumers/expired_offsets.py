@@ -1,11 +1,11 @@
 """A group comes back after its offsets have expired."""
 
-from pykbroker.diagnostics.events.offsets import OffsetsExpired
 from pykbroker.diagnostics.positions import committed_offsets
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.offsets import OffsetsExpired
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
 

@@ -2,11 +2,11 @@
 
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
-from pykbroker.diagnostics.events.group_members import MemberJoined, MemberLeft, SessionExpired
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Closed, SampledRequest
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.group_members import MemberJoined, MemberLeft, SessionExpired
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.state.groups import GroupView
 from pykbroker.text import words

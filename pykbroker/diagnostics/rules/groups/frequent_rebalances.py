@@ -2,10 +2,10 @@
 
 from typing import NamedTuple
 
-from pykbroker.diagnostics.events.group_members import MemberJoined, MemberLeft
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.group_members import MemberJoined, MemberLeft
 from pykbroker.text import words
 
 _WINDOW = 60.0

@@ -3,10 +3,10 @@
 The classic protocol fences the earlier client. The newer protocols reject the later client.
 """
 
-from pykbroker.diagnostics.events.group_members import InstanceFenced
 from pykbroker.diagnostics.requests import SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.group_members import InstanceFenced
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words

@@ -3,12 +3,12 @@
 from typing import NamedTuple
 
 from pykbroker.coordinator.group.classic.subscription import parse_topics
-from pykbroker.diagnostics.events.group_members import MemberJoined, MemberLeft
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Closed
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.errors import MalformedFrame
+from pykbroker.events.group_members import MemberJoined, MemberLeft
 from pykbroker.text import words
 
 _JAVA_REASON = "poll timeout has expired"

@@ -2,10 +2,10 @@
 
 from typing import TYPE_CHECKING
 
-from pykbroker.diagnostics.events.produced import BatchRejected
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.produced import BatchRejected
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
 

@@ -3,9 +3,9 @@
 The forecast needs less than 20 % to be free, and more than the free space to have been written in the last hour.
 """
 
-from pykbroker.diagnostics.events.disks import DiskFilling, DiskFull, StoredTopic
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.disks import DiskFilling, DiskFull, StoredTopic
 from pykbroker.text import words
 
 

@@ -1,8 +1,8 @@
 """A compacted topic rejects records without a key."""
 
-from pykbroker.diagnostics.events.produced import BatchRejected
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.produced import BatchRejected
 from pykbroker.text import words
 
 

@@ -3,11 +3,11 @@
 The rule applies for 15 minutes. For a client that connected after the deletion, it applies for one, at level info.
 """
 
-from pykbroker.diagnostics.events.topics import TopicsAutoCreated, TopicsDeleted
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Closed, SampledRequest
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.topics import TopicsAutoCreated, TopicsDeleted
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
 

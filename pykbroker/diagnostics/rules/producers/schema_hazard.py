@@ -1,8 +1,8 @@
 """A new version of a schema passes the compatibility check, but changes the meaning of existing records."""
 
-from pykbroker.diagnostics.events.schemas import SchemaHazard
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.schemas import SchemaHazard
 from pykbroker.text import words
 
 _EPISODE_SECONDS = 900.0

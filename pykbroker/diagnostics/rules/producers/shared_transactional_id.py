@@ -1,12 +1,12 @@
 """A producer keeps sending after another has taken over its transactional.id. A mere restart is not reported."""
 
 from pykbroker.diagnostics.error_rows import error_rows
-from pykbroker.diagnostics.events.transactions import ProducerFenced, ProducerReplaced, TransactionTimedOut
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.sender import PRODUCER_APIS, sender_of
 from pykbroker.diagnostics.view import View
+from pykbroker.events.transactions import ProducerFenced, ProducerReplaced, TransactionTimedOut
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
 

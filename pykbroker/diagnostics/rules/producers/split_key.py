@@ -8,11 +8,11 @@ from itertools import islice
 from typing import NamedTuple
 
 from pykbroker.diagnostics.batches import stored_batches
-from pykbroker.diagnostics.events.topics import PartitionsAdded, TopicsDeleted
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.topics import PartitionsAdded, TopicsDeleted
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.serde.partitioners import CRC32, PARTITIONERS, Partitioner, default_of
 from pykbroker.text import words

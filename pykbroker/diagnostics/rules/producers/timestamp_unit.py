@@ -1,10 +1,10 @@
 """A producer's timestamps are not in milliseconds."""
 
 from pykbroker.diagnostics.batches import stored_batch
-from pykbroker.diagnostics.events.produced import BatchRejected
 from pykbroker.diagnostics.requests import SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.produced import BatchRejected
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words

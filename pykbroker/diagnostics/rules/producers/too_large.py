@@ -1,9 +1,9 @@
 """A batch is larger than its topic allows."""
 
-from pykbroker.diagnostics.events.produced import BatchRejected
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.produced import BatchRejected
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
 

@@ -1,8 +1,8 @@
 """A transaction timed out. Its producer gets a misleading error about a newer producer that does not exist."""
 
-from pykbroker.diagnostics.events.transactions import TransactionTimedOut
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
+from pykbroker.events.transactions import TransactionTimedOut
 from pykbroker.text import words
 
 

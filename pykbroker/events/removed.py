@@ -6,7 +6,7 @@ They bypass the journal, which drops events when it is full and which a separate
 from contextvars import ContextVar
 from typing import Literal, NamedTuple
 
-from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH
+from pykbroker.events.connections import MAX_NAME_LENGTH
 
 MAX_USES = 1000
 MAX_CLIENTS = 20  # for each name, so that random client ids leave room for other names

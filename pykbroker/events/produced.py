@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from pykbroker.diagnostics.events.journal import JOURNAL, MAX_EVENTS
+from pykbroker.events.journal import JOURNAL, MAX_EVENTS
 from pykbroker.ids import TopicPartition
 
 

@@ -78,8 +78,7 @@ class DynamicBrokerConfig:
         # internal.segment.bytes overrides segment.bytes. Kafka's tests use it to get segments smaller than 1 MiB.
         if config.internal_segment_bytes is not None:
             config.segment_bytes = config.internal_segment_bytes
-        # The old limit applies in each direction that has no limit of its own (KIP-937). Only a topic can set it,
-        # because pykbroker 0.4 ignores the broker config, and records that it accepts must stay valid.
+        # The old limit applies in each direction that has no limit of its own (KIP-937).
         if config.is_set("message.timestamp.difference.max.ms"):
             if config.message_timestamp_before_max_ms == _NO_LIMIT:
                 config.message_timestamp_before_max_ms = config.message_timestamp_difference_max_ms

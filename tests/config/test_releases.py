@@ -119,6 +119,14 @@ def test_timestamps_are_limited_only_if_the_topic_says_so():
             assert rejected.value.code == ErrorCode.INVALID_TIMESTAMP
 
 
+def test_the_timestamp_difference_of_the_broker_applies_and_is_not_called_ineffective(caplog):
+    with KafkaBroker(version="3.9", settings={"log.message.timestamp.difference.max.ms": HOUR}) as kit:
+        with pytest.raises(KafkaError) as rejected:
+            kit.produce("t", b"v", timestamp=int(time.time() * 1000) - 2 * HOUR)
+        assert rejected.value.code == ErrorCode.INVALID_TIMESTAMP
+    assert "no effect" not in caplog.text
+
+
 def test_uses_are_recorded_with_the_client():
     with KafkaBroker(version="3.9", settings={"log.segment.bytes": 4096}) as kit:
         kit.create_topic("t")

@@ -30,7 +30,7 @@ CHANGES: Final[dict[str, tuple[tuple[str, str, tuple[Any, ...]], ...]]] = {
         ("log.message.downconversion.enable", "3.9", (1, True, None, 1, 0)),
         ("log.message.format.version", "3.9", (2, "3.0-IV1", ("kafka-version",), 0, 4)),
         ("log.message.timestamp.after.max.ms", "3.9", (5, 9223372036854775807, ("range", 0, None), 1, 0)),
-        ("log.message.timestamp.difference.max.ms", "3.9", (5, 9223372036854775807, ("range", 0, None), 1, 4)),
+        ("log.message.timestamp.difference.max.ms", "3.9", (5, 9223372036854775807, ("range", 0, None), 1, 0)),
         ("log.segment.bytes", "3.9", (3, 1073741824, ("range", 14, None), 1, 0)),
         ("metric.reporters", "3.9", (7, (), None, 1, 4)),
         ("num.recovery.threads.per.data.dir", "3.9", (3, 1, ("range", 1, None), 1, 4)),

@@ -1,4 +1,4 @@
 """The JSON that the page uses, and the paths for dashboards: one module or package for each subject.
 
-endpoint.py makes routes of their functions; openapi.py, one folder up, describes them by their types and docstrings.
+endpoint.py makes routes of their functions. kit_server/openapi.py describes them by their types and docstrings.
 """

@@ -10,12 +10,10 @@ users, banner                its --user; the startup banner on a terminal
 run_broker, own_broker       runs one node in this process; a broker with its HTTP port
 run_supervisor, run_spawned  the supervisor of --brokers N; a broker that it has spawned
 cluster                      `pykbroker cluster`, the client of that supervisor
-storage                      format, info and random-uuid
-dump_log, check_dir          print and check the files of a data directory
-wire, wire_show              decode and encode messages; print their schemas
 why                          why, watch and open
 help, markdown               the manual in a terminal
 client/                      topics, groups, produce, consume, save, load and completion
+offline/                     the commands that need no broker: format, dump-log, check-dir and wire
 run/                         `pykbroker run`, which runs a test command against a temporary broker
 schemas/                     `pykbroker schemas`, and the schemas of serve, produce and consume
 """

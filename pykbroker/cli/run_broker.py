@@ -85,7 +85,7 @@ def run(
 
 def format_fresh_for(config: "BrokerConfig", cluster_id: str) -> None:
     """Formats empty directories with `cluster_id`. Raises StartError if one belongs to another cluster."""
-    from pykbroker.cli.storage import format_fresh
+    from pykbroker.cli.offline.storage import format_fresh
     from pykbroker.config.errors import ConfigError
     from pykbroker.log.directory.log_dir import LogDirError
 

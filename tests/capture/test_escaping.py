@@ -5,8 +5,8 @@ import logging
 
 import pytest
 
-from pykbroker.cli import wire
 from pykbroker.cli.main import main
+from pykbroker.cli.offline import wire
 from pykbroker.cli.output import as_json
 from pykbroker.observability.log_setup import JsonFormatter
 

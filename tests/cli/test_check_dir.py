@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.cli.check_dir import main
+from pykbroker.cli.offline.check_dir import main
 from pykbroker.log.directory.stored_partitions import partitions_with_records
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.cli.storage import format_main
+from pykbroker.cli.offline.storage import format_main
 from pykbroker.config.properties import parse_properties
 from pykbroker.log.directory.log_dir import read_meta_properties
 from pykbroker.log.files import Files

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.cli.dump_log import main
+from pykbroker.cli.offline.dump_log import main
 from tests.log.inspection.checking import flip
 from tests.support.topic_logs import golden_directory
 

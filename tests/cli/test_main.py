@@ -110,7 +110,8 @@ def test_ctrl_c_during_startup_exits_130_without_a_traceback(monkeypatch: pytest
 
 
 def test_every_command_name_resolves_to_a_function() -> None:
-    from pykbroker.cli import check_dir, dump_log, serve, wire
+    from pykbroker.cli import serve
+    from pykbroker.cli.offline import check_dir, dump_log, wire
 
     assert module._command("serve") is serve.main
     assert module._command("wire") is wire.main

@@ -4,7 +4,8 @@ from argparse import BooleanOptionalAction
 
 import pytest
 
-from pykbroker.cli import serve, wire_show
+from pykbroker.cli import serve
+from pykbroker.cli.offline import wire_show
 from pykbroker.cli.parser import Parser
 from pykbroker.cli.run import main as run
 

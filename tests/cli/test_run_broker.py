@@ -17,8 +17,8 @@ from typing import ClassVar
 import pytest
 import trio
 
+from pykbroker.cli.offline.storage import format_fresh
 from pykbroker.cli.run_broker import BROKEN, LoopClock, Stops, run
-from pykbroker.cli.storage import format_fresh
 from pykbroker.config.broker_config import BrokerConfig
 
 SECONDS = 30

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.cli.storage import format_fresh
+from pykbroker.cli.offline.storage import format_fresh
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.errors import ConfigError
 from pykbroker.ids import Uuid

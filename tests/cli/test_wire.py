@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from pykbroker.cli import wire
+from pykbroker.cli.offline import wire
 from tests.protocol.vectors import LINES, all_lines
 
 HEARTBEAT = {"api": "Heartbeat", "kind": "request", "version": 4}

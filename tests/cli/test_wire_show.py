@@ -2,7 +2,7 @@
 
 import pytest
 
-from pykbroker.cli import wire_show
+from pykbroker.cli.offline import wire_show
 from pykbroker.protocol.schema import schemas
 
 

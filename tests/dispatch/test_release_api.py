@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from pykbroker.cli.storage import format_fresh
+from pykbroker.cli.offline.storage import format_fresh
 from pykbroker.config.parse import load
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode

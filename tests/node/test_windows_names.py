@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.cli import check_dir, dump_log
+from pykbroker.cli.offline import check_dir, dump_log
 from pykbroker.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicState
 from pykbroker.protocol.messages.describe_log_dirs import DescribeLogDirsRequest
 from pykbroker.system import paths

@@ -1,0 +1,6 @@
+"""The commands that work on files and bytes, without a running broker.
+
+storage              format, info and random-uuid
+dump_log, check_dir  print and check the files of a data directory
+wire, wire_show      decode and encode messages; print their schemas
+"""

@@ -1,6 +1,7 @@
 """Assembles and runs a node: a broker, a controller, or both in one process. Kafka: KafkaRaftServer.
 
 broker, controller_node: the two kinds of node
+broker_endpoints: the addresses that a broker registers, advertises to clients and uses for its peers
 client_gate: delays clients until a starting broker has the state of its project
 coordinators: starts a broker's group and transaction coordinators on first use
 shared_server: the state that the roles of one node share

@@ -6,7 +6,6 @@ system nursery       the embedded controller or the metadata observer   stops la
 """
 
 import logging
-import socket
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import ExitStack
 from functools import cached_property, partial
@@ -19,9 +18,8 @@ from pykbroker.clock import Clock, SystemClock
 from pykbroker.config.directories import log_directories
 from pykbroker.config.dynamic import DynamicBrokerConfig
 from pykbroker.config.known_names import CREATE_TOPICS
-from pykbroker.config.listeners import WILDCARDS, inter_broker_listener
-from pykbroker.config.sources.hosts import is_unreachable_for_local_client
-from pykbroker.config.validate import advertised_listeners, client_listeners
+from pykbroker.config.listeners import WILDCARDS
+from pykbroker.config.validate import client_listeners
 from pykbroker.controller_link.auto_topic_creation import AutoTopicCreation, InternalTopic
 from pykbroker.controller_link.lifecycle_loop import LifecycleLoop
 from pykbroker.diagnostics.why_loop import Why
@@ -40,12 +38,12 @@ from pykbroker.metadata.topic_names import SHARE_GROUP_STATE_TOPIC
 from pykbroker.network.ip_overrides import by_address
 from pykbroker.network.listener import Address
 from pykbroker.network.socket_server import BoundListener, SocketServer
+from pykbroker.node.broker_endpoints import BrokerEndpoints
 from pykbroker.node.coordinators import Coordinators
 from pykbroker.node.metadata_source import MetadataSource, metadata_source
 from pykbroker.node.shared_server import CANNOT_START, SharedServer, as_start_error, logins, reconfigure_logins
 from pykbroker.node.shared_server import BrokerFailure as BrokerFailure
 from pykbroker.node.shared_server import StartError as StartError
-from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.replica.directory_loop import DirectoryLoop
 from pykbroker.replica.replica_manager import ReplicaManager
 from pykbroker.replica.replication_quota import ReplicationQuota
@@ -62,7 +60,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.transaction.service import TransactionCoordinatorService
     from pykbroker.log.files import Files
     from pykbroker.metadata.delta import MetadataDelta
-    from pykbroker.metadata.image import BrokerRegistration, MetadataImage
+    from pykbroker.metadata.image import MetadataImage
     from pykbroker.metadata.publisher import Steps, Subscriber
     from pykbroker.replica.fetch_session import FetchSessionCache
     from pykbroker.replica.producer_ids import ProducerIdManager
@@ -102,9 +100,7 @@ class Broker:
         self._lifecycle: LifecycleLoop | None = None
         self._bound: list[BoundListener] = []
         self._logins: dict[str, SaslSettings] = {}  # SASL settings by listener name
-        self._advertised = advertised_listeners(config)
-        # The host name to register for a listener that binds all interfaces and has no advertised address.
-        self._host_name = ""
+        self._endpoints = BrokerEndpoints(config)
         self.logs = LogManager(
             log_directories(config),
             clock=self.clock,
@@ -165,20 +161,7 @@ class Broker:
         return self._shared.connect
 
     def endpoint_for(self, ctx: "RequestContext", node_id: int) -> tuple[str, int]:
-        broker = self.image.brokers.get(node_id)
-        endpoint = None if broker is None else broker.endpoint(ctx.listener_name)
-        if node_id == self.node_id:
-            advertised = (self._advertised or {}).get(ctx.listener_name)
-            if advertised is None and self._has_peers and endpoint is not None and endpoint.host != self._host_name:
-                return endpoint.host, ctx.local_port  # librdkafka disconnects if our peers give it another name
-            if advertised is None or is_unreachable_for_local_client(ctx.client_host, ctx.local_port, *advertised):
-                return ctx.local_host, ctx.local_port
-            return advertised
-        if endpoint is None:
-            raise KafkaError(
-                ErrorCode.BROKER_NOT_AVAILABLE, f"Broker {node_id} is not reachable by listener {ctx.listener_name}"
-            )
-        return ctx.local_host if endpoint.host == self._host_name else endpoint.host, endpoint.port
+        return self._endpoints.for_client(ctx, node_id, self.image.brokers.get(node_id), self._has_peers)
 
     # Components that are created on first use, so that the broker starts faster
 
@@ -289,14 +272,7 @@ class Broker:
     def endpoint_of(self, broker_id: int) -> Endpoint | None:
         """Returns a broker's inter-broker endpoint, or None if the broker is unknown or fenced."""
         broker = self.image.brokers.get(broker_id)
-        return None if broker is None or broker.fenced else self._reachable(broker)
-
-    def _reachable(self, broker: "BrokerRegistration") -> Endpoint | None:
-        """Returns a broker's inter-broker endpoint, with localhost for this machine's name, which may not resolve."""
-        endpoint = broker.endpoint(inter_broker_listener(self._static))
-        if endpoint is not None and endpoint.host == self._host_name:
-            return endpoint._replace(host="localhost")
-        return endpoint
+        return None if broker is None or broker.fenced else self._endpoints.for_peer(broker)
 
     def _replication_settings(self) -> "ReplicationSettings":
         from pykbroker.replica.replication import settings_of
@@ -309,7 +285,7 @@ class Broker:
 
         def where(broker_id: int) -> Endpoint | None:
             broker = self.image.brokers.get(broker_id)
-            return None if broker is None else self._reachable(broker)
+            return None if broker is None else self._endpoints.for_peer(broker)
 
         loop = ReplicationLoop(self.replicas, replication, self.controller, where, self.connect)
         self._data.start_soon(loop.run, name="replication")
@@ -388,7 +364,7 @@ class Broker:
         for endpoint in client_listeners(self._static):
             self._bound.append(BoundListener(endpoint, self._static))
             opened.callback(self._bound[-1].close)
-            self._correct_ephemeral_port(self._bound[-1].endpoint)
+            self._endpoints.correct_ephemeral_port(self._bound[-1].endpoint)
         for bound in self._bound:
             bound.warn_of_exposure()
         self._logins = logins(self._static, client_listeners(self._static), lambda: self.image)
@@ -404,12 +380,6 @@ class Broker:
         self.topic_creation = AutoTopicCreation(
             self.controller, self._static, self._publishing.settled, lambda: len(self.image.brokers)
         )
-
-    def _correct_ephemeral_port(self, bound: Endpoint) -> None:
-        """Replaces an advertised port 0 with the bound port (ListenerInfo.withEphemeralPortsCorrected)."""
-        host, port = (self._advertised or {}).get(bound.listener, ("", -1))
-        if self._advertised is not None and port == 0:
-            self._advertised[bound.listener] = (host, bound.port)
 
     async def _run(self, on_ready: Callable[[str, int], None]) -> None:
         rejection: Exception | None = None
@@ -573,7 +543,7 @@ class Broker:
             cluster_id=self.cluster_id,
             incarnation_id=Uuid.random(),
             directory_ids=self.logs.directory_ids,
-            endpoints=self._registered_endpoints(),
+            endpoints=self._endpoints.to_register(self.bound_endpoints),
             rack=self._static.broker_rack,
             previous_epoch=self.logs.previous_broker_epoch(),
             offline_directory_ids=lambda: self.logs.offline_directory_ids,
@@ -583,17 +553,6 @@ class Broker:
             ),
             applied_offset=lambda: self._shared.publisher.applied.offset,
         )
-
-    def _registered_endpoints(self) -> list[Endpoint]:
-        """Returns the endpoints to register with the controller. The addresses for clients come from endpoint_for()."""
-        advertised = self._advertised or {}
-        endpoints = []
-        for bound in self._bound:
-            host, port = advertised.get(bound.endpoint.listener, (bound.endpoint.host, bound.endpoint.port))
-            if host in WILDCARDS:
-                host = self._host_name = socket.gethostname()
-            endpoints.append(bound.endpoint._replace(host=host, port=port))
-        return endpoints
 
 
 def _import_share_services() -> None:

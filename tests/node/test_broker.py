@@ -361,7 +361,7 @@ async def test_local_brokers_are_reachable_despite_an_unresolvable_host_name(
         asked = RequestContext(ApiKey.METADATA, 12, listener_name="PLAINTEXT", local_host="192.0.2.7", local_port=1)
         assert broker.endpoint_for(asked, 8) == ("192.0.2.7", 19092), "where the client has found this one"
         assert broker.endpoint_for(asked, 9) == ("other.test", 19092)
-        reached = [broker._reachable(broker.image.brokers[node_id]) for node_id in (8, 9)]
+        reached = [broker._endpoints.for_peer(broker.image.brokers[node_id]) for node_id in (8, 9)]
         assert [endpoint and endpoint.host for endpoint in reached] == ["localhost", "other.test"]
 
 

@@ -6,8 +6,7 @@ import tomllib
 from collections.abc import Iterator, Mapping
 from functools import cache
 from pathlib import Path
-
-import pytest
+from textwrap import dedent
 
 PACKAGE = Path(__file__).resolve().parent.parent / "pykbroker"
 GENERATED = {"protocol/messages", "protocol/persisted", "protocol/embedded"}
@@ -73,10 +72,12 @@ TRIO_PLACES = ("network/", "node/", "web/", "kit_server/", "cli/", "testing/", "
 TRIO_FILES = {"pending.py"}
 
 
+@cache
 def sources() -> list[Path]:
     return sorted(PACKAGE.rglob("*.py"))
 
 
+@cache
 def name_of(path: Path) -> str:
     return path.relative_to(PACKAGE).as_posix()
 
@@ -95,28 +96,25 @@ def package_of(name: str) -> str:
 @cache
 def imports(path: Path) -> list[tuple[str, bool]]:
     """Returns each module that the file imports anywhere, and whether the import is only for the type checker."""
-    return list(_imports(path))
+    return list(_imports(ast.parse(path.read_text(encoding="utf-8")), path, for_types=False))
 
 
-def _imports(path: Path) -> Iterator[tuple[str, bool]]:
-    tree = ast.parse(path.read_text(encoding="utf-8"))
-    for_types = {
-        id(inner)
-        for node in ast.walk(tree)
-        if isinstance(node, ast.If) and "TYPE_CHECKING" in ast.unparse(node.test)
-        for inner in ast.walk(node)
-    }
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Import):
-            for alias in node.names:
-                yield alias.name, id(node) in for_types
-        elif isinstance(node, ast.ImportFrom):
-            assert node.level == 0, f"{name_of(path)}: relative import"
-            for alias in node.names:  # `from package import module` counts as an import of the module
-                module = f"{node.module}.{alias.name}"
-                target = PACKAGE.parent / module.replace(".", "/")
-                is_module = module.startswith("pykbroker.") and _is_module(target)
-                yield module if is_module else node.module or "", id(node) in for_types
+def _imports(node: ast.AST, path: Path, for_types: bool) -> Iterator[tuple[str, bool]]:
+    if isinstance(node, ast.Import):
+        for alias in node.names:
+            yield alias.name, for_types
+    elif isinstance(node, ast.ImportFrom):
+        assert node.level == 0, f"{name_of(path)}: relative import"
+        for alias in node.names:  # `from package import module` counts as an import of the module
+            module = f"{node.module}.{alias.name}"
+            is_module = module.startswith("pykbroker.") and _is_module(PACKAGE.parent / module.replace(".", "/"))
+            yield module if is_module else node.module or "", for_types
+    else:
+        is_guard = isinstance(node, ast.If) and isinstance(node.test, ast.Name) and node.test.id == "TYPE_CHECKING"
+        # Most nodes are expressions, which cannot contain an import, so only blocks of statements are visited.
+        for block in ("body", "orelse", "handlers", "finalbody", "cases"):
+            for inner in getattr(node, block, ()):
+                yield from _imports(inner, path, for_types or (is_guard and block == "body"))
 
 
 def _is_module(path: Path) -> bool:
@@ -140,6 +138,7 @@ def package_imports() -> Iterator[tuple[str, str, str]]:
                     yield name_of(path), own, imported
 
 
+@cache
 def file_imports() -> dict[str, set[str]]:
     """Returns the files that each file imports, including lazy imports and those for the type checker."""
     files = {
@@ -168,12 +167,27 @@ def test_cycles_in_finds_each_cycle_without_the_nodes_around_it() -> None:
     assert cycles_in(graph) == [["a", "b", "c"], ["x", "y"]]
 
 
-@pytest.mark.slow
+def test_an_import_is_found_in_every_kind_of_block(tmp_path: Path) -> None:
+    source = """
+        if TYPE_CHECKING: import for_types
+        else: import otherwise
+        class Outer:
+            async def lazy(self):
+                try: import tried
+                except ImportError: import handled
+                finally: import last
+                match self:
+                    case _: from matched import name
+    """
+    (tmp_path / "module.py").write_text(dedent(source), encoding="utf-8")
+    at_run_time = [(name, False) for name in ("otherwise", "tried", "handled", "last", "matched")]
+    assert imports(tmp_path / "module.py") == [("for_types", True), *at_run_time]
+
+
 def test_imports_follow_the_layers() -> None:
     assert not {(name, imported) for name, own, imported in package_imports() if LAYER_OF[imported] > LAYER_OF[own]}
 
 
-@pytest.mark.slow
 def test_there_is_no_cycle_between_packages() -> None:
     graph: dict[str, set[str]] = {}
     for _, own, imported in package_imports():
@@ -181,17 +195,14 @@ def test_there_is_no_cycle_between_packages() -> None:
     assert not cycles_in(graph)
 
 
-@pytest.mark.slow
 def test_only_the_modules_that_serve_kits_import_the_test_kit() -> None:
     assert {name for name, _, imported in package_imports() if imported == "testing"} <= KIT_USERS
 
 
-@pytest.mark.slow
 def test_only_the_commands_the_demo_and_the_image_import_the_kafka_client() -> None:
     assert {own for _, own, imported in package_imports() if imported == "client"} <= CLIENT_USERS
 
 
-@pytest.mark.slow
 def test_the_package_neither_imports_nor_installs_another_kafka_client() -> None:
     """A project has its own client, and ours could overwrite it: kafka-python and its forks share the name `kafka`."""
     imported = {module.split(".")[0] for path in sources() for module, _ in imports(path)}
@@ -199,13 +210,11 @@ def test_the_package_neither_imports_nor_installs_another_kafka_client() -> None
     assert not [name for name in (*imported, *project["dependencies"]) if "kafka" in name.lower()]
 
 
-@pytest.mark.slow
 def test_no_other_package_imports_the_image_even_for_types() -> None:
     users = {name for name, files in file_imports().items() if any(file.startswith("image/") for file in files)}
     assert not {name for name in users if not name.startswith("image/")}
 
 
-@pytest.mark.slow
 def test_the_cycles_of_files_are_exactly_the_listed_ones() -> None:
     """If two files need each other's names, move one of the names. If you remove a cycle, remove it from the list."""
     assert cycles_in(file_imports()) == sorted(map(sorted, FILE_CYCLES))

@@ -8,8 +8,9 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
@@ -26,12 +27,13 @@ from tools import debian, environment, image_python
 from tools.environment import ROOT, install, python
 from tools.testrun import jobs, offline, pool, programs
 from tools.testrun.runner import counted, pytest, step
-from tools.testrun.summary import Summary
+from tools.testrun.summary import Summary, used_cpu_seconds
 from tools.windows import UNIT_TESTS as WINDOWS_UNIT_TESTS
 
 IN_CI = os.environ.get("CI", "").lower() not in ("", "0", "false")
 COVERAGE = ROOT / "build" / "coverage"
 NEW_DURATIONS = ROOT / "build" / "durations.txt"
+GATE = "tools/released"  # the name of the job that runs the tests of earlier releases
 CHECKS = {"ruff": ("-m", "ruff", "check", "."), "mypy": ("-m", "mypy")}
 SLOW_CHECKS = {
     **{
@@ -74,16 +76,21 @@ class Run:
     def __init__(self) -> None:
         self.summary = Summary()
         self._began = time.monotonic()
-        self._seconds: dict[str, float] = {}
-        install()
-        self._seconds["install"] = time.monotonic() - self._began
+        self._durations: dict[str, jobs.Duration] = {}
+        with self._timed("install"):
+            install()
+
+    @contextmanager
+    def _timed(self, name: str) -> Iterator[None]:
+        began, used = time.monotonic(), used_cpu_seconds()
+        yield
+        self._durations[name] = jobs.Duration(time.monotonic() - began, used_cpu_seconds() - used)
 
     def stage(self, name: str, *steps: Callable[[], Summary]) -> None:
         """Runs the steps concurrently."""
         print(f"\n== {name}", flush=True)
-        began = time.monotonic()
-        self.summary.add(concurrently(*steps))
-        self._seconds[name] = time.monotonic() - began
+        with self._timed(name):
+            self.summary.add(concurrently(*steps))
 
     def finish(self) -> int:
         """Prints the last lines and returns the exit code."""
@@ -91,8 +98,8 @@ class Run:
             self.summary.failed.append("CI must run every test, but some were skipped")
         if not self.summary.passed and not self.summary.failed:
             self.summary.failed.append("no test ran")
-        times = self._seconds | {"total": time.monotonic() - self._began}
-        print("", *(f"{seconds:6.0f} s  {name}" for name, seconds in times.items()), sep="\n")
+        times = self._durations | {"total": jobs.Duration(time.monotonic() - self._began, used_cpu_seconds())}
+        print("", *(f"{wall:6.0f} s {cpu:6.0f} s of CPU  {name}" for name, (wall, cpu) in times.items()), sep="\n")
         print(*self.summary.lines(), sep="\n", flush=True)
         return int(bool(self.summary.failed))
 
@@ -139,18 +146,20 @@ def slow_tests(options: list[str]) -> Summary:
     variables = offline.variables()
     work = {job.path: partial(run_job, job, options, variables) for job in jobs.divide(jobs.read_durations())}
     if options:
-        return pool.run(work)
+        return pool.run(work)[0]
     gate = partial(counted, "tools.released", ["--workers=1"], variables, is_quiet=True)
-    summary = pool.run({"the tests of earlier releases": gate} | work)
+    summary, durations = pool.run({GATE: gate} | work)
     NEW_DURATIONS.parent.mkdir(exist_ok=True)
-    NEW_DURATIONS.write_text(jobs.format_durations(summary.milliseconds_by_file), encoding="utf-8")
+    NEW_DURATIONS.write_text(jobs.format_durations(durations), encoding="utf-8")
+    by_file = jobs.format_durations(jobs.durations_of_files(summary))
+    NEW_DURATIONS.with_stem("durations-of-files").write_text(by_file, encoding="utf-8")
     return summary
 
 
 def run_job(job: jobs.Job, options: list[str], variables: dict[str, str]) -> Summary:
-    """Runs a job in one xdist worker, which is replaced if it crashes. A failed job's temporary files are kept."""
+    """Runs a job in one pytest process. A failed job's temporary files are kept."""
     folder = tempfile.mkdtemp(prefix="pytest-")
-    own = ["-n", "1", f"--basetemp={folder}", *(f"--ignore={path}" for path in job.without), "--part=slow"]
+    own = [f"--basetemp={folder}", *(f"--ignore={path}" for path in job.without), "--part=slow"]
     summary = pytest([job.path], [*own, *options], variables, is_quiet=True)
     if not summary.failed:
         shutil.rmtree(folder, ignore_errors=True)  # some tests leave files that only root can delete
@@ -198,8 +207,8 @@ def test(arguments: argparse.Namespace) -> int:
         run.stage("unit tests", pytest_step("tests", "--part=quick", *options))
     if not paths and (arguments.slow or arguments.full):
         run.summary.left_for_full.clear()
-        run.stage("downloads and slow checks", prepare_programs, download, lambda: run_steps(SLOW_CHECKS))
-        run.stage("slow tests", lambda: slow_tests(options))
+        run.stage("downloads and builds", prepare_programs, download)
+        run.stage("slow tests and checks", lambda: slow_tests(options), lambda: run_steps(SLOW_CHECKS))
     return run.finish()
 
 

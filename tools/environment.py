@@ -32,6 +32,16 @@ RELEASE_TOOLS = ("twine", "auditwheel; sys_platform == 'linux'", "patchelf; sys_
 # The tests import only some of the installed modules, so each is compiled at its first import.
 PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check")
 
+# A process with this niceness gets a third of a normal one's share. A smaller share could exceed a test's timeout.
+NICENESS = 5
+
+
+def at_low_priority(*command: str | Path) -> list[str]:
+    """Returns a command that runs `command` with a low CPU priority, so that it does not delay tests with timers."""
+    # Not the program `nice`, because PATH may have only Python.
+    lower = f"import os, sys; os.nice({NICENESS}); os.execvp(sys.argv[1], sys.argv[1:])"
+    return [*([sys.executable, "-S", "-c", lower] if hasattr(os, "nice") else []), *map(str, command)]
+
 
 def run(
     *command: str | Path, packages: Path | None = None, root: Path = ROOT, variables: dict[str, str] | None = None
@@ -74,7 +84,7 @@ def install() -> None:
         return
     print(f"installing into {VENV}", flush=True)
     venv.create(VENV, with_pip=True, symlinks=os.name != "nt")  # as `python -m venv` does
-    if install_aiokafka_without_extensions() or pip_install("-r", PINS):
+    if install_aiokafka_without_extensions() or pip_install("--no-deps", "-r", PINS):
         sys.exit("installing failed: see pip's message above; a package index must be reachable")
     # --no-index turns a dependency that is missing from the pins into an error instead of a download.
     if pip_install("--no-index", "--no-build-isolation", "-e", ".[test]"):

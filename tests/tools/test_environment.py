@@ -53,7 +53,7 @@ def test_pins_that_do_not_satisfy_the_project_are_rejected(monkeypatch: pytest.M
     monkeypatch.setattr(environment, "pip_install", pip_install)
     with pytest.raises(SystemExit, match=r"dev\.py pin"):
         environment.install()
-    assert calls[-2] == ("-r", environment.PINS)
+    assert calls[-2] == ("--no-deps", "-r", environment.PINS)
     assert not (tmp_path / ".installed").exists()
 
 

@@ -1,7 +1,10 @@
 """The slow tests are divided into jobs without losing any, and the pool runs each job once."""
 
+import os
 import threading
 from itertools import count
+
+import pytest
 
 from tools.environment import ROOT
 from tools.testrun import jobs, pool
@@ -20,11 +23,11 @@ def test_each_test_file_is_in_exactly_one_job():
     } == {1}
 
 
-def test_short_files_stay_with_their_folder_and_the_longest_job_is_first(tmp_path, monkeypatch):
-    seconds = {"tests/log/a.py": 30, "tests/log/b.py": 30, "tests/test_layers.py": 90, "tests/raft/c.py": 5}
-    seconds["tests/deleted.py"] = 100
+def test_the_recorded_times_divide_the_next_run_with_the_longest_job_first(tmp_path, monkeypatch):
+    seconds = {"tests/log": 60, "tests/test_layers.py": 90, "tests": 5, "tests/deleted.py": 100, "tools/released": 200}
     monkeypatch.setattr(jobs, "DURATIONS", tmp_path / "durations.txt")
-    jobs.DURATIONS.write_text(jobs.format_durations({file: time * 1000 for file, time in seconds.items()}))
+    jobs.DURATIONS.write_text(jobs.format_durations({path: jobs.Duration(time, 7) for path, time in seconds.items()}))
+    assert "  60    7 tests/log\n" in jobs.DURATIONS.read_text()
     assert jobs.divide(jobs.read_durations()) == [
         ("tests/test_layers.py", []),
         ("tests/log", []),
@@ -42,10 +45,20 @@ def test_more_jobs_start_while_the_cpus_are_idle(monkeypatch):
         together.wait()
         return Summary(passed=1)
 
-    assert pool.run({str(number): job for number in range(2 * pool.MAX_JOBS)}).passed == 2 * pool.MAX_JOBS
+    assert pool.run({str(number): job for number in range(2 * pool.MAX_JOBS)})[0].passed == 2 * pool.MAX_JOBS
+
+
+@pytest.mark.linux
+def test_only_the_usable_cores_count_as_idle(tmp_path, monkeypatch):
+    monkeypatch.setattr(pool, "CPU_TIMES", tmp_path / "stat")
+    monkeypatch.setattr(pool, "CORE_IDS", {1})
+    pool.CPU_TIMES.write_text("cpu  2 2 2 900 2\ncpu0 1 1 1 700 1\ncpu1 1 1 1 200 1\nctxt 5\n")
+    assert pool.idle_seconds() == 200 / os.sysconf("SC_CLK_TCK")
 
 
 def test_a_failed_job_does_not_stop_the_others(capsys):
-    total = pool.run({"bad": lambda: Summary(failed=["a test"]), "good": lambda: Summary(passed=2)})
+    work = {"bad": lambda: Summary(failed=["a test"]), "good": lambda: Summary(passed=2, cpu_seconds=7)}
+    total, durations = pool.run(work)
+    assert {name: times.cpu_seconds for name, times in durations.items()} == {"bad": 0, "good": 7}
     assert (total.passed, total.failed) == (2, ["a test"])
     assert "bad: FAILED" in capsys.readouterr().out

@@ -1,11 +1,12 @@
 """tools/testrun: real pytest runs of small test files."""
 
+import os
 import sys
 from textwrap import dedent
 
 import pytest
 
-from tools.environment import ROOT
+from tools.environment import NICENESS, ROOT
 from tools.testrun import runner
 
 pytestmark = pytest.mark.slow
@@ -83,6 +84,23 @@ def test_a_leak_of_a_client_library_does_not_fail_the_client_tests(run):
 def test_a_failed_step_is_reported_with_its_output(run):
     (failure,) = runner.step("the check", "-c", "raise SystemExit('no such file')").failed
     assert failure == "the check exited with code 1. Its last output:\n    | no such file"
+
+
+@pytest.mark.linux
+def test_a_step_runs_at_a_lower_priority_than_a_test(run):
+    own = os.nice(0)
+    assert not runner.step("the check", "-c", f"import os; assert os.nice(0) == {min(own + NICENESS, 19)}").failed
+    assert run(f"import os\ndef test_priority(): assert os.nice(0) == {own}").passed == 1
+
+
+@pytest.mark.linux
+def test_the_cpu_time_of_a_file_and_of_its_job_includes_child_processes(run):
+    summary = run("""
+        import subprocess, sys
+        def test_child():
+            subprocess.run([sys.executable, "-c", "import time\\nwhile time.process_time() < 0.3: pass"], check=True)
+    """)
+    assert summary.cpu_seconds * 1000 > summary.cpu_milliseconds_by_file["test_sample.py"] > 250
 
 
 @pytest.mark.parametrize("workers", ["0", "2"])

@@ -4,16 +4,20 @@ Each path in durations.txt is a job, without the listed paths below it. The top 
 list can make a run slower, but cannot lose a test.
 """
 
-from collections import Counter
 from collections.abc import Mapping
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import NamedTuple
 
 from tools.environment import ROOT
+from tools.testrun.summary import Summary
 
 DURATIONS = Path(__file__).with_name("durations.txt")
 TOP_FOLDERS = ("tests", "compat_tests")
-MIN_JOB_SECONDS = 40  # shorter files stay with their folder, because starting pytest costs about two seconds
+
+
+class Duration(NamedTuple):
+    seconds: float
+    cpu_seconds: float
 
 
 class Job(NamedTuple):
@@ -22,9 +26,10 @@ class Job(NamedTuple):
 
 
 def read_durations() -> dict[str, int]:
-    """Returns the recorded seconds of the paths that still exist."""
+    """Returns the elapsed seconds of the test paths that still exist."""
     rows = [line.split() for line in DURATIONS.read_text(encoding="utf-8").splitlines() if not line.startswith("#")]
-    return {path: int(seconds) for seconds, path in rows if (ROOT / path).exists()}
+    recorded = {path: int(seconds) for seconds, _, path in rows if path.partition("/")[0] in TOP_FOLDERS}
+    return {path: seconds for path, seconds in recorded.items() if (ROOT / path).exists()}
 
 
 def divide(durations: Mapping[str, int]) -> list[Job]:
@@ -33,11 +38,13 @@ def divide(durations: Mapping[str, int]) -> list[Job]:
     return [Job(path, [other for other in paths if other.startswith(f"{path}/")]) for path in paths]
 
 
-def format_durations(milliseconds_by_file: Mapping[str, int]) -> str:
-    """Returns the text of durations.txt for a run's times. The time of a short file or folder counts for its parent."""
-    times = Counter({PurePosixPath(file): time for file, time in milliseconds_by_file.items()})
-    while short := [path for path in times if len(path.parts) > 1 and times[path] < MIN_JOB_SECONDS * 1000]:
-        deepest = max(short, key=lambda path: len(path.parts))
-        times[deepest.parent] += times.pop(deepest)
-    rows = [f"{time // 1000:4} {path}\n" for path, time in sorted(times.items())]
-    return "".join(["# Seconds of the slow tests. `tools/dev.py test --slow` writes a new list to build/.\n", *rows])
+def format_durations(durations: Mapping[str, Duration]) -> str:
+    """Returns the text of durations.txt."""
+    rows = [f"{times.seconds:4.0f} {times.cpu_seconds:4.0f} {path}\n" for path, times in sorted(durations.items())]
+    return "".join(["# Elapsed and CPU seconds. `tools/dev.py test --slow` writes a new list to build/.\n", *rows])
+
+
+def durations_of_files(summary: Summary) -> dict[str, Duration]:
+    """Returns the times of each test file, which show how a long job could be divided."""
+    cpu = summary.cpu_milliseconds_by_file
+    return {file: Duration(time / 1000, cpu[file] / 1000) for file, time in summary.milliseconds_by_file.items()}

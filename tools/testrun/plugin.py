@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from tools.testrun import programs
-from tools.testrun.summary import Summary
+from tools.testrun.summary import Summary, used_cpu_seconds
 
 _BLOCKERS = pytest.StashKey[Path]()
 _STDERR = pytest.StashKey[int]()  # a copy that pytest does not capture
@@ -112,7 +112,15 @@ class Recorder:
     def pytest_testnodedown(self, node: Any) -> None:
         if hasattr(node, "workeroutput"):  # a worker that crashed has no `workeroutput`
             self._summary.left_for_full = Counter(node.workeroutput.get("left_for_full"))
-            self._summary.cpu_seconds += node.workeroutput.get("cpu_seconds", 0)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
+        before = used_cpu_seconds()
+        try:
+            return (yield)
+        finally:
+            file = item.nodeid.partition("::")[0]
+            self._summary.cpu_milliseconds_by_file[file] += round((used_cpu_seconds() - before) * 1000)
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         self._count_unless_passed(report)
@@ -134,7 +142,6 @@ class Recorder:
     def pytest_sessionfinish(self) -> None:
         if hasattr(self._config, "workeroutput"):
             self._config.workeroutput["left_for_full"] = dict(self._summary.left_for_full)
-            self._config.workeroutput["cpu_seconds"] = sum(os.times()[:4])
         elif path := self._config.getoption("--summary-file"):
             # A test that passed but whose teardown failed counts only as failed.
             self._summary.passed = len(self._passed.difference(self._summary.failed))

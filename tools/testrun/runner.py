@@ -10,7 +10,7 @@ import textwrap
 from collections.abc import Sequence
 from pathlib import Path
 
-from tools.environment import PYTHON, ROOT, child_variables
+from tools.environment import PYTHON, ROOT, at_low_priority, child_variables
 from tools.testrun.summary import Summary
 
 OK, TESTS_FAILED, NO_TESTS = 0, 1, 5
@@ -18,8 +18,8 @@ MAX_REASON_LINES = 40
 
 
 def step(name: str, *arguments: str) -> Summary:
-    """Runs Python with the arguments. If that fails, the result has the step's name and its last output."""
-    code, output = python(arguments)
+    """Runs a checker or a build at a low priority. If it fails, the result has its name and its last output."""
+    code, output = python(arguments, is_low_priority=True)
     return Summary(failed=[_failure(name, code, output)] if code else [])
 
 
@@ -49,12 +49,18 @@ def counted(
 
 
 def python(
-    arguments: Sequence[str], variables: dict[str, str] | None = None, *, is_quiet: bool = False
+    arguments: Sequence[str],
+    variables: dict[str, str] | None = None,
+    *,
+    is_quiet: bool = False,
+    is_low_priority: bool = False,
 ) -> tuple[int, str]:
     """Returns the exit code and the output of Python. Prints the output as it arrives, unless `is_quiet`."""
     command = [str(PYTHON), *arguments]
     if not is_quiet:
         print(f"+ {' '.join(command)}\n", end="", flush=True)  # a single write, because steps run concurrently
+    if is_low_priority:
+        command = at_low_priority(*command)
     decoder, output = codecs.getincrementaldecoder(sys.stdout.encoding)(errors="backslashreplace"), []
     # Not a pipe: a process that a failed test has left behind would keep a pipe open.
     with (

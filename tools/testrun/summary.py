@@ -1,10 +1,16 @@
 """The counts of one or more pytest runs."""
 
 import json
+import os
 from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Self
+
+
+def used_cpu_seconds() -> float:
+    """Returns the CPU time of this process, and of the child processes that it has waited for."""
+    return sum(os.times()[:4])
 
 
 @dataclass
@@ -16,7 +22,9 @@ class Summary:
     skipped: Counter[str] = field(default_factory=Counter)
     left_for_full: Counter[str] = field(default_factory=Counter)
     milliseconds_by_file: Counter[str] = field(default_factory=Counter)
-    cpu_seconds: float = 0  # of xdist's workers and their children
+    # CPU times include the child processes that have ended and were waited for.
+    cpu_milliseconds_by_file: Counter[str] = field(default_factory=Counter)
+    cpu_seconds: float = 0
 
     def add(self, other: Self) -> None:
         self.passed += other.passed
@@ -24,10 +32,12 @@ class Summary:
         self.skipped += other.skipped
         self.left_for_full += other.left_for_full
         self.milliseconds_by_file += other.milliseconds_by_file
+        self.cpu_milliseconds_by_file += other.cpu_milliseconds_by_file
         self.cpu_seconds += other.cpu_seconds
 
     def write(self, path: Path) -> None:
-        path.write_text(json.dumps(vars(self)), encoding="utf-8")
+        """Writes the counts, with the CPU time that this process has used."""
+        path.write_text(json.dumps(vars(self) | {"cpu_seconds": used_cpu_seconds()}), encoding="utf-8")
 
     @classmethod
     def read(cls, path: Path) -> Self:

@@ -14,9 +14,8 @@ from pykbroker.shake.mishaps import NAMES
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(2 * TIMEOUT)]
 # These take a few seconds each. The other mishaps wait for a heartbeat, or last 3 s.
 SHORT_MISHAPS = ["write-unconfirmed", "write-rejected", "evict-before-commit", "aborted-input", "transaction-timeout"]
-# Without a declaration, the producer that write-rejected strikes could be the test's, which gives only a doubt.
-# With one, more-partitions spares a topic that the test's consumer reads.
-ON_REQUEST = ["aborted-input", "slow-first-join", "write-rejected", "more-partitions"]
+# With a declaration, aborted-input is off, and more-partitions spares a topic that the test's consumer reads.
+ON_REQUEST = {True: ["aborted-input", "more-partitions"], False: ["slow-first-join"]}
 SOME_TESTS = ["test_mails[confluent_kafka_848]", "test_bills[confluent_kafka]", "test_shipments[aiokafka]"]
 SOME_BUGS = [
     "aiokafka_retries_without_idempotence",
@@ -39,6 +38,24 @@ from client import Client
 {marker}
 def test(kafka):
     test_services.{test}(kafka, Client(kafka, {name}))
+"""
+PLAIN_PRODUCER = """
+import pytest
+from confluent_kafka import Producer
+
+@pytest.fixture
+def producer(kafka):
+    return Producer(kafka.client_config() | {"linger.ms": 0, "batch.num.messages": 1})
+"""
+FED_BY_THE_TEST = """
+from on_confluent_kafka import export
+
+def test(kafka, producer):
+    prices = [b"%d" % number for number in range(12)]
+    for price in prices:
+        producer.produce("prices", price, key="tea")
+    producer.flush()
+    assert export(kafka.client_config(), "prices") == prices
 """
 
 
@@ -81,7 +98,7 @@ def test_a_planted_bug_is_found_and_the_pasted_marker_replays_it(
         files.append(
             write_test(project, name, f"@pytest.mark.kafka(shake_except={left_out_for(IN_PYTHON[name])})", is_declared)
         )
-    also = [f"--kafka-shake-also={name}" for name in ON_REQUEST if name in expected.values()]
+    also = [f"--kafka-shake-also={name}" for name in ON_REQUEST[is_declared] if name in expected.values()]
     output = run(project, "pytest", "--kafka-shake", *also, "-vv", *files, expect=1)
     assert blamed(output) == expected
 
@@ -90,6 +107,18 @@ def test_a_planted_bug_is_found_and_the_pasted_marker_replays_it(
         marker = re.search(rf'(?m)^To replay it:  (.*mishap="{expected[name]}.*)', report)[1]
         write_test(project, name, marker, is_declared)
     assert blamed(run(project, "pytest", "-vv", *files, expect=1)) == expected
+
+
+def test_a_reordering_fails_the_run_unless_the_producer_belongs_to_the_test(project: Path) -> None:
+    name = "confluent_reorders_in_flight"
+    (project / f"{name}.py").write_text(IN_PYTHON[name].source, encoding="utf-8")
+    (project / "conftest.py").write_text(PLAIN_PRODUCER, encoding="utf-8")
+    (project / "test_fed.py").write_text(FED_BY_THE_TEST, encoding="utf-8")
+    files = write_test(project, name, "", is_declared=False), "test_fed.py"
+    others = ",".join(each for each in NAMES if each != "write-rejected")
+    output = run(project, "pytest", "--kafka-shake", f"--kafka-shake-except={others}", "-vv", *files, expect=1)
+    assert blamed(output) == {name: "write-rejected"}
+    assert re.search(r"test_fed.py::test: doubt: write-rejected .*may belong to the test", output)
 
 
 def test_each_mishap_has_a_planted_bug_that_still_applies() -> None:

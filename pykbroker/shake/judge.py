@@ -1,12 +1,13 @@
 """Decides which runs a passing test gets, and what is blamed on a mishap. Does no I/O."""
 
-from collections.abc import Callable, Generator, Hashable, Sequence
+from collections.abc import Callable, Collection, Generator, Hashable, Sequence
 from dataclasses import dataclass, field
 from typing import Generic, NamedTuple
 
 from pykbroker.project.service import Service
 from pykbroker.shake import wording
 from pykbroker.shake.doubt import Doubt
+from pykbroker.shake.inference import Feeder
 from pykbroker.shake.observation.damage import NOT_CHECKED, Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.plan import ALL_LEFT_OUT, NO_CLIENT, MishapPlan
@@ -53,15 +54,22 @@ def stuck_after(clean_seconds: float) -> float:
 
 
 def judge(
-    plans: Sequence[MishapPlan], clean: R, test: str, judging: Judging, verdict: Verdict[R] | None = None
+    plans: Sequence[MishapPlan],
+    clean: R,
+    test: str,
+    judging: Judging,
+    verdict: Verdict[R] | None = None,
+    *,
+    own_clients: Collection[str] = (),
 ) -> Generator[Step, R, Verdict[R]]:
     """Yields the runs that a test needs after its clean run has passed, and must be sent the result of each.
 
     A failure is blamed on a mishap only if it occurs three times after the mishap was reached, and the test then
     passes without the mishap. One failure is enough if its cause has been confirmed before. A given `verdict` is
-    filled after each mishap, so that an interrupted caller has the findings so far.
+    filled after each mishap, so that an interrupted caller has the findings so far. `own_clients` has "Producer" or
+    "Consumer" if the test is known to create such a client itself.
     """
-    return _Trial(clean, test, judging, verdict or Verdict()).steps(plans)
+    return _Trial(clean, test, judging, verdict or Verdict(), own_clients).steps(plans)
 
 
 def drive(steps: Generator[Step, R, Verdict[R]], run: Callable[[Step], R]) -> Verdict[R]:
@@ -102,13 +110,14 @@ def _list_if_excused(verdict: Verdict[R], row: Row, text: str, run: R, state: Mi
 
 
 class _Trial(Generic[R]):
-    def __init__(self, clean: R, test: str, judging: Judging, verdict: Verdict[R]) -> None:
+    def __init__(self, clean: R, test: str, judging: Judging, verdict: Verdict[R], own: Collection[str]) -> None:
         self._clean, self._test, self._judging, self._verdict = clean, test, judging, verdict
         self._warning: Level = "failure" if judging.is_strict else "warning"
         self._usual_damage = {damage.kind for damage in clean.damage}
         self._warnings: dict[Hashable, int] = {}  # the index of the finding for each damage or cause
         self._own_causes: dict[Hashable, Origin] = {}
-        self._planned_facts: list[Fact] = []  # what the clean run has shown about the mishap that is being tried
+        self._own_clients = own
+        self._feeder: Feeder | None = None  # is set if the mishap that is being tried may strike the test's producer
         self._service: Service | None = None  # of the broker that gets that mishap
         self._has_random_names = self._accepts_redelivery = False
         self._control: R | None = None  # the last control run
@@ -135,7 +144,7 @@ class _Trial(Generic[R]):
         for number, (broker, named, numbered) in enumerate(todo, 1):
             self._service = plans[broker].service
             feeder = (plans[broker].doubts or {}).get(named)
-            self._planned_facts = [Fact.OWN_CLIENT] if feeder and (feeder.is_likely or feeder.is_sole) else []
+            self._feeder = feeder if feeder and (feeder.is_likely or feeder.is_sole) else None
             try:
                 yield from self._try(broker, named, numbered, f"{number}/{len(todo)}")
             except Abandoned as error:
@@ -176,7 +185,17 @@ class _Trial(Generic[R]):
             if not result.passed and Fact.UNCHECKED in (state.facts or ()):
                 return Row(set(), Ruling.DOUBT, Doubt.NOT_CHECKED)
             return Row(set(), Ruling.ALLOWED, "evict-before-commit is left out")
-        return decide(self._service, result.passed, [*(state.facts or ()), *self._planned_facts])
+        own = [Fact.OWN_CLIENT] if self._feeder and not self._has_program_reordered(self._feeder, result, state) else []
+        return decide(self._service, result.passed, [*(state.facts or ()), *own])
+
+    def _has_program_reordered(self, feeder: Feeder, result: R, state: MishapState) -> bool:
+        """Returns whether the test has failed after a reordering, and nothing suggests that the producer is its own.
+
+        Only write-rejected counts, because the longer delay of an outage can fail a test that ignores the order.
+        """
+        is_own = "Producer" in self._own_clients or (feeder.is_likely and "Consumer" not in self._own_clients)
+        is_reordered = name_of(state.text) == "write-rejected" and Fact.REORDERED in (state.facts or ())
+        return is_reordered and not (result.passed or is_own)
 
     def _needs_proof(self, result: R) -> bool:
         if not ((state := result.state) and state.reached):
@@ -194,7 +213,7 @@ class _Trial(Generic[R]):
         }
         _list_if_excused(self._verdict, row, text, result, state)
         is_accepted = row.ruling is Ruling.ALLOWED and not row.facts
-        if not (is_accepted or self._planned_facts) and (result.passed or row.ruling is Ruling.ALLOWED):
+        if not (is_accepted or self._feeder) and (result.passed or row.ruling is Ruling.ALLOWED):
             new = [each for key, each in damage.items() if key not in self._warnings]
             self._warn(list(damage), text, wording.damaged(new, state), result)
 

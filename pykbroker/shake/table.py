@@ -1,4 +1,7 @@
-"""The table that judges one run under a mishap, by the declaration, the test's result and the broker's facts."""
+"""The table that judges one run under a mishap, by the declaration, the test's result and the broker's facts.
+
+decide() can lower a row's ruling. judge.py has one ruling of its own, for a test that leaves out evict-before-commit.
+"""
 
 from collections.abc import Iterable
 from enum import StrEnum, auto
@@ -9,7 +12,11 @@ from pykbroker.shake.doubt import Doubt
 
 
 class Fact(StrEnum):
-    """decide() adds the first seven. observation/facts.py finds the others."""
+    """decide() adds the first seven, and observation/facts.py finds most others.
+
+    The last four come from the mishap, through operations.examine(). OWN_CLIENT also comes from facts.py and judge.py.
+    program_errors.py may remove SILENT, LATE and AT_CLOSE.
+    """
 
     FAILED = auto()  # the test
     DECLARED = auto()

@@ -12,7 +12,9 @@ from pykbroker.testing.private_parts import missing_part
 def why_unsupported(item: pytest.Function, feature: str) -> str | None:
     """Returns a message if a private part is missing that this module needs for the test."""
     parts = {
-        "Function._fixtureinfo": hasattr(getattr(item, "_fixtureinfo", None), "argnames"),
+        "Function._fixtureinfo": all(
+            hasattr(getattr(item, "_fixtureinfo", None), name) for name in ("argnames", "name2fixturedefs")
+        ),
         "Function._request": hasattr(item, "_request"),
     }
     for part, exists in parts.items():
@@ -73,6 +75,12 @@ class Template:
 def arguments_of(item: pytest.Function) -> list[object]:
     """Returns the values of the fixtures that the test's function names itself."""
     return [item.funcargs.get(name) for name in item._fixtureinfo.argnames]
+
+
+def functions_of(item: pytest.Function) -> list[Any]:
+    """Returns the functions of the test and of all fixtures that it uses."""
+    definitions = item._fixtureinfo.name2fixturedefs.values()
+    return [item.function, *(fixture.func for fixtures in definitions for fixture in fixtures)]
 
 
 def forget_run(item: pytest.Function) -> None:

@@ -28,6 +28,7 @@ from pykbroker.testing.shake.held_reports import TALLY, send_copies
 from pykbroker.testing.shake.item_run import ItemRun
 from pykbroker.testing.shake.markers import Marked
 from pykbroker.testing.shake.outcome import failed_so_far, show_failures, show_replay
+from pykbroker.testing.shake.own_clients import own_clients
 from pykbroker.testing.shake.run_brokers import RunBrokers
 from pykbroker.testing.shake.stage import Stage, Uses
 
@@ -199,7 +200,9 @@ class ShakenTest:
             seen = clean.brokers.seen
             self._baselines = [each.baseline for each in seen]
             plans = [each.plan for each in seen if each.plan]
-            verdict = drive(judge(plans, clean, self.item.nodeid, self._stage.judging, self._verdict), run)
+            own = own_clients(internals.functions_of(self.item))
+            steps = judge(plans, clean, self.item.nodeid, self._stage.judging, self._verdict, own_clients=own)
+            verdict = drive(steps, run)
         else:
             verdict = Verdict(not_shaken=self._why_not_again(clean))
         verdict.runs = 1 + self._more_runs

@@ -7,6 +7,7 @@ from time import monotonic
 import pytest
 from confluent_kafka import Producer
 
+from compat_tests.shake.margins import wide_margins as wide_margins  # the fixture
 from compat_tests.shake.services import bug_shapes
 from compat_tests.shake.services.bug_shapes import ConfluentConsumer, KafkaPythonConsumer
 from compat_tests.shake.shaking import IS_COMPLETE, ROUNDS
@@ -15,7 +16,7 @@ from pykbroker.testing import KafkaBroker
 pytestmark = pytest.mark.own_broker
 ORDERS = [1, 2, 3, 4, 5]
 TIMEOUT = 30
-MAX_POLLS = 12  # of a service with a bug, after its first Fetch. It may never finish.
+MAX_POLLS = 12  # of a service with a bug, after its first record and the mishap. It may never finish.
 CLIENTS = {
     "classic": partial(ConfluentConsumer, settings={"heartbeat.interval.ms": 50}),
     "kip_848": partial(ConfluentConsumer, settings={"group.protocol": "consumer"}),
@@ -26,7 +27,7 @@ CASES = {
     "evict-after-commit": (bug_shapes.work_in_pairs, "evict-after-commit group=g nth=1 seconds=0.6", "classic"),
     "write-failed": (bug_shapes.ship, "write-failed topic=shipments nth=1", "kip_848"),
     "transactional-input": (bug_shapes.export, "transactional-input topic=orders nth=5", "kafka_python"),
-    "more-partitions": (bug_shapes.work_in_batches, "more-partitions topic=orders order=kept", "classic"),
+    "more-partitions": (bug_shapes.work_in_batches, "more-partitions topic=orders order=kept seconds=30", "classic"),
     "tombstone": (bug_shapes.skip_bad_records, "tombstone topic=orders", "kip_848"),
     "undecodable-record": (bug_shapes.skip_bad_records, "undecodable-record topic=orders", "kafka_python"),
 }
@@ -56,20 +57,36 @@ def is_consumed(kafka):
 def passes(name, client, feed, *, has_bug, is_shaken=True):
     """Returns whether the service's ordinary test passes, and the mishap's state."""
     service, mishap, _ = CASES[name]
-    done, polls, deadline = [], count(), monotonic() + TIMEOUT
+    done, received, revocations, polls, deadline = [], [], [], count(), monotonic() + TIMEOUT
+
+    def connect(broker, on_revoke):
+        consumer = CLIENTS[client](broker, lambda: (revocations.append(len(received)), on_revoke()))
+        consumer.poll = partial(poll, consumer.poll)
+        return consumer
+
+    def poll(once):
+        records = once()
+        # On an idle machine, the late response to the commit is enough for the member to notice its removal.
+        while name == "evict-after-commit" and is_reached() and not any(revocations) and monotonic() < deadline:
+            records += once()
+        received.extend(records)
+        return records
+
+    def is_reached():
+        return kafka.mishap_state().reached
 
     def has_passed():
         return list(dict.fromkeys(done)) == ORDERS and is_consumed(kafka)
 
     def is_stopping():
-        is_hopeless = has_bug and kafka.requests("Fetch") and next(polls) > MAX_POLLS
+        is_hopeless = has_bug and is_shaken and received and is_reached() and next(polls) > MAX_POLLS
         return has_passed() or is_hopeless or monotonic() > deadline
 
     heartbeats = {"group.consumer.heartbeat.interval.ms": 100, "group.consumer.min.heartbeat.interval.ms": 100}
     with KafkaBroker(settings=heartbeats) as kafka:
         kafka.inject_mishap(mishap if is_shaken else "small-fetches topic=unused")
         feed(kafka)
-        service(kafka, CLIENTS[client], is_stopping, done, has_bug=has_bug)
+        service(kafka, connect, is_stopping, done, has_bug=has_bug)
         return has_passed(), kafka.mishap_state()
 
 

@@ -9,19 +9,23 @@ from threading import Event
 from typing import NamedTuple
 
 import pytest
+import trio
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
+from compat_tests.shake.margins import wide_margins as wide_margins  # the fixture
 from compat_tests.testing.test_mishaps import member, read
 from pykbroker.project.service import Service
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.shake import run as shaken
+from pykbroker.shake.mishaps import rebalance_mid_input
 from pykbroker.shake.observation import settling
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.service import declare_service
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.link import method
 from tests.support.raw_client import RawClient
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker
 SECONDS = 30
@@ -86,12 +90,18 @@ class Outcome(NamedTuple):
     baseline: object
 
 
-def at_first_bill(kafka):
-    kafka.wait_for_records("bills", timeout=SECONDS)
-
-
 def at_eviction(kafka):
     kafka.wait_until_fired(1, timeout=SECONDS)
+
+
+def when_evicted_after_a_bill(kafka):
+    kafka.wait_for_records("bills", timeout=SECONDS)
+    at_eviction(kafka)
+
+
+def when_resumed(kafka):
+    when_evicted_after_a_bill(kafka)
+    eventually(lambda: "resumed at" in str(kafka.mishap_state().records))
 
 
 def when_consumed(kafka):
@@ -110,7 +120,7 @@ def serving(kafka, service):
             served.result()
 
 
-def observe(service, mishap=None, baseline=None, *, test: Callable = at_first_bill, orders="abb"):
+def observe(service, mishap=None, baseline=None, *, test: Callable, orders="abb"):
     """Runs a test whose service is a fixture, as the runners do."""
     with KafkaBroker() as kafka:
         method(shaken.prepare_shaken_run)(kafka, mishap, baseline)
@@ -159,8 +169,8 @@ def test_a_bug_is_found_although_the_test_passes(baseline, monkeypatch, bug, mis
     monkeypatch.setattr("pykbroker.shake.observation.settling.LOSS_SECONDS", 0.1)
     monkeypatch.setattr("pykbroker.shake.observation.damage.RETURN_SECONDS", 0)
     if kind == "skipped-input":  # This group never commits again.
-        monkeypatch.setattr("pykbroker.shake.observation.settling.MAX_SECONDS", 2)
-    test = when_consumed if kind in ("never-written", "committed-unwritten", "written-twice") else at_first_bill
+        monkeypatch.setattr("pykbroker.shake.observation.settling.MAX_SECONDS", 0)
+    test = {"left-group": when_evicted_after_a_bill, "skipped-input": when_resumed}.get(kind, when_consumed)
     outcome = observe(Billing(**bug), mishap, baseline, test=test)
     assert list(outcome.damage) == [kind]
     assert text in outcome.damage[kind]
@@ -242,6 +252,15 @@ def test_a_consumer_that_gives_up_before_it_can_learn_of_a_rebalance_is_only_lat
 
 def test_a_consumer_that_waits_for_the_initial_rebalance_delay_is_only_late(monkeypatch):
     monkeypatch.setattr("pykbroker.shake.observation.facts.TIMEOUT_SECONDS", 0)
+    has_polled, remove_members = Event(), rebalance_mid_input.remove_members
+
+    async def remove_after_the_poll(*arguments):
+        await trio.to_thread.run_sync(has_polled.wait, SECONDS)
+        await remove_members(*arguments)
+
+    monkeypatch.setattr(rebalance_mid_input, "remove_members", remove_after_the_poll)
+    # The records stay held back, even if the join ends before the test looks at the state.
+    monkeypatch.setattr(rebalance_mid_input.RebalanceMidInput, "is_over", False)
     joins = count()  # Each join has two requests, and only the return after the eviction is delayed.
     monkeypatch.setattr("pykbroker.coordinator.group.classic.join.needs_kafkas_delay", lambda *_: next(joins) >= 2)
     with KafkaBroker() as kafka:
@@ -250,6 +269,7 @@ def test_a_consumer_that_waits_for_the_initial_rebalance_delay_is_only_late(monk
         kafka.produce("orders", "b")
         with reader(kafka, **{"heartbeat.interval.ms": 50, "enable.auto.commit": False}) as consumer:
             assert consumer.poll(SECONDS).value() == b"a"
+            has_polled.set()
             while len(kafka.requests("JoinGroup")) < 4:
                 consumer.poll(0.01)
             assert kafka.mishap_state().is_only_late

@@ -5,6 +5,7 @@ from math import inf
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from compat_tests.shake.margins import wide_margins as wide_margins  # the fixture
 from compat_tests.testing.test_mishaps import SECONDS, bill, fill, member, read, send
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic

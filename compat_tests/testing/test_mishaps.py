@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -15,6 +16,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 from kafka import KafkaConsumer
 from kafka import TopicPartition as Partition
 
+from compat_tests.shake.margins import wide_margins as wide_margins  # the fixture
 from pykbroker.shake.mishaps import NAMES
 from pykbroker.testing import KafkaBroker
 
@@ -194,6 +196,19 @@ def test_an_evicted_member_cannot_commit_and_gets_the_record_again(kafka, protoc
         "Group g got UNKNOWN_MEMBER_ID when it tried to commit orders through the record at offset 1.",
         "Offset 1 of orders was delivered twice to the same consumer.",
     ]
+
+
+def test_the_response_to_a_stored_commit_waits_until_the_delay_after_the_eviction_is_over(kafka):
+    kafka.inject_mishap("evict-after-commit seconds=600")
+    fill(kafka, values="a")
+    with member(kafka) as consumer, ThreadPoolExecutor() as threads:
+        commit = threads.submit(consumer.commit, consumer.poll(SECONDS), asynchronous=False)
+        try:
+            kafka.wait_until_fired(1, timeout=SECONDS)
+            assert (kafka.committed("g", "orders"), commit.done()) == ({0: 1}, False)
+        finally:
+            kafka.lift(1)
+        commit.result()
 
 
 def test_an_evicted_member_cannot_commit_in_a_transaction(kafka):

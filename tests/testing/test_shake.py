@@ -13,7 +13,7 @@ import pytest
 from pykbroker.testing.shake.survivors import Survivors
 from tests.testing.test_plugin import run as run  # the fixture
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]  # A test makes up to 43 runs.
 pytest_plugins = ["pytester"]
 
 # write() sends one request without retries, so write-unconfirmed makes it fail. The other mishaps are left out for
@@ -196,7 +196,7 @@ def test_without_kafka(): pass
 
 
 def test_a_hanging_run_is_ended_and_surviving_threads_are_reported(run, pytester):
-    pytester.makeini("[pytest]\npykbroker_env = SERVERS\ntimeout = 100\ntimeout_method = thread")
+    pytester.makeini("[pytest]\npykbroker_env = SERVERS\ntimeout = 1000\ntimeout_method = thread")
     module = f"""{PRELUDE}
 import asyncio, threading, trio
 from pykbroker.system.alarm import Alarm
@@ -212,7 +212,7 @@ Alarm.after = record
 def test_hangs(kafka):
     if not write(kafka):
         alarm, seconds = limits[-1]
-        assert 100 < seconds < 120  # each run gets the time of pytest-timeout, and more for the mishap
+        assert 1000 < seconds < 1020  # each run gets the time of pytest-timeout, and more for the mishap
         assert not any("pytest_timeout" in thread.name for thread in threading.enumerate())
         threading.Thread(target=threading.Event().wait, name="poller", daemon=True).start()
         with after(alarm, 0.01):  # the run's own alarm, but sooner

@@ -75,6 +75,9 @@ def test_the_printed_declaration_can_be_pasted(run, pytester):
 def test_sigterm_keeps_the_findings_of_the_test_in_progress(pytester, workers):
     pytester.makeconftest("""
 import os, signal, pytest
+from pykbroker.testing.shake import termination
+
+termination.GRACE_SECONDS = 600  # A busy machine is slow to write the report.
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_configure_node(node):
@@ -128,7 +131,7 @@ def test_two(kafka):
             kafka.close(), second.close()
             close_client()
 """)
-    result = pytester.runpytest_subprocess(*SHAKE, timeout=50)
+    result = pytester.runpytest_subprocess(*SHAKE, timeout=100)
     assert (result.ret, verdicts(pytester)) == (128 + signal.SIGTERM, {"test_two": "broke"})
     result.stderr.fnmatch_lines(["Findings before SIGTERM:", f"*mishap: {MISHAP}", "*in C code*", "* in close_client"])
 

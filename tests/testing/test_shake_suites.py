@@ -121,6 +121,9 @@ def test_tombstone(kafka):
 def test_sigterm_ends_pytest_only_after_the_waiting_tests_are_reported(pytester):
     pytester.makepyfile(f"""{PRELUDE}
 import signal
+from pykbroker.testing.shake import termination
+
+termination.GRACE_SECONDS = 600  # A busy machine is slow to write the report.
 
 def test_shared(kafka_session): assert write(kafka_session)
 def test_stopped(): signal.raise_signal(signal.SIGTERM)

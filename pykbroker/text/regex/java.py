@@ -5,6 +5,7 @@ character classes can nest and intersect. Each character class is therefore tran
 character. The library has one kind of case folding for a whole pattern, so the translation lists the other cases.
 """
 
+import inspect
 import math
 import re
 import string
@@ -12,12 +13,16 @@ import sys
 import unicodedata
 from array import array
 from functools import cache
-from typing import Final
+from typing import Any, Final
 
 import regex
 
 # Limits the characters of a translation with its repetitions written out, as the library does when it compiles them.
 _MAX_SIZE: Final = 200_000
+# A compiled pattern can take megabytes. Older releases of the library lack the option, and cache up to 500 patterns.
+_UNCACHED: Final[dict[str, Any]] = (
+    {"cache_pattern": False} if "cache_pattern" in inspect.signature(regex.compile).parameters else {}
+)
 _OVERFLOW: Final = "it is nested too deeply, or a number in it is too large"
 _TERMINATORS: Final = r"\n\r\x85\u2028\u2029"
 _POSIX: Final = {
@@ -107,7 +112,7 @@ def compile_java(pattern: str) -> "regex.Pattern[str]":
     try:
         text = _Translator(pattern).translate(_MAX_SIZE)
         encoding = regex.UNICODE if r"\p{" in text or "(?iu:" in text else regex.ASCII
-        return regex.compile(text, regex.VERSION0 | encoding, cache_pattern=False)
+        return regex.compile(text, regex.VERSION0 | encoding, **_UNCACHED)
     except regex.error as error:
         raise ValueError(error.msg) from None  # type: ignore[attr-defined]  # the stubs lack it
     except (RecursionError, OverflowError):

@@ -51,11 +51,12 @@ def contributing(text: str) -> None:
 
 def limits(text: str, person: Person) -> None:
     """The broker does not start with a setting that the page calls rejected."""
-    refused = re.findall(r"`([a-z.]+\.class|[a-z.]+=true)`[^|]* rejected", text)
+    refused = re.findall(r"`([a-z.]+\.class|[a-z.]+=true)`[^|\n]* rejected", text)
     assert refused
-    for setting in refused:
-        name, _, value = setting.partition("=")
-        assert name in _refusal(person, f"--set {name}={value or 'com.example.Plugin'}")
+    for shown in refused:
+        name, _, value = shown.partition("=")
+        setting = f"{name}={value or 'com.example.Plugin'}"
+        assert setting in _refusal(person, f"--set {setting}")  # an unknown name is reported without its value
     most = int(_find(r"1 to (\d+) brokers", text))
     assert str(most) in _refusal(person, f"--brokers {most + 1}")
 
@@ -132,7 +133,7 @@ from subprocess import PIPE, Popen
 with Popen(["pykbroker", "--ephemeral", "--port", "0", {option!r}], stdin=PIPE, stdout=PIPE, text=True) as broker:
     try:
         assert broker.stdout.readline().startswith({READY!r})
-        broker.communicate(timeout=60)
+        broker.communicate(timeout={SECONDS})
     finally:
         broker.kill()
 assert broker.returncode == 0

@@ -25,6 +25,12 @@ NOT_RUN = (
         "compat_tests/image/test_entry.py::test_without_settings_the_container_runs_kafkas_default_node",
     ),
     NotRun(
+        "README",
+        "# pykbroker.toml",
+        "no later command reads it",
+        "compat_tests/manual/test_pages.py::test_the_project_file_of_the_readme_creates_its_topic",
+    ),
+    NotRun(
         "commands",
         'eval "$(pykbroker completion bash)"',
         "each line is for another shell",

@@ -9,11 +9,14 @@
 | `console` | runs each `$ ` line on a terminal; if lines follow it, they must be the whole output |
 | others | fails, unless not_run.py lists the block |
 
-varying.py lists the other parts of the output that may differ. Lines that run `tools/dev.py` are skipped.
+A page fails if any part of a command fails, or if its output reports an error and the page shows none for it. It also
+fails if a block would have no effect. varying.py lists the other parts of the output that may differ.
+Lines that run `tools/dev.py` are skipped.
 """
 
+import ast
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -28,6 +31,7 @@ SDK_PAGES = ("java", "go", "javascript")
 MOVING = MANUAL / "moving.md"
 PAGES = (ROOT / "README.md", *(page for page in _WRITTEN if page.stem not in (*SDK_PAGES, MOVING.stem)))
 _BLOCK = re.compile(r"^( *)```(.*?)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
+_FENCE = re.compile(r"^[\s>]*(?:```|~~~)", re.MULTILINE)
 _FILE = re.compile(r"# ([\w.-]+\.(?:properties|py|json|env|toml|yaml))\n")
 _CONTINUED = re.compile(r"\\\n")
 _THE_TESTS = re.compile(r"^(?:\$ )?python3 tools/dev\.py\b.*\n", re.MULTILINE)
@@ -41,9 +45,13 @@ class Block(NamedTuple):
 
 
 def blocks(path: Path) -> Iterator[Block]:
-    for indent, kind, raw in _BLOCK.findall(path.read_text("utf-8")):
-        content = re.sub(f"^{indent}", "", raw, flags=re.MULTILINE)
-        content = _THE_TESTS.sub("", content)
+    text = path.read_text("utf-8")
+    fenced = _BLOCK.findall(text)
+    assert len(_FENCE.findall(text)) == 2 * len(fenced), f"{path.name} has a fence that is not read as a block"
+    for indent, kind, raw in fenced:
+        content, tests = _THE_TESTS.subn("", re.sub(f"^{indent}", "", raw, flags=re.MULTILINE))
+        if tests and not content.strip():
+            continue
         if file := _FILE.match(content):
             yield Block("file", content, file[1])
         else:
@@ -83,7 +91,21 @@ def does_something(block: Block) -> bool:
     """Returns whether following the block runs a command or a program."""
     if block.kind == "sh":
         return any(not command.startswith(STOP) for command in commands(block.content))
-    return block.kind in ("python", "console") and bool(block.content.strip())
+    if block.kind == "python":
+        definitions = ast.Import | ast.ImportFrom | ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
+        return not all(isinstance(statement, definitions) for statement in ast.parse(block.content).body)
+    return block.kind == "console" and bool(block.content.strip())
+
+
+def has_effect(block: Block, later: Sequence[Block]) -> bool:
+    """Returns whether the block runs something, expects some output, or writes a file that a later block uses."""
+    if block.kind == "file":
+        # pykbroker finds the project file without being given its name.
+        name = "" if block.name == "pykbroker.toml" else block.name.removesuffix(".py")
+        return any(map(does_something, later)) and any(name in step.content for step in later if step.kind != "text")
+    if block.kind in ("sh", "python"):
+        return does_something(block) or block.content.startswith(STOP)
+    return bool(block.content.strip())
 
 
 def expected(content: str, varying: Mapping[str, str]) -> re.Pattern[str]:

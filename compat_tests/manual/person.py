@@ -12,14 +12,16 @@ import subprocess
 import sys
 import time
 from collections.abc import Mapping
+from contextlib import ExitStack
 from pathlib import Path
 from typing import NamedTuple, Self
 
+from compat_tests.manual import reported_errors
 from compat_tests.manual.page import STOP, Block, commands, dialogue, expected, transcript
 from tests.support.brokers import READY, ROOT
 from tools.oracle.jars import java
 
-SECONDS = 120
+SECONDS = 600  # only detects a hang
 # The ports that the pages use. They are replaced, because they may be taken on the test machine.
 PORTS = range(9092, 9100)
 INHERITED = ("JAVA_HOME", "SSL_CERT_FILE", "PIP_", "UV_OFFLINE", "UV_FIND_LINKS")
@@ -31,6 +33,12 @@ EXIT_CODES = {"pykbroker why": 1, "pytest --kafka-shake": 1}
 _INTERRUPTIBLE = "import os, signal, sys; signal.signal(2, signal.SIG_DFL); os.execvp(sys.argv[1], sys.argv[1:])"
 # Also makes standard input the controlling terminal.
 _LOGIN = f"import os; os.login_tty(0); {_INTERRUPTIBLE}"
+# Precedes each command, and lists its failed parts in a file: the exit code is only that of the last part.
+_WATCH = """\
+set -o errtrace -o pipefail
+trap 'echo "$? $BASH_COMMAND" >> {failures}' ERR
+trap 'test -z "$!" || echo "? a job in the background, whose exit code is lost" >> {failures}' EXIT
+"""
 KAFKA_TOOLS = {
     "kafka-acls.sh": "org.apache.kafka.tools.AclCommand",
     "kafka-client-metrics.sh": "org.apache.kafka.tools.ClientMetricsCommand",
@@ -67,13 +75,15 @@ class Server(NamedTuple):
 
 
 class Person:
-    """A context manager that stops its servers on exit, and checks their exit codes."""
+    """A context manager that stops its servers on exit, and checks their exit codes and the reported errors."""
 
     def __init__(self, home: Path, first_port: int) -> None:
         self.home = home
         self.first_port = first_port
         self.servers: list[Server] = []
         self.printed = ""
+        self._unshown: dict[str, list[str]] = {}  # by output, its errors that the page has not shown yet
+        self._failures = home / ".failures"
         self.environment = {
             "HOME": str(home),
             "PYKBROKER_RUNTIME_DIR": str(home / "running"),
@@ -104,16 +114,18 @@ class Person:
 
     def __exit__(self, kind: object, *_: object) -> None:
         self.end_all(must_succeed=kind is None)
+        errors = "\n".join(line for lines in self._unshown.values() for line in lines)
+        assert kind is not None or not errors, f"the page does not show these errors:\n{errors}"
 
     def end_all(self, must_succeed: bool = True) -> None:
-        for server in sorted(self.servers, key=lambda server: server.is_controller):
-            code = self.end(server)
-            assert code == 0 or not must_succeed, f"a server ended with {code}: {self.printed[-4000:]}"
+        with ExitStack() as ending:  # in reverse order, and also after a failure
+            for server in sorted(self.servers, key=lambda server: server.is_controller)[::-1]:
+                ending.callback(self.end, server, must_succeed)
 
-    def end(self, server: Server) -> int:
-        """Sends Ctrl-C to the server, and returns its exit code."""
+    def end(self, server: Server, must_succeed: bool = True) -> None:
+        """Sends Ctrl-C to the server, and checks that it has run until then and stops gracefully."""
         self.servers.remove(server)
-        if server.process.poll() is None:
+        if was_running := server.process.poll() is None:
             os.killpg(server.process.pid, signal.SIGINT)
         try:
             code = server.process.wait(SECONDS)
@@ -121,7 +133,22 @@ class Person:
             if server.process.poll() is None:
                 os.killpg(server.process.pid, signal.SIGKILL)
             self.printed = server.output.read_text()
-        return 0 if code in (-signal.SIGINT, 128 + signal.SIGINT) else code
+        if must_succeed:
+            assert was_running, f"a server ended by itself with {code}: {self.printed[-4000:]}"
+            assert code in (0, -signal.SIGINT, 128 + signal.SIGINT), (
+                f"a server ended with {code}: {self.printed[-4000:]}"
+            )
+            self._note(reported_errors.in_log(self.printed))
+
+    def _note(self, errors: list[str]) -> None:
+        """Notes the errors of the last output, which the page must show."""
+        if errors:
+            self._unshown[self.printed] = errors
+
+    def _accept(self, shown: str) -> None:
+        """Accepts the errors of the last output if the page shows one. A page may leave out the others."""
+        if reported_errors.in_output(shown):
+            self._unshown.pop(self.printed, None)
 
     def follow(self, block: Block, varying: Mapping[str, str]) -> None:
         content = self.here(block.content)
@@ -129,10 +156,12 @@ class Person:
             (self.home / block.name).write_text(content)
         elif block.kind == "python":
             self.run([sys.executable, "-c", content])
+            self._note(reported_errors.in_output(self.printed))
         elif block.kind == "text":
             assert expected(content, varying).search(self.printed), (
                 f"the page shows\n{content}\nand this was printed\n{self.printed}"
             )
+            self._accept(content)
         elif block.kind == "sh":
             lines = commands(content)
             assert not any(map(serves, lines[:-1])), f"a server keeps the terminal, so it must come last:\n{content}"
@@ -144,6 +173,8 @@ class Person:
                 assert not shown or transcript(shown, varying).fullmatch(self.printed.strip()), (
                     f"the page shows\n$ {command}\n{shown}\nand this was printed\n{self.printed}"
                 )
+                if shown:  # it is the whole output
+                    self._unshown.pop(self.printed, None)
         else:
             raise AssertionError(f"a block of kind {block.kind!r} cannot be run; add it to NOT_RUN:\n{content}")
 
@@ -152,12 +183,26 @@ class Person:
             self.end_all()
         elif command.startswith("export "):
             name = command.split()[1].partition("=")[0]
-            self.run(["bash", "-c", f'{command}; printf %s "${name}"'])
+            self._run_in_shell(f'{command}\nprintf %s "${name}"')
             self.environment[name] = self.printed
         elif serves(command):
             self.serve(command.partition(" #")[0].rstrip())
         else:
-            self.run(["bash", "-o", "pipefail", "-c", command])
+            self._run_in_shell(command)
+
+    def _run_in_shell(self, command: str) -> None:
+        self.run(self._shell(command))
+        self._check(command, 0)
+
+    def _shell(self, command: str) -> list[str]:
+        self._failures.write_text("")
+        return ["bash", "-c", _WATCH.format(failures=f'"{self._failures}"') + command]
+
+    def _check(self, command: str, code: int) -> None:
+        """Checks that no part of the last command has failed, other than with the expected `code`."""
+        failed = [line for line in self._failures.read_text().splitlines() if not line.startswith(f"{code} ")]
+        assert not failed, f"{command}\nhas parts that failed: {failed}\n{self.printed[-4000:]}"
+        self._note(reported_errors.in_output(self.printed, command))
 
     def here(self, text: str) -> str:
         """Replaces the page's ports, addresses and directories with those of this test."""
@@ -179,14 +224,14 @@ class Person:
             timeout=SECONDS,
             check=False,
         )
-        self.printed = done.stdout
+        self.printed = reported_errors.without_waits(done.stdout)
         assert done.returncode == 0, f"{command[-1]}\nended with {done.returncode}: {done.stdout[-4000:]}"
 
     def run_on_terminal(self, command: str) -> None:
         """Runs the command with a terminal as its input and output, and replies to its prompts."""
         code, screen, replies = EXIT_CODES.get(command, 0), b"", dict(REPLIES)
         ours, theirs = pty.openpty()
-        login = [sys.executable, "-S", "-c", _LOGIN, "bash", "-o", "pipefail", "-c", command]
+        login = [sys.executable, "-S", "-c", _LOGIN, *self._shell(command)]
         with subprocess.Popen(login, cwd=self.home, env=self.environment, stdin=theirs) as process:
             os.close(theirs)
             try:
@@ -200,9 +245,10 @@ class Person:
                 if process.poll() is None:
                     os.killpg(process.pid, signal.SIGKILL)
                 os.close(ours)
-        self.printed = screen.decode().replace("\r\n", "\n")
+        self.printed = reported_errors.without_waits(screen.decode().replace("\r\n", "\n"))
         shown = 128 - process.returncode if process.returncode < 0 else process.returncode  # as a shell shows it
         assert shown == code, f"{command}\nended with {process.returncode}: {self.printed[-4000:]}"
+        self._check(command, code)
 
     def serve(self, command: str) -> None:
         """Starts the server and waits until it is ready. First stops any server that has the same address."""
@@ -218,7 +264,7 @@ class Person:
         output = self.home / f"server-{time.monotonic_ns()}"
         with output.open("w") as output_file:
             process = subprocess.Popen(
-                [sys.executable, "-S", "-c", _INTERRUPTIBLE, "bash", "-c", command],
+                [sys.executable, "-S", "-c", _INTERRUPTIBLE, "bash", "-e", "-o", "pipefail", "-c", command],
                 cwd=self.home,
                 env=self.environment,
                 stdin=subprocess.DEVNULL,

@@ -21,6 +21,7 @@ from pykbroker.testing import KafkaBroker
 from tests.support.certificates import server
 
 HOUR_MS = 3_600_000
+WAIT_SECONDS = SECONDS // 2  # so that the kit says what is missing before the HTTP request times out
 UV = "uv==0.13.15"
 
 
@@ -115,9 +116,9 @@ def a_shop(person: Person) -> Iterator[None]:
 def running_groups(person: Person) -> Iterator[None]:
     person.type("pykbroker groups reset billing orders --to end --yes")
     with member(person, "billing", "orders"), member(person, "billing", "orders"), member(person, "mailer", "order"):
-        call(person, "wait_until_assigned", group="billing", members=2, timeout=60)
+        call(person, "wait_until_assigned", group="billing", members=2, timeout=WAIT_SECONDS)
         # This member gets no partition. Its third heartbeat follows the response to its acknowledgement.
-        call(person, "wait_for_request", api="ConsumerGroupHeartbeat", count=3, group="mailer", timeout=60)
+        call(person, "wait_for_request", api="ConsumerGroupHeartbeat", count=3, group="mailer", timeout=WAIT_SECONDS)
         yield
 
 
@@ -148,7 +149,7 @@ def a_group_that_starts_at_the_end(person: Person) -> Iterator[None]:
     start_broker(person)
     write(person, "orders", 1, 120)
     with member(person, "billing", "orders"):
-        call(person, "wait_for_event", rule="starts_at_end", timeout=60)
+        call(person, "wait_for_event", rule="starts_at_end", timeout=WAIT_SECONDS)
         yield
 
 

@@ -13,14 +13,14 @@ import pytest
 
 from compat_tests.manual.checks import CHECKS, contributing
 from compat_tests.manual.not_run import NOT_RUN, NotRun
-from compat_tests.manual.page import PAGES, Block, blocks, does_something
+from compat_tests.manual.page import PAGES, Block, blocks, does_something, has_effect
 from compat_tests.manual.person import KAFKA_TOOLS, Person
 from compat_tests.manual.scenes import SCENES
 from compat_tests.manual.varying import VARYING
-from tests.support.brokers import ROOT
+from tests.support.brokers import READY, ROOT
 from tools.oracle.cluster import HOST
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(3600)]
 # Programs that pages use and that a machine may lack.
 PROGRAMS = ("curl", "kcat")
 
@@ -76,6 +76,8 @@ def with_marks(page: Path) -> object:
 def follow(page: Path, home: Path) -> None:
     steps, check = steps_of(page), CHECKS.get(page.stem)
     assert check or any(map(does_something, steps)), f"{page.name} has nothing to run: add a check to checks.py"
+    for number, step in enumerate(steps, 1):
+        assert has_effect(step, steps[number:]), f"this block has no effect, so nothing tests it:\n{step.content}"
     with consecutive_ports(8) as port, Person(home, port) as person:
         if uses(page, *KAFKA_TOOLS):
             person.install_kafka()
@@ -129,6 +131,15 @@ def test_a_completion_line_registers_the_command(shell: str, script: str, tmp_pa
     assert re.fullmatch(r"(complete .*)?pykbroker( .*)?", person.printed.strip())
 
 
+def test_the_project_file_of_the_readme_creates_its_topic(tmp_path: Path) -> None:
+    [file] = [block for block in blocks_of("README") if block.name == "pykbroker.toml"]
+    with consecutive_ports(8) as port, Person(tmp_path, port) as person:
+        person.follow(file, {})
+        person.type("pykbroker run -- pykbroker topics orders")
+    assert "orders: 6 partitions" in person.printed
+    assert "cleanup.policy=compact" in person.printed
+
+
 @pytest.mark.parametrize("entry", NOT_RUN, ids=lambda entry: f"{entry.page}: {entry.reason}")
 def test_a_block_that_is_not_run_exists_and_so_does_its_test(entry: NotRun) -> None:
     assert sum(entry.matches(entry.page, block) for block in blocks_of(entry.page)) == 1
@@ -158,6 +169,27 @@ def test_each_scene_check_and_varying_text_belongs_to_a_page() -> None:
         ("```console\n$ echo one two\none …\n```\n", "the page shows"),
         ("```sh\necho one two\n```\n```text\none …\n```\n", "the page shows"),
         ("```sh\npykbroker\npykbroker topics\n```\n", "keeps the terminal"),
+        ("```sh\nfalse | true\n```\n", "ended with 1"),
+        ("```sh\nfalse\ntrue\n```\n", "ended with 1"),
+        ("```sh\nfalse; true\n```\n", "parts that failed"),
+        ("```console\n$ false; true\n```\n", "parts that failed"),
+        ("```sh\necho $(false)\n```\n", "parts that failed"),
+        ("```sh\nexport ID=$(false)\n```\n", "parts that failed"),
+        ("```sh\nfalse &\n```\n", "in the background"),
+        ("```sh\nfalse; pykbroker --ephemeral\n```\n", "ended:"),
+        ("```sh\necho '{}' | pykbroker wire encode\n```\n", "does not show these errors"),
+        ("```console\n$ echo 'It failed' >&2\n```\n", "does not show these errors"),
+        ("```sh\nsh -c 'echo sh: no such topic >&2'\n```\n", "does not show these errors"),
+        ("```sh\necho one error; echo two\n```\n```text\ntwo\n```\n", "does not show these errors"),
+        ("```sh\necho one error\necho two errors\n```\n```text\ntwo errors\n```\n", "does not show these errors"),
+        ("```python\nimport threading\nthreading.Thread(target=[].pop).start()\n```\n", "does not show these errors"),
+        ("```sh\ntrue\n```\n```python\ndef test_it(): assert False\n```\n", "has no effect"),
+        ("```python\n# test_it.py\nassert False\n```\n```sh\ntrue\n```\n", "has no effect"),
+        ("```sh\ntrue\n```\n```toml\n# pykbroker.toml\n[\n```\n", "has no effect"),
+        ("```sh\ntrue\n```\n```sh\n# false\n```\n", "has no effect"),
+        ("```sh\ntrue\n```\n```text\n```\n", "has no effect"),
+        ("```sh\ntrue\n```\n~~~sh\nfalse\n~~~\n", "not read as a block"),
+        ("```sh\ntrue\n```\n```sh\nfalse\n", "not read as a block"),
     ],
     ids=[
         "prose",
@@ -172,9 +204,56 @@ def test_each_scene_check_and_varying_text_belongs_to_a_page() -> None:
         "wildcard in a transcript",
         "wildcard in text",
         "command after a server",
+        "failure in a pipe",
+        "failure in a block",
+        "failure in a line",
+        "failure in a line on a terminal",
+        "failure in a substitution",
+        "failure in an export",
+        "failure in the background",
+        "failure before a server",
+        "error on stdout",
+        "error on stderr",
+        "diagnostic on stderr",
+        "error left out of the output",
+        "error of an earlier command",
+        "error in a thread",
+        "function that is not called",
+        "file that is not used",
+        "project file that is not used",
+        "only a comment",
+        "no output to compare",
+        "other fence",
+        "open fence",
     ],
 )
 def test_a_wrong_page_fails(text: str, complaint: str, tmp_path: Path) -> None:
     (page := tmp_path / "wrong.md").write_text(text)
+    with pytest.raises(AssertionError, match=complaint):
+        follow(page, tmp_path)
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["```sh\necho one error\n```\n```text\none error\n```\n", "```console\n$ echo one error\none error\n```\n"],
+    ids=["text", "transcript"],
+)
+def test_a_page_may_show_an_error(text: str, tmp_path: Path) -> None:
+    (page := tmp_path / "right.md").write_text(text)
+    follow(page, tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("script", "complaint"),
+    [
+        ("trap 'exit 3' INT", "a server ended with 3"),
+        ("trap 'exit 0' INT; echo '2026-03-01 14:00:00.000 ERROR log: disk full'", "does not show these errors"),
+    ],
+    ids=["exit code", "log"],
+)
+def test_a_server_is_checked_when_another_replaces_it(script: str, complaint: str, tmp_path: Path) -> None:
+    (server := tmp_path / "pykbroker").write_text(f"#!/bin/sh\n{script}\necho '{READY}'\nwhile :; do sleep 1; done\n")
+    server.chmod(0o755)
+    (page := tmp_path / "wrong.md").write_text("```sh\n./pykbroker\n```\n```sh\npykbroker --ephemeral\n```\n")
     with pytest.raises(AssertionError, match=complaint):
         follow(page, tmp_path)

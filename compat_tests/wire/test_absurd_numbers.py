@@ -23,7 +23,7 @@ from tests.handlers.broker.test_txn_offset_commit import new_group
 from tests.support.requests.asker import Topic
 from tests.support.requests.cluster_asker import unique
 from tests.support.requests.socket_asker import SocketAsker
-from tests.support.requests.transactions import LATER, begun
+from tests.support.requests.transactions import begun
 
 LOW, HIGH = -(2**31), 2**31 - 1
 LOW64, HIGH64 = -(2**63), 2**63 - 1
@@ -193,4 +193,5 @@ def test_extreme_producer_ids_and_epochs_are_rejected_in_transactions(
         code = E.INVALID_PRODUCER_EPOCH if producer_id == own else code
         for version in (3, 5):
             assert producer.commit_offset(group, topic, 1, version=version, identity=identity) == code
-        assert code not in LATER
+    assert producer.add(topic) == E.NONE, "the rejected requests must leave the producer usable"
+    assert producer.end(commit=True) == E.NONE

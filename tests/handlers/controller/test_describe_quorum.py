@@ -1,6 +1,5 @@
 """DescribeQuorum for a quorum of one voter, with Apache Kafka's responses."""
 
-import time
 from typing import Any
 
 import pytest
@@ -8,6 +7,7 @@ import pytest
 from pykbroker.ids import ZERO_UUID
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.describe_quorum import DescribeQuorumRequest, PartitionData, TopicData
+from tests.support.memory_cluster import MemoryCluster
 from tests.support.requests.asker import Asker
 
 METADATA = "__cluster_metadata"
@@ -22,7 +22,8 @@ def describe(asker: Asker, *topics: tuple[str, list[int]], version: int) -> Any:
 
 
 @pytest.mark.parametrize("version", [0, 1, 2])
-def test_describes_the_leader_and_its_voter(cluster: Asker, version: int) -> None:
+def test_describes_the_leader_and_its_voter(cluster: Asker, cluster_stand: MemoryCluster, version: int) -> None:
+    cluster_stand.clock.advance(1)  # the leader reports the current time, not that of its last append
     response = describe(cluster, (METADATA, [0]), version=version)
     (topic,) = response.topics
     (partition,) = topic.partitions
@@ -37,7 +38,7 @@ def test_describes_the_leader_and_its_voter(cluster: Asker, version: int) -> Non
     if version == 0:
         assert voter.last_fetch_timestamp == -1
     else:
-        assert abs(voter.last_fetch_timestamp / 1000 - time.time()) < 10 or voter.last_fetch_timestamp > 0
+        assert voter.last_fetch_timestamp == cluster_stand.clock.wall_ms()
 
 
 @pytest.mark.parametrize("version", [0, 1, 2])

@@ -12,6 +12,8 @@ os.environ.setdefault("PYKBROKER_VERIFY", "1")
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
     pluginmanager.import_plugin("tools.testrun.plugin")
+    pluginmanager.import_plugin("tests.support.kit_timeout")
+    pluginmanager.import_plugin("tests.support.stopped_clock")
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -148,7 +148,7 @@ async def test_in_thread_does_not_block_the_event_loop() -> None:
         done.set()
 
     def work() -> int:
-        assert done.wait(10)
+        assert done.wait(60)
         return 3
 
     async with trio.open_nursery() as nursery:

@@ -213,9 +213,8 @@ async def test_stalled_loop_reads_pending_heartbeats_before_it_fences(node, nurs
     # Simulate SIGSTOP: nothing runs for longer than a session, and a heartbeat from broker 2 is still unread.
     nursery.start_soon(read_what_came)
     mock_clock.jump(30)
-    with trio.fail_after(60):
-        await node.controller.submit(answer(None, "a")).wait()
-        while not node.image.brokers[3].fenced:
-            await trio.lowlevel.checkpoint()
+    await node.controller.submit(answer(None, "a")).wait()
+    while not node.image.brokers[3].fenced:
+        await trio.lowlevel.checkpoint()
     assert not node.image.brokers[2].fenced
     nursery.cancel_scope.cancel()

@@ -11,6 +11,7 @@ from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.node.broker import Broker
 from pykbroker.protocol.apis import ApiKey
 from tests.hostile.broker_process import framed, header
+from tests.support.waiting import advancing_while_idle
 
 IDLE_SECONDS = 600.0
 ASK = framed(header(ApiKey.API_VERSIONS, 0))
@@ -53,22 +54,22 @@ async def test_a_connection_with_an_incomplete_frame_is_closed_when_idle(
         addresses.append((host, port))
         ready.set()
 
-    mock_clock.rate = 4.0
-    async with trio.open_nursery() as nursery:
-        nursery.start_soon(broker.run, on_ready)
-        await ready.wait()
-        silent, busy = [await trio.open_tcp_stream(*addresses[0]) for _ in range(2)]
-        await silent.send_all(start)
-        await trio.testing.wait_all_tasks_blocked(0.02)  # lets the broker read it
-        mock_clock.jump(IDLE_SECONDS - 60)
-        await busy.send_all(ASK)
-        assert await busy.receive_some(10_000)
-        mock_clock.jump(40)
-        assert not await is_closed(silent)
-        mock_clock.jump(20)
-        assert await is_closed(silent)
-        await busy.send_all(ASK)
-        assert await busy.receive_some(10_000)
-        for stream in (silent, busy):
-            await stream.aclose()
-        broker.stop()
+    with advancing_while_idle():
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(broker.run, on_ready)
+            await ready.wait()
+            silent, busy = [await trio.open_tcp_stream(*addresses[0]) for _ in range(2)]
+            await silent.send_all(start)
+            await trio.sleep(0.1)  # lets the broker read it
+            mock_clock.jump(IDLE_SECONDS - 60)
+            await busy.send_all(ASK)
+            assert await busy.receive_some(10_000)
+            mock_clock.jump(40)
+            assert not await is_closed(silent)
+            mock_clock.jump(20)
+            assert await is_closed(silent)
+            await busy.send_all(ASK)
+            assert await busy.receive_some(10_000)
+            for stream in (silent, busy):
+                await stream.aclose()
+            broker.stop()

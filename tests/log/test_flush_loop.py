@@ -25,7 +25,7 @@ class GatedFiles(Unsynced):
     def fsync(self, fd: int) -> None:
         if threading.current_thread() is not threading.main_thread():
             self.syncs += 1
-            assert self.gate.wait(20)
+            assert self.gate.wait(60)
 
 
 @pytest.fixture

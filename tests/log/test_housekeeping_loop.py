@@ -92,7 +92,7 @@ class SlowDisk(Files):
 
     def fsync(self, fd: int) -> None:
         trio.from_thread.run_sync(self.is_asked.set)  # raises if called on the event loop thread
-        assert self.is_ready.wait(10)
+        assert self.is_ready.wait(60)
 
 
 @pytest.mark.parametrize("name", ["recovery_points", "high_watermarks", "log_start_offsets"])

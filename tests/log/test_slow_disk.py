@@ -199,7 +199,7 @@ def test_ending_a_write_ahead_waits_for_its_write(
 
     def pwrite(fd: int, data: Buffer, position: int) -> int:
         has_begun.set()
-        assert gate.wait(20)
+        assert gate.wait(60)
         ended.append("write")
         return len(data)
 
@@ -212,7 +212,7 @@ def test_ending_a_write_ahead_waits_for_its_write(
     monkeypatch.setattr(files, "pwrite", pwrite)
     threads = [threading.Thread(target=ahead), threading.Thread(target=drop)]
     threads[0].start()
-    assert has_begun.wait(20)
+    assert has_begun.wait(60)
     threads[1].start()
     gate.set()
     for thread in threads:

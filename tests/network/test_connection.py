@@ -15,7 +15,8 @@ from pykbroker.network.connection import MUTED, READING, WAITING
 from pykbroker.network.sweep import Sweep
 from pykbroker.network.transport import PlainTransport
 from pykbroker.network.turns import SLICE
-from tests.network.conftest import LoopClock, Server, framed, serving
+from tests.network.conftest import Server, framed, serving
+from tests.support.waiting import run_tasks_until
 
 needs_epoll = pytest.mark.skipif(not hasattr(select, "epoll"), reason="there is no epoll")
 
@@ -289,9 +290,8 @@ async def test_a_connection_that_always_has_data_yields() -> None:
 async def test_client_that_never_reads_blocks_only_itself() -> None:
     async with serving() as server:
         deaf, other = await server.connect(), await server.connect()
-        with trio.move_on_after(0.2):
-            while True:
-                await deaf.send(*[b"large100000"] * 10)
+        await deaf.send(*[b"large100000"] * 2000)
+        await run_tasks_until(lambda: server.shared.unread.size)
         await other.send(b"hello")
         assert await other.receive() == b"hello"
         assert len(server.seen) < 1000
@@ -324,10 +324,9 @@ async def test_unauthenticated_clients_get_at_most_half_of_the_memory(monkeypatc
             await trio.testing.wait_all_tasks_blocked(0.01)
         assert len(server.connections) < 5
         body = b"k" * 400_000
-        with trio.fail_after(5):
-            async with trio.open_nursery() as nursery:
-                nursery.start_soon(known.send, body)
-                assert await known.receive() == body
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(known.send, body)
+            assert await known.receive() == body
 
 
 @pytest.mark.slow
@@ -369,11 +368,8 @@ async def test_authentication_failure_response_is_delayed(autojump_clock: trio.t
         assert b"no more" not in server.seen
 
 
-async def test_rejected_client_that_does_not_read_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_rejected_client_that_does_not_read_is_closed() -> None:
     """The response to its earlier request is too large for the socket buffers."""
-    # With a stopped clock, one turn handles both requests, even on a busy machine.
-    now = trio.current_time()
-    monkeypatch.setattr(LoopClock, "monotonic", lambda _: now)
 
     def narrow(client: socket.socket) -> PlainTransport:
         client.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
@@ -383,9 +379,8 @@ async def test_rejected_client_that_does_not_read_is_closed(monkeypatch: pytest.
         deaf = await server.connect()
         deaf.stream.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         await deaf.send(b"large250000", b"refuse0")
-        with trio.fail_after(5):
-            while b"refuse0" not in server.seen or not server.shared.unread.size:
-                await trio.testing.wait_all_tasks_blocked()
+        while b"refuse0" not in server.seen or not server.shared.unread.size:
+            await trio.testing.wait_all_tasks_blocked()
         Sweep(server.connections, server.shared, 600.0).once(trio.current_time() + 601)
         await trio.testing.wait_all_tasks_blocked(0.01)
         assert not server.connections

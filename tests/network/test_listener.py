@@ -20,6 +20,7 @@ from pykbroker.network import listener
 from pykbroker.network.listener import Address, BindError, bind
 from pykbroker.network.turns import SLICE
 from tests.network.conftest import Client, Server, framed, serving
+from tests.support.waiting import advancing_while_idle
 
 
 def has_ipv6() -> bool:
@@ -69,7 +70,7 @@ def test_a_wildcard_is_every_address_as_in_java(host: str) -> None:
     with bound(host) as sockets:
         port = sockets[0].getsockname()[1]
         for host in ["127.0.0.1", "::1"][: 1 + HAS_IPV6]:
-            socket.create_connection((host, port), 5).close()
+            socket.create_connection((host, port), 60).close()
 
 
 def test_without_ipv6_localhost_is_one_address(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -345,7 +346,8 @@ async def test_accept_is_retried_after_running_out_of_file_descriptors(caplog: p
     async with trio.open_nursery() as nursery:
         nursery.start_soon(server.listener.run, nursery)
         client = await server.connect()
-        await talk(client)
+        with advancing_while_idle():
+            await talk(client)
         await client.stream.aclose()
         server.listener.close()
     (line,) = caplog.messages

@@ -128,9 +128,8 @@ async def test_many_handshakes_do_not_block_the_event_loop(monkeypatch):
     async with secured() as one:
         clients = [socket.create_connection(one.listener.address) for _ in range(100)]
         start = hello()
-        with trio.fail_after(5):
-            while len(one.connections) < len(clients):
-                await trio.testing.wait_all_tasks_blocked()
+        while len(one.connections) < len(clients):
+            await trio.testing.wait_all_tasks_blocked()
         monkeypatch.setattr(ssl.SSLObject, "do_handshake", counted)
         for client in clients:
             client.sendall(start)
@@ -174,10 +173,9 @@ async def test_requests_sent_with_close_notify_get_their_responses():
         client.tls.write(framed(b"last"))
         client.close_notify()
         await client.send_records()
-        with trio.fail_after(5):
-            assert await client.receive(17) == framed(b"first") + framed(b"last")
-            with pytest.raises(ssl.SSLZeroReturnError):
-                await client.until(client.tls.read, 1)
+        assert await client.receive(17) == framed(b"first") + framed(b"last")
+        with pytest.raises(ssl.SSLZeroReturnError):
+            await client.until(client.tls.read, 1)
 
 
 async def test_request_before_a_corrupt_tls_record_is_handled():
@@ -185,10 +183,9 @@ async def test_request_before_a_corrupt_tls_record_is_handled():
         client = await connect_manually(one)
         client.tls.write(framed(b"first"))
         await client.send_records(b"\x17\x03\x03\x00\x20" + bytes(32))
-        with trio.fail_after(5):
-            with pytest.raises(ssl.SSLError, match=r"(?i)bad.record.mac"):
-                await client.until(client.tls.read, 1)
-            await wait_until_closed(one)
+        with pytest.raises(ssl.SSLError, match=r"(?i)bad.record.mac"):
+            await client.until(client.tls.read, 1)
+        await wait_until_closed(one)
         assert one.seen == [b"first"]
 
 
@@ -209,10 +206,9 @@ async def test_frame_that_ends_at_a_record_or_buffer_boundary_is_read(border):
         client = await connect(one, client_context())
         for size in range(border - 6, border + 2):
             body = os.urandom(size)
-            with trio.fail_after(5):
-                async with trio.open_nursery() as nursery:
-                    nursery.start_soon(partial(client.send, body))
-                    assert await client.receive() == body
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(partial(client.send, body))
+                assert await client.receive() == body
 
 
 @pytest.mark.slow
@@ -221,9 +217,8 @@ async def test_thousands_of_small_tls_records_in_one_write_are_handled():
         client = await connect_manually(one)
         for number in range(3000):
             client.tls.write(framed(b"%04d" % number))
-        with trio.fail_after(10):
-            await client.send_records()
-            answers = await client.receive(3000 * 8)
+        await client.send_records()
+        answers = await client.receive(3000 * 8)
     assert answers == b"".join(framed(b"%04d" % number) for number in range(3000))
 
 
@@ -283,11 +278,10 @@ async def test_slow_reader_blocks_only_itself(tmp_path):
         await slower.send(b"large8000000", b"after")
         await trio.testing.wait_all_tasks_blocked(0.01)
         await other.send(b"hello")
-        with trio.fail_after(5):
-            assert await other.receive() == b"hello"
-            assert await slow.receive() == content
-            assert await slower.receive() == b"x" * 8_000_000
-            assert [await slow.receive(), await slower.receive()] == [b"after"] * 2
+        assert await other.receive() == b"hello"
+        assert await slow.receive() == content
+        assert await slower.receive() == b"x" * 8_000_000
+        assert [await slow.receive(), await slower.receive()] == [b"after"] * 2
     segment.close()
 
 

@@ -160,7 +160,7 @@ async def test_handshake_failure_is_logged_with_its_reason(settings, client, rea
 def attempt_handshake(address, context):
     """Uses a blocking socket, because Trio's client sends no alert when it rejects a certificate."""
     with (
-        socket.create_connection(address, timeout=5) as plain,
+        socket.create_connection(address, timeout=60) as plain,
         contextlib.suppress(ssl.SSLError, ConnectionError),
         context.wrap_socket(plain, server_hostname="localhost") as secure,
     ):

@@ -126,12 +126,10 @@ async def test_client_with_more_work_gets_a_turn_without_new_data(socket_pair: P
     async with running() as loop:
         seat = loop.join(reader)
         await trio.testing.wait_all_tasks_blocked()
-        with trio.fail_after(5):
-            await loop.serve(seat, True)
+        await loop.serve(seat, True)
         assert reader.heard == [b"nothing"] * 3
         socket_pair[1].send(b"x")
-        with trio.fail_after(5):
-            await loop.serve(seat, False)
+        await loop.serve(seat, False)
         assert reader.heard[-1] == b"x"
         loop.leave(seat)
 
@@ -145,8 +143,7 @@ async def test_end_of_stream_is_reported_together_with_the_last_bytes(socket_pai
     async with running() as loop:
         seat = loop.join(reader)
         await trio.testing.wait_all_tasks_blocked()
-        with trio.fail_after(5):
-            await loop.serve(seat, False)
+        await loop.serve(seat, False)
         assert reader.peer_has_ended
         assert reader.heard == [b"last words"]
         loop.leave(seat)
@@ -178,8 +175,7 @@ async def test_cancelled_client_gets_no_more_turns(socket_pair: Pair) -> None:
         await trio.testing.wait_all_tasks_blocked()
         assert reader.heard == []
         again = loop.join(Reader(ours, lambda _: WAITS))  # reuses the file descriptor
-        with trio.fail_after(5):
-            await loop.serve(again, False)
+        await loop.serve(again, False)
         loop.leave(again)
 
 

@@ -20,7 +20,6 @@ from pykbroker.metadata import publisher_loop
 from pykbroker.metadata.delta import MetadataDelta
 from pykbroker.metadata.features import supported_features
 from pykbroker.node.broker import Broker, StartError
-from pykbroker.node.loop_clock import LoopClock
 from pykbroker.pending import eventually
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
@@ -47,15 +46,9 @@ from pykbroker.protocol.persisted.metadata.topic_record import TopicRecord
 from pykbroker.record.builder import build_batch
 from pykbroker.replica.replica_manager import ReplicaManager
 from pykbroker.request import RequestContext
-from tests.support.waiting import run_tasks_until
+from tests.support.waiting import advancing_while_idle, run_tasks_until
 
 NODE_ID = 7
-
-
-@pytest.fixture
-def loop_clock() -> LoopClock:
-    """Makes pytest-trio run the test with the clock that the broker uses in production."""
-    return LoopClock()
 
 
 class Client:
@@ -125,13 +118,14 @@ async def running_on(
         addresses.append((host, port))
         ready.set()
 
-    async with trio.open_nursery() as nursery:
-        nursery.start_soon(broker.run, on_ready)
-        await ready.wait()
-        stream = await trio.open_tcp_stream(*addresses[0])
-        yield broker, Client(stream)
-        await stream.aclose()
-        broker.stop()
+    with advancing_while_idle():
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(broker.run, on_ready)
+            await ready.wait()
+            stream = await trio.open_tcp_stream(*addresses[0])
+            yield broker, Client(stream)
+            await stream.aclose()
+            broker.stop()
 
 
 async def create(client: Client, name: str, partitions: int = 1) -> None:
@@ -231,21 +225,20 @@ async def test_dynamic_configs_apply_immediately_and_survive_a_restart(tmp_path:
         }
 
 
-async def test_shutdown_completes_a_waiting_fetch(tmp_path: Path, loop_clock: LoopClock) -> None:
+async def test_shutdown_completes_a_waiting_fetch(tmp_path: Path) -> None:
     async with running(tmp_path) as (broker, client):
         await create(client, "empty")
         await client.send(fetch_request("empty", max_wait_ms=30_000), 12)
         await run_tasks_until(lambda: broker.replicas.waiting_partitions)
-        with trio.fail_after(10):
-            broker.stop()
-            response = await client.receive(ApiKey.FETCH, 12)
-            assert response.responses[0].partitions[0].records == b""
-            while await is_served(client):
-                pass
+        broker.stop()
+        response = await client.receive(ApiKey.FETCH, 12)
+        assert response.responses[0].partitions[0].records == b""
+        while await is_served(client):
+            pass
 
 
 async def test_housekeeping_ends_before_the_final_checkpoints_are_written(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, loop_clock: LoopClock
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise both would rename the same temporary checkpoint file."""
     events: list[str] = []
@@ -265,7 +258,7 @@ async def test_housekeeping_ends_before_the_final_checkpoints_are_written(
 
 
 async def test_broker_does_not_become_a_follower_during_shutdown(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, loop_clock: LoopClock
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The logs are being closed, and no nursery is left to run a fetcher."""
     topic_id = Uuid.random()
@@ -459,14 +452,14 @@ async def test_corrupt_quorum_state_is_a_start_error(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("host", "warned"), [("127.0.0.1", False), ("localhost", False), ("0.0.0.0", True)])
 async def test_unauthenticated_public_listener_logs_a_warning(
-    host: str, warned: bool, tmp_path: Path, loop_clock: LoopClock, caplog: pytest.LogCaptureFixture
+    host: str, warned: bool, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     async with running(tmp_path, listeners=f"PLAINTEXT://{host}:0"):
         pass
     assert ("is open to other machines without authentication" in caplog.text) is warned
 
 
-async def test_a_client_that_unregisters_the_broker_does_not_stop_it(tmp_path: Path, loop_clock: LoopClock) -> None:
+async def test_a_client_that_unregisters_the_broker_does_not_stop_it(tmp_path: Path) -> None:
     """Found by the fuzzer. The broker registers again, leads its partitions again, and loses nothing."""
     async with running(tmp_path, broker_heartbeat_interval_ms="20") as (broker, client):
         await create(client, "topic")
@@ -479,9 +472,7 @@ async def test_a_client_that_unregisters_the_broker_does_not_stop_it(tmp_path: P
 
 
 @pytest.mark.slow
-async def test_many_partitions_do_not_block_the_event_loop(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, loop_clock: LoopClock
-) -> None:
+async def test_many_partitions_do_not_block_the_event_loop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """With a time slice of 0, the broker yields after each partition, both at topic creation and at startup."""
     monkeypatch.setattr("pykbroker.metadata.publisher_loop.TIME_SLICE_SECONDS", 0)
     turns, seen = [0], set()

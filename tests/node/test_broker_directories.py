@@ -4,25 +4,21 @@ import errno
 from pathlib import Path
 
 import pytest
-import trio
-import trio.testing
 
 from pykbroker.ids import TopicPartition
 from pykbroker.log.files import Buffer, Files
 from pykbroker.log.log_manager import LogDirectory
 from pykbroker.node.broker import Broker, BrokerFailure
-from pykbroker.node.loop_clock import LoopClock
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.record.batch import iterate_batches
 from pykbroker.record.builder import build_batch
 from pykbroker.record.reader import iterate_records
-from tests.node.test_broker import Client, create, fetch_request, fetched, loop_clock, produce, running, running_on
+from tests.node.test_broker import Client, create, fetch_request, fetched, produce, running, running_on
 from tests.support.descriptors import path_of
 from tests.support.waiting import run_tasks_until
 
-__all__ = ["loop_clock"]
 T0 = TopicPartition("t", 0)
 HEARTBEATS = {"broker_heartbeat_interval_ms": "20"}
 
@@ -47,7 +43,7 @@ def place(broker: Broker) -> LogDirectory:
 
 
 @pytest.mark.slow
-async def test_moved_replica_stays_in_its_new_directory_after_a_restart(tmp_path: Path, loop_clock: LoopClock) -> None:
+async def test_moved_replica_stays_in_its_new_directory_after_a_restart(tmp_path: Path) -> None:
     async with running(tmp_path, **two(tmp_path)) as (broker, client):
         await create(client, "t", partitions=2)
         await run_tasks_until(lambda: sorted(assigned(broker)) == [0, 1])
@@ -106,9 +102,7 @@ async def values(client: Client, index: int) -> list[bytes]:
 
 
 @pytest.mark.parametrize("how", ["full", "broken"])
-async def test_disk_failure_takes_one_directory_offline_and_loses_no_acked_record(
-    tmp_path: Path, loop_clock: LoopClock, how: str
-) -> None:
+async def test_disk_failure_takes_one_directory_offline_and_loses_no_acked_record(tmp_path: Path, how: str) -> None:
     """The last write is torn within a batch. Other partitions stay available, and a restart recovers the failed one."""
     disk = FailingDisk(tmp_path / "two")
     async with running_on(tmp_path, disk, two(tmp_path)) as (broker, client):
@@ -142,9 +136,7 @@ async def leader_of(client: Client, index: int) -> tuple[int, int]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("which", ["metadata", "all"])
-async def test_broker_stops_if_the_metadata_directory_or_all_directories_fail(
-    tmp_path: Path, loop_clock: LoopClock, which: str
-) -> None:
+async def test_broker_stops_if_the_metadata_directory_or_all_directories_fail(tmp_path: Path, which: str) -> None:
     """Kafka halts in the same two cases."""
     places = two(tmp_path)
     if which == "all":
@@ -169,9 +161,7 @@ async def test_broker_stops_if_the_metadata_directory_or_all_directories_fail(
         assert await leader_of(client, 0) == (0, broker.node_id)
 
 
-async def test_partitions_of_a_failed_directory_have_no_leader_until_a_restart(
-    tmp_path: Path, loop_clock: LoopClock
-) -> None:
+async def test_partitions_of_a_failed_directory_have_no_leader_until_a_restart(tmp_path: Path) -> None:
     async with running(tmp_path, **two(tmp_path)) as (broker, client):
         await create(client, "t", partitions=2)
         await run_tasks_until(lambda: sorted(assigned(broker)) == [0, 1])
@@ -188,7 +178,7 @@ async def test_partitions_of_a_failed_directory_have_no_leader_until_a_restart(
 
 
 @pytest.mark.slow
-async def test_full_disk_during_a_graceful_shutdown_ends_the_broker(tmp_path: Path, loop_clock: LoopClock) -> None:
+async def test_full_disk_during_a_graceful_shutdown_ends_the_broker(tmp_path: Path) -> None:
     """The controller cannot record the shutdown, and the broker must not wait for the session timeout."""
     disk = FailingDisk(tmp_path)
 
@@ -198,7 +188,7 @@ async def test_full_disk_during_a_graceful_shutdown_ends_the_broker(tmp_path: Pa
             await produce(client, "t", b"kept")
             disk.room = 0
 
-    with trio.fail_after(30), pytest.raises(ExceptionGroup) as caught:
+    with pytest.raises(ExceptionGroup) as caught:
         await stop_on_full_disk()
     assert caught.group_contains(BrokerFailure, match="the directory of the metadata log")
     async with running(tmp_path) as (_, client):

@@ -17,7 +17,6 @@ from pykbroker.log.directory.log_dir import read_meta_properties
 from pykbroker.log.files import Files
 from pykbroker.network.node_channel import SocketChannel
 from pykbroker.node.controller_node import ControllerNode
-from pykbroker.node.loop_clock import LoopClock
 from pykbroker.node.shared_server import BrokerFailure, StartError
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -32,12 +31,6 @@ from tests.support.topic_logs import FailingFiles
 
 CONTROLLER_ID = 100
 TIMEOUT = 10.0
-
-
-@pytest.fixture
-def loop_clock() -> LoopClock:
-    """Makes pytest-trio run the test with the clock that nodes use in production."""
-    return LoopClock()
 
 
 def config_of(folder: Path, **texts: str) -> BrokerConfig:
@@ -139,7 +132,7 @@ async def test_restart_keeps_the_metadata_and_starts_a_new_epoch(tmp_path: Path)
         assert node.server.controller.image.brokers[2].epoch == broker_epoch
 
 
-async def test_shutdown_completes_a_waiting_fetch(tmp_path: Path, loop_clock: LoopClock) -> None:
+async def test_shutdown_completes_a_waiting_fetch(tmp_path: Path) -> None:
     async with running(tmp_path) as (node, channel):
         end = node.server.controller.next_offset
         answers = []

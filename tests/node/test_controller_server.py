@@ -13,6 +13,7 @@ from pykbroker.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
 from pykbroker.protocol.messages.describe_cluster import DescribeClusterRequest
 from tests.node.test_broker import NODE_ID, create, running
 from tests.node.test_controller_node import ask, fetch_request, fetched, registration
+from tests.support.waiting import run_tasks_until
 
 LISTENERS = "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0"
 TIMEOUT = 10.0
@@ -59,9 +60,8 @@ async def test_other_brokers_can_fetch_the_shutdown_of_a_combined_node(tmp_path:
         assert not (await ask(channel, heartbeat, 2)).is_fenced
         # Broker 2 is slow: it has no fetch in flight when the node stops.
         broker.stop()
-        while not broker.image.brokers[NODE_ID].fenced:
-            await trio.lowlevel.checkpoint()
-        await trio.testing.wait_all_tasks_blocked(0.1)
+        await run_tasks_until(lambda: broker.image.brokers[NODE_ID].fenced)
+        await trio.sleep(0.1)  # the clock advances only while the node has nothing left to do
         response = await fetched(channel, fetch_request(epoch, known, epoch))
         assert response.records
         assert response.high_watermark == broker.image.offset + 1

@@ -3,7 +3,6 @@
 from pathlib import Path
 from typing import Any
 
-from pykbroker.node.loop_clock import LoopClock
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.alter_replica_log_dirs import (
@@ -18,10 +17,8 @@ from pykbroker.protocol.messages.incremental_alter_configs import (
     AlterConfigsResource,
     IncrementalAlterConfigsRequest,
 )
-from tests.node.test_broker import NODE_ID, Client, create, loop_clock, running
+from tests.node.test_broker import NODE_ID, Client, create, running
 from tests.support.waiting import run_tasks_until
-
-__all__ = ["loop_clock"]
 
 
 async def cordon(client: Client, paths: str) -> int:
@@ -46,7 +43,7 @@ async def creation(client: Client, name: str) -> Any:
     return (await client.ask(CreateTopicsRequest(topics=[topic], timeout_ms=10_000), 7)).topics[0]
 
 
-async def test_cordoned_directory_gets_no_new_partitions(tmp_path: Path, loop_clock: LoopClock) -> None:
+async def test_cordoned_directory_gets_no_new_partitions(tmp_path: Path) -> None:
     one, two = tmp_path / "one", tmp_path / "two"
     async with running(tmp_path, log_dirs=f"{one},{two}", cordoned_log_dirs=str(one)) as (_, client):
         await create(client, "a", partitions=4)
@@ -57,7 +54,7 @@ async def test_cordoned_directory_gets_no_new_partitions(tmp_path: Path, loop_cl
         assert await cordon(client, str(tmp_path / "three")) == ErrorCode.INVALID_REQUEST
 
 
-async def test_broker_with_all_directories_cordoned_gets_no_partitions(tmp_path: Path, loop_clock: LoopClock) -> None:
+async def test_broker_with_all_directories_cordoned_gets_no_partitions(tmp_path: Path) -> None:
     rare_heartbeats = {"broker_heartbeat_interval_ms": "600000", "broker_session_timeout_ms": "3600000"}
     async with running(tmp_path, **rare_heartbeats) as (broker, client):
         assert await cordon(client, "*") == 0
@@ -74,7 +71,7 @@ async def test_broker_with_all_directories_cordoned_gets_no_partitions(tmp_path:
         assert (await creation(client, "a")).error_code == 0
 
 
-async def test_replica_cannot_move_into_a_cordoned_directory(tmp_path: Path, loop_clock: LoopClock) -> None:
+async def test_replica_cannot_move_into_a_cordoned_directory(tmp_path: Path) -> None:
     one, two = tmp_path / "one", tmp_path / "two"
     async with running(tmp_path, log_dirs=f"{one},{two}", cordoned_log_dirs=str(two)) as (_, client):
         await create(client, "a")

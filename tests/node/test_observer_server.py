@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 import trio
+from trio.testing import MockClock
 
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.errors import NodeUnreachable
@@ -34,7 +35,7 @@ from tests.node.test_broker import Client, create, produce
 from tests.node.test_broker import fetched as records_of
 from tests.raft.test_observer import batch, fetched
 from tests.support.metadata_logs import PARTITION, latest
-from tests.support.waiting import run_tasks_until
+from tests.support.waiting import advancing_while_idle, run_tasks_until
 from tools.oracle.cluster import free_ports
 
 KRAFT = "kraft.version"
@@ -86,12 +87,13 @@ async def run(node: Any) -> AsyncIterator[tuple[str, int]]:
         await node.run(on_ready)
         ended.set()
 
-    async with trio.open_nursery() as nursery:
-        nursery.start_soon(live)
-        await ready.wait()
-        yield addresses[0]
-        node.stop()
-        await ended.wait()
+    with advancing_while_idle():
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(live)
+            await ready.wait()
+            yield addresses[0]
+            node.stop()
+            await ended.wait()
 
 
 @asynccontextmanager
@@ -189,7 +191,7 @@ def answers(rows: Mapping[int, Message | Exception]) -> Controllers:
 
 async def start_error(folder: Path, controllers: Controllers, **texts: str) -> str:
     broker = Broker(broker_config(folder, 9, **texts), connect=controllers.connect)
-    with pytest.raises(StartError) as caught:
+    with advancing_while_idle(), pytest.raises(StartError) as caught:
         await broker.run(lambda *_: None)
     return str(caught.value)
 
@@ -205,14 +207,9 @@ async def test_start_fails_if_no_controller_returns_the_cluster_id(tmp_path: Pat
     assert not (tmp_path / "broker").exists(), "nothing is formatted for a cluster that nobody knows"
 
 
-async def test_start_fails_if_no_metadata_arrives(tmp_path: Path, mock_clock) -> None:
-    def answer(_: object, key: int, __: object) -> Message | Exception:
-        if key == 60:
-            return DESCRIBED_CLUSTER
-        mock_clock.autojump_threshold = 0  # No time passes before the first Fetch, however busy the machine is.
-        return NodeUnreachable("127.0.0.1:9: Connection refused")
-
-    message = await start_error(tmp_path, Controllers(answer), initial_broker_registration_timeout_ms="50")
+async def test_start_fails_if_no_metadata_arrives(tmp_path: Path) -> None:
+    controllers = answers({60: DESCRIBED_CLUSTER, 1: NodeUnreachable("127.0.0.1:9: Connection refused")})
+    message = await start_error(tmp_path, controllers, initial_broker_registration_timeout_ms="50")
     assert "No metadata came from a controller within 0.05 s" in message
     assert "the last attempt: 127.0.0.1:9: Connection refused" in message
 
@@ -283,12 +280,12 @@ async def test_losing_metadata_during_startup_stops_the_broker(tmp_path: Path) -
         return fetches.pop(0) if len(fetches) == 2 or asked else fetched(high_watermark=1)
 
     broker = Broker(broker_config(tmp_path, 9), connect=Controllers(answer).connect)
-    with trio.fail_after(30), pytest.raises(BrokerFailure, match="cannot follow the metadata any longer"):
+    with pytest.raises(BrokerFailure, match="cannot follow the metadata any longer"):
         await broker.run(lambda *_: None)
 
 
 @pytest.mark.slow
-async def test_metadata_from_before_the_registration_creates_no_replica(tmp_path: Path) -> None:
+async def test_metadata_from_before_the_registration_creates_no_replica(tmp_path: Path, mock_clock: MockClock) -> None:
     """Such metadata can name the broker as leader of a partition that it lost in a crash."""
     topic = uuid(1)
     records: list[Message] = [
@@ -310,11 +307,13 @@ async def test_metadata_from_before_the_registration_creates_no_replica(tmp_path
             return BrokerHeartbeatResponse(is_caught_up=False, is_fenced=True)
         if key == 60:
             return DESCRIBED_CLUSTER
+        if heartbeats:
+            mock_clock.jump(0.01)  # each Fetch takes some time, so the next heartbeat becomes due
         end = fetched(epoch=2, diverging_epoch=other) if heartbeats > 3 else fetched(high_watermark=2)
         return fetches.pop() if fetches else end
 
     broker = Broker(broker_config(tmp_path, 9), connect=Controllers(answer).connect)
-    with trio.fail_after(30), pytest.raises(BrokerFailure, match="cannot follow the metadata any longer"):
+    with pytest.raises(BrokerFailure, match="cannot follow the metadata any longer"):
         await broker.run(lambda *_: None)
     assert heartbeats > 3
     assert not (tmp_path / "broker" / "t-0").exists()

@@ -14,8 +14,6 @@ from pykbroker.supervisor.processes_loop import Process, Processes, SpawnerGone
 
 pytestmark = pytest.mark.linux
 
-SECONDS = 30
-
 
 def program(arguments: list[str]) -> int:
     print("an error", file=sys.stderr)
@@ -58,11 +56,10 @@ def run(check: Callable[[Processes], Awaitable[None]]) -> None:
 
     async def checked(channel: socket.socket) -> None:
         processes = Processes(channel)
-        with trio.fail_after(SECONDS):
-            async with trio.open_nursery() as nursery:
-                nursery.start_soon(processes.run)
-                await check(processes)
-                nursery.cancel_scope.cancel()
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(processes.run)
+            await check(processes)
+            nursery.cancel_scope.cancel()
 
     with spawner.start(program, ()) as channel:
         trio.run(checked, channel)

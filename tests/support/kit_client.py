@@ -12,7 +12,7 @@ from pykbroker.record.builder import build_batch
 class Wire:
     def __init__(self, kafka, client_id="wire"):
         host, port = kafka.bootstrap_servers.split(",")[0].split(":")
-        self._socket = socket.create_connection((host, int(port)), timeout=30)
+        self._socket = socket.create_connection((host, int(port)), timeout=60)
         self._file = self._socket.makefile("rb")
         self._client_id = client_id
 

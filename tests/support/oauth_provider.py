@@ -40,7 +40,7 @@ class Provider(HTTPServer):
 class _Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         provider = cast("Provider", self.server)
-        provider.may_answer.wait(10)
+        provider.may_answer.wait(60)
         provider.paths.append(self.path)
         body = provider.keys.encode()
         target, provider.redirect = provider.redirect, ""

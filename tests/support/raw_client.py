@@ -20,7 +20,7 @@ class RawClient:
 
     def __init__(self, bootstrap: str, client_id: str | None = "raw", own_host: str = "") -> None:
         host, port = bootstrap.rsplit(":", 1)
-        self.socket = socket.create_connection((host, int(port)), 30, (own_host, 0) if own_host else None)
+        self.socket = socket.create_connection((host, int(port)), 60, (own_host, 0) if own_host else None)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.client_id = client_id
         self._correlation_id = 0

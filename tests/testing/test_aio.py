@@ -29,7 +29,7 @@ def test_waiting_does_not_block_the_event_loop(run) -> None:
     async def use() -> None:
         async with KafkaBroker().aio as kafka:
             topic = await kafka.create_topic()
-            if run is trio.run:
+            if trio.lowlevel.in_trio_run():
                 async with trio.open_nursery() as nursery:
                     nursery.start_soon(kafka.produce, topic, "sent")
                     [record] = await kafka.wait_for_records(topic)
@@ -42,6 +42,7 @@ def test_waiting_does_not_block_the_event_loop(run) -> None:
     run(use)
 
 
+@pytest.mark.real_clock("the wait must reach the kit's thread before it is cancelled")
 def test_a_cancelled_wait_does_not_delay_closing_the_broker() -> None:
     async def use() -> None:
         async with KafkaBroker().aio as kafka:

@@ -12,6 +12,7 @@ from trio.testing import wait_all_tasks_blocked
 from pykbroker.kit_server.fresh_kits import FreshKits, KitOptions
 from pykbroker.web import connection
 from pykbroker.web.messages import STREAM, Response
+from tests.support.waiting import advancing_while_idle
 
 GET = b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"
 CHUNKED = b"POST / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
@@ -25,7 +26,7 @@ async def talk(sent, answer, until=None, *, half_closes=False):
             await connection.Connection(server, lambda _: None, answer, trio.CapacityLimiter(1)).serve()
 
     got = b""
-    with socket.create_server(("127.0.0.1", 0)) as listener, trio.fail_after(30):
+    with socket.create_server(("127.0.0.1", 0)) as listener, advancing_while_idle():
         async with trio.open_nursery() as nursery, await trio.open_tcp_stream(*listener.getsockname()) as client:
             nursery.start_soon(serve, listener.accept()[0])
             await client.send_all(sent)

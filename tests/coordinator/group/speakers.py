@@ -109,7 +109,7 @@ class RemoteSpeaker(Notes):
     async def answer(self, connection: str) -> Any:
         request, version = self._asked[connection].pop(0)
         stream = self._streams[connection]
-        with trio.fail_after(20):
+        with trio.fail_after(60):
             (size,) = struct.unpack(">i", await _exactly(stream, 4))
             frame = await _exactly(stream, size)
         position = 5 if version >= API_TABLE[request.API_KEY].response_flexible else 4
@@ -212,8 +212,7 @@ class LocalSpeaker(Notes):
 
     async def answer(self, connection: str) -> Any:
         request, version, answer = self._open[connection].pop(0)
-        with trio.fail_after(5):
-            await answer.arrived.wait()
+        await answer.arrived.wait()
         decoded, _ = response_class(request.API_KEY).decode(bytes(answer.body), version)
         self.note(connection, request, version, decoded)
         return decoded

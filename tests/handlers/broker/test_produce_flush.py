@@ -39,7 +39,7 @@ class Disk:
             self.on_loop += 1
             return
         trio.from_thread.run_sync(self._begin)
-        assert self._gate.acquire(timeout=10)
+        assert self._gate.acquire(timeout=60)
         if self.error is not None:
             raise self.error
 
@@ -48,8 +48,7 @@ class Disk:
         self._started.set()
 
     async def started(self) -> None:
-        with trio.fail_after(5):
-            await self._started.wait()
+        await self._started.wait()
         self._started = trio.Event()
 
     def let_through(self) -> None:

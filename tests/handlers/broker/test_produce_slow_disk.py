@@ -33,7 +33,7 @@ class SlowDisk:
         if threading.current_thread() is not threading.main_thread():
             self.threads += 1
             self.has_begun.set()
-            assert self.gate.wait(20)
+            assert self.gate.wait(60)
             if self.error is not None:
                 raise self.error
         return self._write(fd, data, position)

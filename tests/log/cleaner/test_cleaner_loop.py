@@ -110,7 +110,7 @@ async def test_log_cleaner_threads_sets_the_number_of_concurrent_cleanings(store
     for number in range(3):
         fill(store, TopicPartition("t", number))
     cleaner = CleanerLoop(store.manager, lambda: CleanerSettings(log_cleaner_threads=2))
-    barrier = threading.Barrier(2, timeout=10)
+    barrier = threading.Barrier(2, timeout=60)
     waiting = [barrier.wait, barrier.wait]
 
     def meeting(log: UnifiedLog, stop: threading.Event) -> Callable[[int], None]:
@@ -145,7 +145,7 @@ class Paused:
 
             def wait_then_look(count: int) -> None:
                 trio.from_thread.run_sync(self.reached.set)
-                self.go_on.wait(10)
+                self.go_on.wait(60)
                 pace(count)
 
             return wait_then_look

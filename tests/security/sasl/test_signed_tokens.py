@@ -154,10 +154,10 @@ def test_keys_are_fetched_over_http(provider):
 @pytest.mark.slow
 def test_unknown_key_id_triggers_a_refresh(provider):
     keys = HttpKeySet(provider.url, 3600, 0.1, 1)
-    assert provider.asked.acquire(timeout=10)
+    assert provider.asked.acquire(timeout=60)
     provider.keys = key_set("one", "two")
     assert not list(keys.find("two"))
-    assert provider.asked.acquire(timeout=10)
+    assert provider.asked.acquire(timeout=60)
 
 
 def test_keys_are_kept_while_the_provider_is_unavailable(provider, caplog):

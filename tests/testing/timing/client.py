@@ -17,7 +17,7 @@ class Client:
     def __init__(self, kafka, name="client"):
         host, port = kafka.bootstrap_servers.split(",")[0].split(":")
         self.name = name
-        self._socket = socket.create_connection((host, int(port)), timeout=20)
+        self._socket = socket.create_connection((host, int(port)), timeout=60)
         self._answers = self._socket.makefile("rb")
 
     def __enter__(self):

@@ -16,6 +16,7 @@ from tools.oracle.jars import VERSION
 
 def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
     pluginmanager.import_plugin("tools.testrun.plugin")
+    pluginmanager.import_plugin("tests.support.kit_timeout")
     parser.addoption("--bootstrap", help="HOST:PORT of a running broker; else pykbroker is started")
     parser.addoption("--oracle", action="store_true", help="start the real Apache Kafka and test against it")
     parser.addoption("--every-suite", action="store_true", help="run all of Apache Kafka's own tests that are known")

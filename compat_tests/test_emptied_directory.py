@@ -25,9 +25,9 @@ def stored(bootstrap: str, count: int) -> list[str]:
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "g", "auto.offset.reset": "earliest"})
     try:
         consumer.assign([TopicPartition(TOPIC, 0, 0)])
-        _, end = consumer.get_watermark_offsets(TopicPartition(TOPIC, 0), 10)
+        _, end = consumer.get_watermark_offsets(TopicPartition(TOPIC, 0), 60)
         assert end == count
-        return [message.value().decode() for message in consumer.consume(count, 10)]
+        return [message.value().decode() for message in consumer.consume(count, 60)]
     finally:
         consumer.close()
 

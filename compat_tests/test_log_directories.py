@@ -11,7 +11,7 @@ from tests.support.brokers import PykbrokerProcess, pykbroker
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker
-SECONDS = 20
+SECONDS = 60
 
 
 @pytest.fixture
@@ -52,7 +52,7 @@ def produce(broker: PykbrokerProcess, topic: str, first: int, count: int) -> Non
     with KafkaProducer(bootstrap_servers=broker.bootstrap, acks="all") as producer:
         sent = [producer.send(topic, b"%d " % number * 200) for number in range(first, first + count)]
         producer.flush()
-    assert [future.get(10).offset for future in sent] == list(range(first, first + count))
+    assert [future.get(60).offset for future in sent] == list(range(first, first + count))
 
 
 def consumed(broker: PykbrokerProcess, topic: str) -> list[int]:

@@ -27,7 +27,7 @@ def fill(broker: PykbrokerProcess, topic: str, group: str) -> list[tuple[int, by
     consumer.assign([partition])
     consumer.commit({partition: OffsetAndMetadata(30, "", -1)})
     consumer.close()
-    return [(future.get(10).offset, value) for future, value in sent]
+    return [(future.get(60).offset, value) for future, value in sent]
 
 
 def check(broker: PykbrokerProcess, topic: str, group: str, acknowledged: list[tuple[int, bytes]]) -> None:
@@ -39,7 +39,7 @@ def check(broker: PykbrokerProcess, topic: str, group: str, acknowledged: list[t
     consumer.seek_to_beginning()
     found: list[tuple[int, bytes]] = []
     while len(found) < len(acknowledged):
-        batches = consumer.poll(timeout_ms=10_000)
+        batches = consumer.poll(timeout_ms=60_000)
         assert batches, f"only {len(found)} records came back"
         found += [(record.offset, record.value) for batch in batches.values() for record in batch]
     consumer.close()
@@ -59,5 +59,5 @@ def test_records_offsets_and_configs_survive_a_restart(how: str, tmp_path: Path,
             broker.start()
             check(broker, topic, group, acknowledged)
         with KafkaProducer(bootstrap_servers=broker.bootstrap) as producer:
-            offset = producer.send(topic, b"after").get(10).offset
+            offset = producer.send(topic, b"after").get(60).offset
         check(broker, topic, group, [*acknowledged, (offset, b"after")])

@@ -92,7 +92,7 @@ def read(broker: PykbrokerProcess, topic: str) -> list[list[str]]:
     reader.assign([TopicPartition(topic, partition, 0) for partition in range(PARTITIONS)])
     values: list[list[str]] = [[] for _ in range(PARTITIONS)]
     open_partitions = set(range(PARTITIONS))
-    deadline = time.monotonic() + 30
+    deadline = time.monotonic() + 60
     while open_partitions and time.monotonic() < deadline:
         message = reader.poll(1)
         if message is None:

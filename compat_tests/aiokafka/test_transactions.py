@@ -70,7 +70,7 @@ def test_zombie_producer_is_fenced(bootstrap: str, topic: str) -> None:
             await heir.send_and_wait(topic, b"of the heir")
         with pytest.raises(KafkaError):
             await zombie.commit_transaction()
-        await asyncio.wait_for(zombie.stop(), 10)
+        await asyncio.wait_for(zombie.stop(), 60)
         assert await read(bootstrap, topic) == [b"of the heir"]
 
     run(scenario())

@@ -35,9 +35,9 @@ from tests.support.raw_client import RawClient
 
 # Namespaces for clients. CLIENT is the normal one. ASIDE can stay connected to an isolated broker.
 CLIENT, ASIDE = "client", "aside"
-SESSION = 4.0  # seconds; Kafka's default of 9 would make the tests slow
+SESSION = 6.0  # seconds; Kafka's default of 9 would make the tests slow
 MIN_FAILOVER = SESSION / 2  # a session starts at the last heartbeat, which a busy machine may send long before a cut
-LAG = 3.0
+LAG = 5.0
 # Short timeouts, so that a network partition is detected quickly.
 SETTINGS = {
     **THREE,

@@ -101,7 +101,6 @@ class Quorum:
             "listeners": ",".join(listeners),
             "log.dirs": str(self.data(number)),
             "offsets.topic.replication.factor": "3",
-            "broker.session.timeout.ms": "4000",
         }
         return properties_file(self.folder, {**USUAL, **own, **(settings or self.static())})
 

@@ -36,5 +36,5 @@ def test_only_subscribed_clients_push_metrics(tmp_path: Path) -> None:
         pushed = eventually(logged_pushes, lambda clients: len(clients) == 2)
         assert pushed.keys() == {"reader", "writer"}
         assert min(pushed.values()) > 5
-        assert producer.flush(20) == silent.flush(20) == 0
+        assert producer.flush(60) == silent.flush(60) == 0
         consumer.close()

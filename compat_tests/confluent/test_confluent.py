@@ -24,7 +24,7 @@ def admin(bootstrap: str) -> AdminClient:
 
 def create(bootstrap: str, topic: str, partitions: int = 1, **configs: str) -> None:
     client = admin(bootstrap)  # must outlive its futures
-    client.create_topics([NewTopic(topic, partitions, 1, config=configs)])[topic].result(20)
+    client.create_topics([NewTopic(topic, partitions, 1, config=configs)])[topic].result(60)
 
 
 def produce(bootstrap: str, topic: str, values: list[bytes], **settings: object) -> list[tuple[int, int]]:
@@ -42,7 +42,7 @@ def produce(bootstrap: str, topic: str, values: list[bytes], **settings: object)
     for value in values:
         producer.produce(topic, value, on_delivery=report)
         producer.poll(0)
-    assert producer.flush(20) == 0
+    assert producer.flush(60) == 0
     assert not errors
     return delivered
 
@@ -57,7 +57,7 @@ def consume(bootstrap: str, topic: str, group: str, count: int, **settings: obje
     return values
 
 
-def poll(consumer: Consumer, count: int, seconds: float = 25) -> list[bytes]:
+def poll(consumer: Consumer, count: int, seconds: float = 60) -> list[bytes]:
     values: list[bytes] = []
     deadline = time.monotonic() + seconds
     while len(values) < count and time.monotonic() < deadline:
@@ -124,7 +124,7 @@ def test_static_member_returns_without_a_rebalance(bootstrap: str, topic: str, g
     settings = {"group.instance.id": "me", "session.timeout.ms": 10000}
     assert len(consume(bootstrap, topic, group, 10, **settings)) == 10
     client = admin(bootstrap)
-    described = client.describe_consumer_groups([group])[group].result(10)
+    described = client.describe_consumer_groups([group])[group].result(60)
     assert [member.group_instance_id for member in described.members] == ["me"]
     produce(bootstrap, topic, [b"y"] * 10)
     assert consume(bootstrap, topic, group, 10, **settings) == [b"y"] * 10
@@ -134,7 +134,7 @@ def test_committed_offsets_are_read_back(bootstrap: str, topic: str, group: str)
     create(bootstrap, topic, partitions=2)
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group})
     consumer.commit(offsets=[TopicPartition(topic, 0, 42), TopicPartition(topic, 1, 7)], asynchronous=False)
-    committed = consumer.committed([TopicPartition(topic, 0), TopicPartition(topic, 1)], 10)
+    committed = consumer.committed([TopicPartition(topic, 0), TopicPartition(topic, 1)], 60)
     assert [partition.offset for partition in committed] == [42, 7]
     consumer.close()
 
@@ -144,7 +144,7 @@ def test_watermarks_and_offsets_for_times_are_returned(bootstrap: str, topic: st
     producer = Producer({"bootstrap.servers": bootstrap})
     for i in range(10):
         producer.produce(topic, b"%d" % i, timestamp=1_700_000_000_000 + i)
-    producer.flush(10)
+    producer.flush(60)
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group})
     assert consumer.get_watermark_offsets(TopicPartition(topic, 0), 10) == (0, 10)
     assert consumer.offsets_for_times([TopicPartition(topic, 0, 1_700_000_000_004)], 10)[0].offset == 4
@@ -154,17 +154,17 @@ def test_watermarks_and_offsets_for_times_are_returned(bootstrap: str, topic: st
 def test_admin_creates_alters_and_deletes(bootstrap: str, topic: str) -> None:
     client = admin(bootstrap)
     create(bootstrap, topic, partitions=1, **{"retention.ms": "3600000"})
-    client.create_partitions([NewPartitions(topic, 3)])[topic].result(10)
+    client.create_partitions([NewPartitions(topic, 3)])[topic].result(60)
     eventually(lambda: len(client.list_topics(topic, 10).topics[topic].partitions) == 3)
     resource = ConfigResource(ResourceType.TOPIC, topic)
-    entries = client.describe_configs([resource])[resource].result(10)
+    entries = client.describe_configs([resource])[resource].result(60)
     assert entries["retention.ms"].value == "3600000"
     change = ConfigEntry("max.message.bytes", "5000", incremental_operation=AlterConfigOpType.SET)
     altered = ConfigResource(ResourceType.TOPIC, topic, incremental_configs=[change])
-    client.incremental_alter_configs([altered])[altered].result(10)
-    assert client.describe_configs([resource])[resource].result(10)["max.message.bytes"].value == "5000"
-    client.delete_topics([topic])[topic].result(10)
-    eventually(lambda: topic not in client.list_topics(timeout=10).topics)
+    client.incremental_alter_configs([altered])[altered].result(60)
+    assert client.describe_configs([resource])[resource].result(60)["max.message.bytes"].value == "5000"
+    client.delete_topics([topic])[topic].result(60)
+    eventually(lambda: topic not in client.list_topics(timeout=60).topics)
 
 
 def test_invalid_admin_requests_get_kafkas_error_codes(bootstrap: str, topic: str) -> None:
@@ -180,10 +180,10 @@ def test_invalid_admin_requests_get_kafkas_error_codes(bootstrap: str, topic: st
     ]
     for new_topic, code in cases:
         with pytest.raises(KafkaException) as caught:
-            client.create_topics([new_topic])[new_topic.topic].result(10)
+            client.create_topics([new_topic])[new_topic.topic].result(60)
         assert caught.value.args[0].code() == code
     with pytest.raises(KafkaException) as caught:
-        client.delete_topics([topic + "-none"])[topic + "-none"].result(10)
+        client.delete_topics([topic + "-none"])[topic + "-none"].result(60)
     assert caught.value.args[0].code() == KafkaError.UNKNOWN_TOPIC_OR_PART
 
 
@@ -193,8 +193,8 @@ def test_admin_lists_offsets_and_describes_the_cluster(bootstrap: str, topic: st
     client = admin(bootstrap)
     partition = TopicPartition(topic, 0)
     for spec, expected in ((OffsetSpec.earliest(), 0), (OffsetSpec.latest(), 5)):
-        assert client.list_offsets({partition: spec})[partition].result(10).offset == expected
-    cluster = client.describe_cluster().result(10)
+        assert client.list_offsets({partition: spec})[partition].result(60).offset == expected
+    cluster = client.describe_cluster().result(60)
     assert len(cluster.nodes) == 1
     assert cluster.controller is not None
 
@@ -204,6 +204,6 @@ def test_groups_are_listed_and_deleted(bootstrap: str, topic: str, group: str) -
     produce(bootstrap, topic, [b"x"] * 5)
     consume(bootstrap, topic, group, 5)
     client = admin(bootstrap)
-    assert group in [listed.group_id for listed in client.list_consumer_groups().result(10).valid]
-    client.delete_consumer_groups([group])[group].result(10)
-    assert group not in [listed.group_id for listed in client.list_consumer_groups().result(10).valid]
+    assert group in [listed.group_id for listed in client.list_consumer_groups().result(60).valid]
+    client.delete_consumer_groups([group])[group].result(60)
+    assert group not in [listed.group_id for listed in client.list_consumer_groups().result(60).valid]

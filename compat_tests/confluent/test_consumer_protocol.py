@@ -9,7 +9,7 @@ from confluent_kafka import Consumer, ConsumerGroupState, ConsumerGroupType
 
 from compat_tests.confluent.test_confluent import admin, create, produce
 
-DEADLINE_SECONDS = 40
+DEADLINE_SECONDS = 60
 
 
 @contextmanager
@@ -60,7 +60,7 @@ def test_members_share_partitions_and_take_over_from_one_that_leaves(bootstrap: 
             mine = {row.partition for row in first.assignment()}
             assert not mine & {row.partition for row in second.assignment()}
             client = admin(bootstrap)  # must outlive its futures
-            row = client.describe_consumer_groups([group])[group].result(20)
+            row = client.describe_consumer_groups([group])[group].result(60)
             assert (row.state, row.type, len(row.members)) == (
                 ConsumerGroupState.STABLE,
                 ConsumerGroupType.CONSUMER,

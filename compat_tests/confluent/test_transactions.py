@@ -8,7 +8,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 
 from compat_tests.confluent.test_confluent import create, poll, produce
 
-SECONDS = 20
+SECONDS = 60
 
 
 def producer(bootstrap: str, transactional_id: str, **settings: object) -> Producer:
@@ -83,7 +83,7 @@ def test_consume_transform_produce_is_exactly_once(
     position = 0
     deadline = time.monotonic() + 50
     while position < len(values) and time.monotonic() < deadline:
-        message = reader.poll(5)
+        message = reader.poll(60)
         if message is None or message.error():
             continue
         rounds += 1

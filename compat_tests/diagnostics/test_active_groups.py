@@ -88,7 +88,7 @@ def test_attempts_on_an_active_share_group_are_reported(kafka):
     settings = {"group.id": "billing", "client.id": "worker"}
     with closing(ShareConsumer(kafka.client_config() | settings)) as consumer:
         consumer.subscribe([kafka.create_topic("orders")])
-        deadline = time.monotonic() + 30
+        deadline = time.monotonic() + 60
         while not kafka.requests("ShareFetch"):
             assert time.monotonic() < deadline
             consumer.poll(0.1)

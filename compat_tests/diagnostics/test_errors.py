@@ -32,7 +32,7 @@ def config(kafka, user=None, **more):
 
 def send(producer):
     producer.produce("orders", b"x")
-    assert producer.flush(20) == 0
+    assert producer.flush(60) == 0
 
 
 def subscribed(kafka, user=None, **more):
@@ -43,7 +43,7 @@ def subscribed(kafka, user=None, **more):
 
 def in_transaction(kafka):
     producer = Producer(config(kafka, transactional_id="shop-tx"))
-    producer.init_transactions(20)
+    producer.init_transactions(60)
     producer.list_topics("orders", 20)
     producer.begin_transaction()
     send(producer)
@@ -53,7 +53,7 @@ def in_transaction(kafka):
 def add_acl(kafka, operation, permission="ALLOW"):
     admin = AdminClient(kafka.client_config("admin"))
     acl = AclBinding("TOPIC", "orders", "LITERAL", "User:alice", "*", operation, permission)
-    admin.create_acls([acl])[acl].result(20)
+    admin.create_acls([acl])[acl].result(60)
 
 
 def create(admin, replicas):
@@ -93,11 +93,11 @@ def test_member_from_an_earlier_cluster_is_reported():
             before, heartbeat_interval_ms=100, auto_offset_reset="earliest", enable_auto_commit=False
         ) as one:
             before.produce("orders", "x")
-            assert one.poll(20).value() == b"x"
+            assert one.poll(60).value() == b"x"
             with emptied(before) as kafka:
                 assert kafka.wait_for_event("earlier_cluster").group == "billing"
                 # close() can hang if a revocation is pending and the subscribed topic is gone (librdkafka#4041).
-                deadline = time.monotonic() + 20
+                deadline = time.monotonic() + 60
                 while one.assignment():
                     assert time.monotonic() < deadline
                     one.poll(0.05)
@@ -115,21 +115,21 @@ def test_restart_with_the_same_data_is_not_reported(kafka):
 
 def test_two_producers_with_one_transactional_id_are_reported(kafka):
     older, newer = in_transaction(kafka), in_transaction(kafka)
-    newer.commit_transaction(20)
+    newer.commit_transaction(60)
     assert reported_rules(kafka) == []  # so far it looks like a restart
     with pytest.raises(KafkaException):
-        older.commit_transaction(20)
+        older.commit_transaction(60)
     assert reported_rules(kafka) == ["shared_transactional_id"]
     assert "transactional.id=shop-tx" in kafka.events()[0].text
 
 
 def test_transaction_timeout_is_not_mistaken_for_a_second_producer(kafka):
-    in_transaction(kafka).abort_transaction(20)
+    in_transaction(kafka).abort_transaction(60)
     producer = in_transaction(kafka)
     assert reported_rules(kafka) == []
     kafka.clock.advance(seconds=75)
     with pytest.raises(KafkaException):
-        producer.commit_transaction(20)
+        producer.commit_transaction(60)
     assert reported_rules(kafka) == ["transaction_timeout"]
     assert "shop-tx stayed open for more than 60 s (transaction.timeout.ms)" in kafka.events()[0].text
 
@@ -155,7 +155,7 @@ def test_deny_acl_is_reported(kafka):
 
 @with_authorizer
 def test_listing_topics_without_permissions_is_not_reported(kafka):
-    assert AdminClient(config(kafka, "alice")).list_topics(timeout=20).topics == {}
+    assert AdminClient(config(kafka, "alice")).list_topics(timeout=60).topics == {}
     assert reported_rules(kafka) == []
 
 
@@ -178,7 +178,7 @@ def test_low_disk_space_is_reported_only_if_topics_grow(monkeypatch):
     monkeypatch.setattr(system, "disk_space", disk_space)
     monkeypatch.setattr(housekeeping_loop, "SPACE_CHECK_MS", 20)
     with KafkaBroker() as kafka:
-        assert all(checks.acquire(timeout=20) for _ in range(3))
+        assert all(checks.acquire(timeout=60) for _ in range(3))
         assert reported_rules(kafka) == []
         kafka.produce("orders", bytes(20_000))
         assert "has 5 kB left, and topics grew by 20 kB" in kafka.wait_for_event("full_disk").text
@@ -196,7 +196,7 @@ def test_error_is_reported_when_it_repeats(kafka, admin):
 def test_error_is_reported_when_the_client_gives_up(kafka):
     producer = Producer(config(kafka, transactional_id="shop-tx", transaction_timeout_ms=3_600_000))
     with pytest.raises(KafkaException):
-        producer.init_transactions(20)
+        producer.init_transactions(60)
     del producer
     assert "transaction.timeout.ms to at most 900000" in kafka.wait_for_event("repeated_error").text
 

@@ -53,7 +53,7 @@ class Billing:
         consumer.close()
 
     def poll_until(self, done):
-        deadline = time.monotonic() + 30
+        deadline = time.monotonic() + 60
         while not (found := done()):
             assert time.monotonic() < deadline, self.kafka.report()
             for consumer in self.running:

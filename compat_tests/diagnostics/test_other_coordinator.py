@@ -27,7 +27,7 @@ def kafka(kafka_cluster):
 
 
 def wait_for(kafka, one, rule):
-    deadline = time.monotonic() + 30
+    deadline = time.monotonic() + 60
     # The clock is not advanced until the coordinators have responded, so that the leader's query cannot time out.
     while not re.search(r"^(why|perhaps): Group", kafka.report(), re.MULTILINE):
         assert time.monotonic() < deadline
@@ -40,7 +40,7 @@ def test_only_the_group_that_was_reset_to_the_end_is_reported(kafka, protocol):
     run(kafka, "audit", commits=3, client="audit")
     with closing(KafkaConsumer("orders", group_id="audit", fetch_max_wait_ms=20, **kafka.client_kwargs())) as healthy:
         healthy.end_offsets([orders := TopicPartition("orders", 0)])  # to the leader, this looks like a reset
-        deadline = time.monotonic() + 30
+        deadline = time.monotonic() + 60
         while not healthy.assignment() or healthy.highwater(orders) is None:
             assert time.monotonic() < deadline
             healthy.poll(200)

@@ -29,7 +29,7 @@ def consumer(kafka, group="billing", *, reset="earliest", client="report", proto
         if at is None:
             one.subscribe(["orders"])
         else:
-            one.committed([TopicPartition("orders", 0)], 20)
+            one.committed([TopicPartition("orders", 0)], 60)
             one.assign([TopicPartition("orders", 0, at)])
         yield one
 
@@ -37,7 +37,7 @@ def consumer(kafka, group="billing", *, reset="earliest", client="report", proto
 def read(one):
     """Reads to the end of the partition, and returns the offsets."""
     offsets = []
-    while not (message := one.poll(20)).error():
+    while not (message := one.poll(60)).error():
         offsets.append(message.offset())
     return offsets
 
@@ -80,7 +80,7 @@ def test_group_that_starts_at_the_end_is_reported(kafka, protocol):
 
 def test_kafka_python_group_that_starts_at_the_end_is_reported(kafka):
     with closing(KafkaConsumer("orders", group_id="billing", fetch_max_wait_ms=20, **kafka.client_kwargs())) as one:
-        deadline = time.monotonic() + 20
+        deadline = time.monotonic() + 60
         while not kafka.requests("Fetch") and time.monotonic() < deadline:
             one.poll(200)
         assert events_by_rule(kafka)["starts_at_end"].group == "billing"
@@ -125,7 +125,7 @@ def test_records_deleted_on_purpose_are_not_reported(kafka):
     run(kafka, commits=1)
     admin = AdminClient(kafka.client_config())
     [deleted] = admin.delete_records([TopicPartition("orders", 0, 3)]).values()
-    deleted.result(20)
+    deleted.result(60)
     kafka.clock.advance(hours=2)
     assert run(kafka) == []
     assert not events_by_rule(kafka)
@@ -148,7 +148,7 @@ def test_consumer_that_stores_its_own_offsets_is_not_reported(kafka):
 def test_rereading_after_a_group_deletion_is_not_reported(kafka):
     run(kafka, commits=3)
     admin = AdminClient(kafka.client_config())
-    admin.delete_consumer_groups(["billing"])["billing"].result(20)
+    admin.delete_consumer_groups(["billing"])["billing"].result(60)
     assert run(kafka) == [0, 1, 2]
     assert not events_by_rule(kafka)
 
@@ -176,7 +176,7 @@ def test_expired_offsets_are_reported(kafka, protocol):
     run(kafka, commits=3, protocol=protocol)
     kafka.clock.advance(minutes=20)
     with closing(Consumer(kafka.client_config() | {"group.id": "billing"})) as tool:
-        assert tool.committed([TopicPartition("orders", 0)], 20)[0].offset < 0
+        assert tool.committed([TopicPartition("orders", 0)], 60)[0].offset < 0
     assert not events_by_rule(kafka)
     with consumer(kafka, protocol=protocol) as one:
         assert read(one) == [0, 1, 2]

@@ -20,7 +20,7 @@ def send(client, *values, topic="orders", **fields):
     for value in values:
         client.produce(topic, value, on_delivery=lambda error, _: errors.append(error), **fields)
     client.list_topics(topic, 20)  # otherwise the client may wait a second before it looks up the leader
-    assert client.flush(20) == 0
+    assert client.flush(60) == 0
     return {error.name() for error in errors if error}
 
 

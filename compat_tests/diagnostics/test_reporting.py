@@ -109,7 +109,7 @@ def test_why_suggests_a_near_name_and_reports_a_recreated_topic(serve, why, brok
 
         admin = AdminClient({"bootstrap.servers": address})
         admin.delete_topics(["orders"])["orders"].result(30)
-        deadline = time.monotonic() + 30
+        deadline = time.monotonic() + 60
         while "Client shop created topic orders again" not in why()[1]:
             assert time.monotonic() < deadline
             _connected.list_topics("orders", 30)

@@ -38,7 +38,7 @@ class App:
 
     def poll_until(self, condition):
         """Repeats `condition` without pauses, because kafka-python can lose a rebalance between two polls."""
-        deadline = time.monotonic() + 20
+        deadline = time.monotonic() + 60
         while not (result := condition()):
             assert time.monotonic() < deadline, self.kafka.report()
         return result

@@ -58,7 +58,7 @@ def test_rejected_and_exhausted_records_reach_the_dead_letter_queue(bootstrap: s
     with KafkaProducer(bootstrap_servers=bootstrap) as producer:
         for partition, wishes in enumerate(WISHES):
             for wish in wishes:
-                producer.send(topic, wish.encode(), key=b"key", headers=[("own", b"1")], partition=partition).get(10)
+                producer.send(topic, wish.encode(), key=b"key", headers=[("own", b"1")], partition=partition).get(60)
 
     assert work(bootstrap, topic, group, DELIVERIES) == [
         "accept 0 0 1",

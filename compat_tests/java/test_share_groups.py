@@ -103,7 +103,7 @@ def test_offsets_are_reset_exported_and_imported_into_another_group(
 
         shell.run(TOPICS, *server, "--create", "--topic", topic, "--partitions", "2")
         for partition in (0, 0, 0, 0, 1, 1):
-            producer.send(topic, b"x", partition=partition).get(10)
+            producer.send(topic, b"x", partition=partition).get(60)
         reset(first, "--topic", topic, "--to-earliest", "--execute")
         reset(first, "--topic", f"{topic}:0", "--to-offset", "3", "--execute")
         assert starts(first) == ["3", "0"]

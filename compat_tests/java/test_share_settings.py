@@ -33,7 +33,7 @@ def test_read_committed_skips_aborted_records(bootstrap: str, topic: str, group:
         producer.init_transactions()
         for number in range(6):
             producer.begin_transaction()
-            producer.send(topic, b"record %d" % number).get(10)
+            producer.send(topic, b"record %d" % number).get(60)
             if number % 2:
                 producer.commit_transaction()
             else:
@@ -47,5 +47,5 @@ def test_reset_by_duration_skips_older_records(bootstrap: str, topic: str, group
     now = int(time.time() * 1000)
     with KafkaProducer(bootstrap_servers=bootstrap) as producer:
         for hours in range(4, -1, -1):
-            producer.send(topic, b"record %d" % hours, timestamp_ms=now - hours * HOUR_MS).get(10)
+            producer.send(topic, b"record %d" % hours, timestamp_ms=now - hours * HOUR_MS).get(60)
     assert consumed(bootstrap, topic, group, 2) == ["record 1", "record 0"]

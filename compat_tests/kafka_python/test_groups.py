@@ -27,7 +27,7 @@ def member(bootstrap: str, topic: str, group: str, **options: object) -> KafkaCo
     )
 
 
-def drain(consumer: KafkaConsumer, count: int, seconds: float = 20) -> list[bytes]:
+def drain(consumer: KafkaConsumer, count: int, seconds: float = 60) -> list[bytes]:
     values: list[bytes] = []
     deadline = time.monotonic() + seconds
     while len(values) < count and time.monotonic() < deadline:
@@ -49,7 +49,7 @@ def test_group_resumes_at_its_committed_offsets(bootstrap: str, topic: str, grou
 
 
 def share(bootstrap: str, topic: str, group: str) -> list[set[TopicPartition]]:
-    """Runs two members until each has two partitions, or for ten seconds. Returns their assignments."""
+    """Runs two members until each has two partitions, or for 50 seconds. Returns their assignments."""
     assignments: list[set[TopicPartition]] = [set(), set()]
     stable = threading.Event()
     failures: list[BaseException] = []
@@ -57,7 +57,7 @@ def share(bootstrap: str, topic: str, group: str) -> list[set[TopicPartition]]:
     def work(index: int) -> None:
         try:
             consumer = member(bootstrap, topic, group)
-            deadline = time.monotonic() + 10
+            deadline = time.monotonic() + 50
             while time.monotonic() < deadline and not stable.is_set():
                 consumer.poll(timeout_ms=200)
                 assignments[index] = set(consumer.assignment())

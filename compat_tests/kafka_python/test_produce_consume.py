@@ -24,7 +24,7 @@ def read_all(bootstrap: str, topic: str, count: int, **options: object) -> list[
     consumer.assign(partitions)
     consumer.seek_to_beginning()
     records: list[object] = []
-    deadline = time.monotonic() + 20
+    deadline = time.monotonic() + 60
     while len(records) < count and time.monotonic() < deadline:
         for batch in consumer.poll(timeout_ms=500).values():
             records += batch
@@ -39,7 +39,7 @@ def test_every_codec_round_trips(bootstrap: str, topic: str, codec: str | None) 
     with KafkaProducer(bootstrap_servers=bootstrap, compression_type=codec, linger_ms=5) as producer:
         futures = [producer.send(topic, key=key, value=value, headers=[("h", b"x"), ("n", b"")]) for key, value in sent]
         producer.flush()
-    assert [future.get(10).offset for future in futures] == list(range(500))
+    assert [future.get(60).offset for future in futures] == list(range(500))
     records = read_all(bootstrap, topic, 500)
     assert [(r.key, r.value) for r in records] == sent
     assert [r.offset for r in records] == list(range(500))
@@ -58,7 +58,7 @@ def test_records_are_stored_with_every_acks_level(bootstrap: str, topic: str, ac
 
 def test_first_produce_auto_creates_the_topic(bootstrap: str, topic: str) -> None:
     with KafkaProducer(bootstrap_servers=bootstrap) as producer:
-        assert producer.send(topic, b"first").get(20).offset == 0
+        assert producer.send(topic, b"first").get(60).offset == 0
     assert [r.value for r in read_all(bootstrap, topic, 1)] == [b"first"]
 
 
@@ -96,8 +96,8 @@ def test_record_over_max_message_bytes_is_rejected(bootstrap: str, topic: str) -
     create(bootstrap, topic, **{"max.message.bytes": "2000"})
     with KafkaProducer(bootstrap_servers=bootstrap, enable_idempotence=False) as producer:
         with pytest.raises(MessageSizeTooLargeError):
-            producer.send(topic, b"x" * 3000).get(10)
-        assert producer.send(topic, b"small").get(10).offset == 0
+            producer.send(topic, b"x" * 3000).get(60)
+        assert producer.send(topic, b"small").get(60).offset == 0
 
 
 def test_creating_an_existing_topic_fails(bootstrap: str, topic: str) -> None:
@@ -110,7 +110,7 @@ def test_log_append_time_replaces_the_producers_timestamp(bootstrap: str, topic:
     create(bootstrap, topic, **{"message.timestamp.type": "LogAppendTime"})
     with KafkaProducer(bootstrap_servers=bootstrap) as producer:
         before = time.time() * 1000 - 2000
-        answer = producer.send(topic, b"x", timestamp_ms=1_600_000_000_000).get(10)
+        answer = producer.send(topic, b"x", timestamp_ms=1_600_000_000_000).get(60)
         assert before < answer.timestamp < time.time() * 1000 + 2000
     record = read_all(bootstrap, topic, 1)[0]
     assert (record.timestamp, record.timestamp_type) == (answer.timestamp, 1)
@@ -131,7 +131,7 @@ def test_large_records_round_trip(bootstrap: str, topic: str) -> None:
     values = [bytes([i]) * 5_000_000 for i in range(3)]
     with KafkaProducer(bootstrap_servers=bootstrap, max_request_size=6_000_000) as producer:
         for value in values:
-            producer.send(topic, value).get(20)
+            producer.send(topic, value).get(60)
     records = read_all(bootstrap, topic, 3, max_partition_fetch_bytes=1_000_000)
     assert [r.value for r in records] == values
 

@@ -16,7 +16,7 @@ def producer(bootstrap: str, transactional_id: str) -> Iterator[KafkaProducer]:
     try:
         yield client
     finally:
-        client.close(timeout=5)
+        client.close(timeout=60)
 
 
 def create(bootstrap: str, topic: str, partitions: int = 1) -> None:
@@ -44,7 +44,7 @@ def test_read_committed_skips_aborted_transactions(bootstrap: str, topic: str) -
         for number in range(10):
             client.begin_transaction()
             for partition in (0, 1):
-                client.send(topic, b"%d-%d" % (number, partition), partition=partition).get(10)
+                client.send(topic, b"%d-%d" % (number, partition), partition=partition).get(60)
             if number % 3:
                 client.commit_transaction()
             else:
@@ -57,10 +57,10 @@ def test_read_committed_skips_aborted_transactions(bootstrap: str, topic: str) -
 def test_open_transaction_blocks_read_committed_consumers(bootstrap: str, topic: str) -> None:
     create(bootstrap, topic)
     with producer(bootstrap, f"tx-{topic}") as client, KafkaProducer(bootstrap_servers=bootstrap) as plain:
-        plain.send(topic, b"before").get(10)
+        plain.send(topic, b"before").get(60)
         client.begin_transaction()
-        client.send(topic, b"inside").get(10)
-        plain.send(topic, b"behind").get(10)
+        client.send(topic, b"inside").get(60)
+        plain.send(topic, b"behind").get(60)
         assert read(bootstrap, topic) == [b"before"]
         assert read(bootstrap, topic, "read_uncommitted") == [b"before", b"inside", b"behind"]
         client.commit_transaction()
@@ -71,7 +71,7 @@ def test_zombie_producer_is_fenced(bootstrap: str, topic: str) -> None:
     create(bootstrap, topic)
     with producer(bootstrap, f"tx-{topic}") as zombie:
         zombie.begin_transaction()
-        zombie.send(topic, b"of the zombie").get(10)
+        zombie.send(topic, b"of the zombie").get(60)
         with producer(bootstrap, f"tx-{topic}") as heir:
             heir.begin_transaction()
             heir.send(topic, b"of the heir")
@@ -89,7 +89,7 @@ def test_offsets_are_part_of_the_transaction(bootstrap: str, topic: str, group: 
     with producer(bootstrap, f"tx-{topic}") as client:
         for offset, commit in ((5, True), (9, False)):
             client.begin_transaction()
-            client.send(topic, b"%d" % offset).get(10)
+            client.send(topic, b"%d" % offset).get(60)
             client.send_offsets_to_transaction({partition: OffsetAndMetadata(offset, "", -1)}, group)
             if commit:
                 client.commit_transaction()

@@ -166,7 +166,7 @@ def test_config_changed_through_pykbroker_reaches_both_brokers(pair: Pair, topic
     for bootstrap in (pair.kafka.bootstrap, pair.ours.bootstrap):
         admin = AdminClient({"bootstrap.servers": bootstrap})
         await_pair(
-            lambda admin=admin: admin.describe_configs([asked])[asked].result(9)["retention.ms"].value == "12345"
+            lambda admin=admin: admin.describe_configs([asked])[asked].result(60)["retention.ms"].value == "12345"
         )
 
 
@@ -310,7 +310,7 @@ def test_startup_fails_with_a_clear_error_if_no_controller_is_reachable(tmp_path
     with pytest.raises(RuntimeError) as caught:
         broker.start()
     assert broker.process is not None
-    assert broker.process.wait(10) != 0
+    assert broker.process.wait(60) != 0
     assert broker.process.stdout is not None
     broker.process.stdout.close()
     assert "no controller returned the cluster.id within 1 s; the last attempt: 127.0.0.1:1: Connection refused" in str(

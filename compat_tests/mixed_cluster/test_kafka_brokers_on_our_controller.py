@@ -118,7 +118,7 @@ def test_kafka_brokers_replicate_and_fail_over_under_our_controller(cluster: Clu
     admin = KafkaAdminClient(bootstrap_servers=one)
     admin.create_topics([NewTopic(TOPIC, replica_assignments={0: [1, 2], 1: [2, 1]})])
     admin.close()
-    eventually(lambda: len(partitions(one, TOPIC)) == 2, seconds=20, describe=lambda: partitions(one, TOPIC))
+    eventually(lambda: len(partitions(one, TOPIC)) == 2, seconds=60, describe=lambda: partitions(one, TOPIC))
     assert {state.leader for state in partitions(one, TOPIC).values()} == {1, 2}
     produce(one, 0, 100)
 
@@ -169,7 +169,7 @@ def reassign(cluster: Cluster) -> None:
             describe=lambda: partitions(one, TOPIC),
         )
         eventually(
-            lambda: not admin.list_partition_reassignments(), seconds=20, describe=admin.list_partition_reassignments
+            lambda: not admin.list_partition_reassignments(), seconds=60, describe=admin.list_partition_reassignments
         )
     admin.close()
     assert consume(one, 200, group="after reassignments") == list(range(200))

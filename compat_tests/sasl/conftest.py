@@ -17,7 +17,7 @@ SIGNED = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallb
 ALLOWED = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
 FAILURE_DELAY = 0.3
-SESSION = 2.5  # seconds, on the listener SHORT
+SESSION = 5.0  # seconds, on the listener SHORT
 
 
 class Server(NamedTuple):

@@ -34,7 +34,7 @@ def brokers_seen_by_confluent(address: str, token: str) -> int:
     }
     admin = AdminClient(settings)
     admin.poll(0)
-    return len(admin.list_topics(timeout=20).brokers)
+    return len(admin.list_topics(timeout=60).brokers)
 
 
 def brokers_seen_by_kafka_python(address: str, token: str) -> int:

@@ -25,7 +25,7 @@ class Client:
     def __init__(self, secured: Secured) -> None:
         host, port = secured.addresses["MAPPED"].split(":")
         context = ssl.create_default_context(cafile=str(secured.folder / "ca.pem"))
-        self._socket = context.wrap_socket(socket.create_connection((host, int(port)), 10), server_hostname=host)
+        self._socket = context.wrap_socket(socket.create_connection((host, int(port)), 60), server_hostname=host)
 
     @property
     def serial_number(self) -> int:

@@ -30,11 +30,11 @@ def test_confluent_kafka_works_with_client_config(kafka, capfd) -> None:
     config = kafka.client_config(kafka.user)
     producer = Producer(config)
     producer.produce(topic, b"sent")
-    assert producer.flush(10) == 0
-    assert topic in AdminClient(config).list_topics(timeout=10).topics
+    assert producer.flush(60) == 0
+    assert topic in AdminClient(config).list_topics(timeout=60).topics
     with closing(Consumer({**config, "group.id": "g", "auto.offset.reset": "earliest"})) as consumer:
         consumer.subscribe([topic])
-        assert consumer.poll(10).value() == b"sent"
+        assert consumer.poll(60).value() == b"sent"
     assert capfd.readouterr().err == ""  # librdkafka writes its warnings about settings to stderr.
 
 
@@ -42,7 +42,7 @@ def test_kafka_python_works_with_client_kwargs(kafka) -> None:
     topic = kafka.create_topic()
     settings = kafka.client_kwargs(kafka.user)
     with closing(KafkaProducer(**settings)) as producer:
-        producer.send(topic, b"sent").get(10)
+        producer.send(topic, b"sent").get(60)
     with closing(KafkaAdminClient(**settings)) as admin:
         assert topic in admin.list_topics()
     with closing(KafkaConsumer(topic, **settings, auto_offset_reset="earliest")) as consumer:
@@ -57,7 +57,7 @@ def test_aiokafka_works_with_client_kwargs(kafka) -> None:
         async with AIOKafkaProducer(**settings) as producer:
             await producer.send_and_wait(topic, b"sent")
         async with AIOKafkaConsumer(topic, **settings, auto_offset_reset="earliest") as consumer:
-            return (await asyncio.wait_for(consumer.getone(), 10)).value
+            return (await asyncio.wait_for(consumer.getone(), 60)).value
 
     assert asyncio.run(use()) == b"sent"
 

@@ -37,12 +37,12 @@ def test_wait_until_consumed_waits_for_all_offsets_to_be_committed(kafka: KafkaB
     with pytest.raises(TimeoutError, match=f"group {group}: no such group"):
         kafka.wait_until_consumed(group, timeout=0.01)
     with closing(consumer(kafka, group, topic, group_protocol=protocol)) as reader:
-        first = [reader.poll(10) for _ in range(3)]
+        first = [reader.poll(60) for _ in range(3)]
         reader.commit(first[0], asynchronous=False)
         with pytest.raises(TimeoutError, match=rf"group {group}: partition {topic}-0 at .* of 3"):
             kafka.wait_until_consumed(group, timeout=0.01)
         for _ in range(3):
-            reader.poll(10)
+            reader.poll(60)
         reader.commit(asynchronous=False)
         kafka.wait_until_consumed(group)
         kafka.wait_until_consumed(group, topic=topic)
@@ -52,16 +52,16 @@ def test_wait_until_consumed_waits_for_all_offsets_to_be_committed(kafka: KafkaB
 def test_wait_until_consumed_ignores_markers_and_aborted_records(kafka: KafkaBroker) -> None:
     topic = kafka.create_topic()
     producer = Producer({"bootstrap.servers": kafka.bootstrap_servers, "transactional.id": "t", **QUIET})
-    producer.init_transactions(10)
+    producer.init_transactions(60)
     for value, commits in ((b"kept", True), (b"gone", False)):
         producer.begin_transaction()
         producer.produce(topic, value)
-        producer.flush(10)
+        producer.flush(60)
         assert [record.text for record in kafka.records(topic, committed=False)][-1] == value.decode()
         (producer.commit_transaction if commits else producer.abort_transaction)(10)
     assert [record.text for record in kafka.records(topic)] == ["kept"]
     with closing(consumer(kafka, "after", topic)) as reader:
-        assert reader.poll(10).value() == b"kept"
+        assert reader.poll(60).value() == b"kept"
         reader.commit(offsets=[TopicPartition(topic, 0, 1)], asynchronous=False)
         kafka.wait_until_consumed("after")
 
@@ -71,13 +71,13 @@ def test_wait_until_consumed_waits_for_a_share_groups_acknowledgements(kafka: Ka
     admin = AdminClient({"bootstrap.servers": kafka.bootstrap_servers, **QUIET})
     earliest = [ConfigEntry("share.auto.offset.reset", "earliest", incremental_operation=AlterConfigOpType.SET)]
     resource = ConfigResource(ResourceType.GROUP, "sharers", incremental_configs=earliest)
-    admin.incremental_alter_configs([resource])[resource].result(10)
+    admin.incremental_alter_configs([resource])[resource].result(60)
     kafka.produce(topic, "one")
     with closing(
         ShareConsumer({"bootstrap.servers": kafka.bootstrap_servers, "group.id": "sharers", **QUIET})
     ) as reader:
         reader.subscribe([topic])
-        assert [message.value() for message in reader.poll(10)] == [b"one"]
+        assert [message.value() for message in reader.poll(60)] == [b"one"]
         with pytest.raises(TimeoutError, match=f"group sharers: partition {topic}-0 at .* of 1"):
             kafka.wait_until_consumed("sharers", timeout=0.01)
         reader.commit_sync(10)

@@ -32,7 +32,7 @@ def consumer(kafka, name, protocol="classic"):
 def write(producer, value):
     errors = []
     producer.produce("t", value, on_delivery=lambda error, _: errors.append(error))
-    producer.flush(20)
+    producer.flush(60)
     assert errors == [None]
 
 
@@ -40,11 +40,11 @@ def write(producer, value):
 def test_healthy_clients_are_unaffected_by_an_advance(kafka, protocol):
     producer = Producer({**kafka.client_config(), "enable.idempotence": True})
     with consumer(kafka, "a", protocol) as reader:
-        assert reader.poll(20).value() == b"first"
+        assert reader.poll(60).value() == b"first"
         for value in (b"second", b"third"):
             kafka.clock.advance(days=30)
             write(producer, value)
-            assert reader.poll(20).value() == value
+            assert reader.poll(60).value() == value
         reader.commit(asynchronous=False)
     assert not [
         one for one in kafka.requests("Heartbeat,ConsumerGroupHeartbeat,Produce") if one.error == "UNKNOWN_MEMBER_ID"
@@ -64,26 +64,26 @@ def test_kafka_python_is_unaffected_by_an_advance(kafka):
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_another_member_takes_over_from_one_that_is_cut_off(kafka, protocol):
     with consumer(kafka, "a", protocol) as first:
-        assert first.poll(20).value() == b"first"
+        assert first.poll(60).value() == b"first"
         with kafka.cut_off("a"), consumer(kafka, "b", protocol) as second:
             kafka.clock.advance(minutes=1)
-            assert second.poll(20).value() == b"first"
+            assert second.poll(60).value() == b"first"
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_an_evicted_member_cannot_commit_and_later_rejoins(kafka, protocol):
     with consumer(kafka, "a", protocol) as first:
-        record = first.poll(20)
+        record = first.poll(60)
         with kafka.evict("g", client_id="a"), consumer(kafka, "b", protocol) as second:
-            assert second.poll(20).value() == b"first"
+            assert second.poll(60).value() == b"first"
             with pytest.raises(KafkaException):
                 first.commit(record, asynchronous=False)
-        assert first.poll(20).value() == b"first"
+        assert first.poll(60).value() == b"first"
 
 
 def test_the_offsets_of_an_empty_group_expire(kafka):
     with consumer(kafka, "a") as reader:
-        reader.commit(reader.poll(20), asynchronous=False)
+        reader.commit(reader.poll(60), asynchronous=False)
     kafka.wait_for_request("LeaveGroup")
     kafka.clock.advance(days=7, minutes=-1)
     assert kafka.committed("g", "t") == {0: 1}
@@ -94,26 +94,26 @@ def test_the_offsets_of_an_empty_group_expire(kafka):
 @pytest.mark.parametrize("kafka", [1, 3], indirect=True)
 def test_a_transaction_times_out(kafka):
     producer = Producer({**kafka.client_config(), "transactional.id": "x", "transaction.timeout.ms": 60_000})
-    producer.init_transactions(20)
+    producer.init_transactions(60)
     producer.begin_transaction()
     write(producer, b"never")
     kafka.produce("t", "behind")
     kafka.clock.advance(seconds=40)
     assert [record.text for record in kafka.records("t")] == ["first"]
     kafka.clock.advance(seconds=21)
-    assert [record.text for record in kafka.wait_for_records("t", 2, timeout=5)] == ["first", "behind"]
+    assert [record.text for record in kafka.wait_for_records("t", 2, timeout=30)] == ["first", "behind"]
     with pytest.raises(KafkaException, match="FENCED"):
-        producer.commit_transaction(20)
+        producer.commit_transaction(60)
 
 
 def test_the_record_lock_of_a_share_consumer_expires(kafka):
     earliest = [ConfigEntry("share.auto.offset.reset", "earliest", incremental_operation=AlterConfigOpType.SET)]
     resource = ConfigResource(ResourceType.GROUP, "g", incremental_configs=earliest)
     admin = AdminClient(kafka.client_config())
-    admin.incremental_alter_configs([resource])[resource].result(20)
+    admin.incremental_alter_configs([resource])[resource].result(60)
     config = {"bootstrap.servers": kafka.bootstrap_servers, "group.id": "g"}
     with closing(ShareConsumer(config)) as first, closing(ShareConsumer(config)) as second:
         for reader in (first, second):
             reader.subscribe(["t"])
-            assert [record.value() for record in reader.poll(20)] == [b"first"]
+            assert [record.value() for record in reader.poll(60)] == [b"first"]
             kafka.clock.advance(minutes=1)

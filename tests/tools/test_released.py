@@ -5,16 +5,28 @@ import subprocess
 
 import pytest
 
+from tools.environment import ROOT
 from tools.released import gate, tree
 from tools.released.plan import MayFail, Release, read_releases
 from tools.released.plugin import Results
+from tools.released.repeats import Sources
 from tools.released.verdict import judge
 
 needs_git = pytest.mark.program("git")
 FILE = "tests/test_old.py"
+PROJECT = """
+[project]
+name = "pykbroker"
+version = "1"
+dependencies = ["trio"]
+scripts = { pykbroker = "pykbroker:main" }
+[tool.hatch.build.targets.wheel]
+exclude = ["nothing"]
+[tool.pytest.ini_options]
+"""
 RELEASED = {
-    "pyproject.toml": "[tool.pytest.ini_options]\n",
-    "pykbroker/__init__.py": "PORT = 1\n",
+    "pyproject.toml": PROJECT,
+    "pykbroker/__init__.py": "PORT = 1\ndef main(): pass\n",
     "pykbroker/__main__.py": "from pykbroker import PORT; print(PORT)\n",
     "pykbroker/inner.py": "NAME = 'a'\n",
     "pykbroker/manual/page.md": "released",
@@ -58,23 +70,22 @@ def repository(tmp_path, monkeypatch):
     return folder
 
 
-def run(repository, *paths, default=("tests",), **fields):
-    summary = gate.run(repository, [Release("v1", list(default), **fields)], list(paths))
+def run(repository, *paths, moved=None, **fields):
+    summary = gate.run(repository, [Release("v1", ["tests"], **fields)], list(paths), moved=moved or {})
     return summary.passed, summary.failed
 
 
 @needs_git
 def test_a_planted_break_fails_the_tests_that_import_or_start_the_package(repository):
-    assert run(repository) == (4, [])
-    (repository / "pykbroker/__init__.py").write_text("PORT = 2\n")
+    (repository / "pykbroker/__init__.py").write_text("PORT = 2\ndef main(): pass\n")
     assert run(repository) == (2, [f"v1:{FILE}::test_imports", f"v1:{FILE}::test_spawns"])
 
 
 @needs_git
-def test_a_file_that_cannot_be_collected_fails_until_the_moved_name_is_listed(repository):
+@pytest.mark.parametrize("name", ["", ":NAME"])
+def test_a_moved_module_or_name_is_found_in_its_new_place(repository, name):
     (repository / "pykbroker/inner.py").rename(repository / "pykbroker/other.py")
-    assert run(repository) == (3, ["v1:tests/test_inner.py"])
-    assert run(repository, moved={"pykbroker.inner:NAME": "pykbroker.other:NAME"}) == (4, [])
+    assert run(repository, moved={f"pykbroker.inner{name}": f"pykbroker.other{name}"}) == (4, [])
 
 
 @needs_git
@@ -85,7 +96,7 @@ def test_a_pytest_that_exits_without_results_fails(repository):
 
 @needs_git
 def test_unknown_names_fail_even_if_they_are_not_run(repository):
-    entry = MayFail(f"{FILE}::test_gone", "wording", "error", "reason")
+    entry = MayFail(f"{FILE}::test_gone", "wording", "error", "reason", "notice")
     _, failed = run(repository, "tests/typo", further=["tests/gone"], may_fail=[entry])
     assert failed == [
         "v1:tests/gone is listed, but names no test",
@@ -95,21 +106,82 @@ def test_unknown_names_fail_even_if_they_are_not_run(repository):
 
 
 @needs_git
-def test_an_installed_package_from_another_folder_fails(repository, monkeypatch):
-    monkeypatch.setattr(tree, "ROOT", repository)
-    _, [problem] = run(repository, default=[])
-    assert "instead of today's package" in problem
+@pytest.mark.parametrize(
+    ("old", "new", "failure"),
+    [
+        ("nothing", "inner.py", "v1:tests/test_inner.py"),
+        ("pykbroker:main", "pykbroker:gone", "v1:the installed command pykbroker does not start"),
+        ('"trio"', '"trio<0.1"', "installing today's wheel failed"),
+    ],
+    ids=["missing file", "entry point", "dependency"],
+)
+def test_a_mistake_in_the_packaging_fails(repository, old, new, failure):
+    (repository / "pyproject.toml").write_text(PROJECT.replace(old, new))
+    assert run(repository)[1] == [failure]
+
+
+@needs_git
+def test_a_package_that_shadows_the_installed_one_fails(repository, monkeypatch):
+    monkeypatch.setattr(tree, "extract_tests", tree.extract)
+    before, after = run(repository)[1]
+    assert "would use" in before
+    assert "the tests used" in after
+
+
+@needs_git
+def test_a_test_runs_once_unless_it_reads_the_files_of_its_release(repository):
+    (repository / FILE).write_text("")
+    releases = [Release("v1", ["tests"]), Release("v1~0", ["tests"])]
+    summary = gate.run(repository, releases, [], moved={}, skip_repeats=True)
+    # Today's suite has test_name. Only test_programs runs for both releases.
+    assert (summary.passed, summary.failed) == (4, [])
+
+
+SOURCES = {
+    "tests/conftest.py": "import pytest\n@pytest.fixture\ndef kit(): return 1\n"
+    "@pytest.fixture(autouse=True)\ndef always(): return 2\n",
+    "tests/helpers.py": "from pykbroker import first\nLIMIT = 3\ndef check(): first(LIMIT)\ndef unused(): return 4\n",
+    FILE: "from tests.helpers import check\npytestmark = [5]\ndef test_old(kit):\n    'Text.'\n    check(6)\n",
+}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "is_same"),
+    [
+        *((old, "9", False) for old in "12356"),
+        ("from pykbroker", "from pykbroker.other", False),
+        ("4", "9", True),
+        ("Text", "Other", True),
+        ("test_old", "test_new", True),
+    ],
+)
+def test_a_test_is_the_same_only_if_the_code_that_it_uses_is(tmp_path, old, new, is_same):
+    for name, text in SOURCES.items():
+        for folder, content in (("a", text), ("b", text.replace(old, new))):
+            (tmp_path / folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / folder / name).write_text(content)
+    [first], [second] = (Sources(tmp_path / folder).fingerprints(FILE).values() for folder in "ab")
+    assert (first == second) == is_same
+
+
+def test_a_complete_test_has_jobs_of_its_own(tmp_path):
+    (tmp_path / "tests").mkdir()
+    (tmp_path / FILE).write_text("def test_bugs(): pass")
+    test = f"{FILE}::test_bugs"
+    rest, *parts = gate.plan_jobs(Release("v1", complete=[test]), tmp_path, ["tests"])
+    assert (rest.left_out, rest.part) == ([test], None)
+    assert [(job.selected, job.part) for job in parts] == [([test], part) for part in range(gate.COMPLETE_PARTS)]
 
 
 @needs_git
 def test_only_missing_history_skips_the_gate(repository, tmp_path, monkeypatch):
     def reason(folder):
-        summary = gate.run(folder, [Release("v1", ["tests"])], [])
+        summary = gate.run(folder, [Release("v1", ["tests"])], [], moved={})
         assert (summary.passed, summary.failed) == (0, [])
         return "".join(summary.skipped)
 
     with pytest.raises(subprocess.CalledProcessError):
-        gate.run(repository, [Release("v2", ["tests"])], [])
+        gate.run(repository, [Release("v2", ["tests"])], [], moved={})
     git(tmp_path, "clone", "--depth=1", repository.as_uri(), "shallow")
     assert "shallow clone" in reason(tmp_path / "shallow")
     shutil.rmtree(tmp_path / "shallow/.git")
@@ -130,13 +202,15 @@ def test_only_missing_history_skips_the_gate(repository, tmp_path, monkeypatch):
 )
 def test_an_entry_excuses_only_its_test_with_its_error(test, error, failed):
     results = Results(["a.py::test[1]", "a.py::test[2]"], ["a.py::test[2]"], {"a.py::test[1]": "E KeyError: 1"})
-    summary = judge(Release("v1", [], may_fail=[MayFail(test, "internals", error, "reason")]), ["a.py"], results)
+    entry = MayFail(test, "internals", error, "reason", "notice")
+    summary = judge(Release("v1", [], may_fail=[entry]), ["a.py"], results)
     assert (summary.passed, summary.failed) == (1, failed)
 
 
 def test_an_entry_with_a_case_excuses_no_other_case():
     failures = {"a.py::test[x-1]": "KeyError", "a.py::test[y-1]": "KeyError"}
-    release = Release("v1", [], may_fail=[MayFail("a.py::test", "internals", "KeyError", "reason", case="x-")])
+    entry = MayFail("a.py::test", "internals", "KeyError", "reason", "notice", case="x-")
+    release = Release("v1", [], may_fail=[entry])
     assert judge(release, ["a.py"], Results(list(failures), [], failures)).failed == ["a.py::test[y-1]"]
 
 
@@ -145,10 +219,22 @@ def test_a_selected_case_that_does_not_exist_fails():
     assert summary.failed == ["a.py::test[2] is selected, but no such test ran"]
 
 
-def test_an_entry_needs_a_known_kind():
-    with pytest.raises(ValueError, match="one of the kinds"):
-        MayFail("a.py::test", "flaky", "error", "reason")
+@pytest.mark.parametrize(
+    ("kind", "user_notices", "message"),
+    [("rejection", "text", "one of the kinds"), ("wording", "", "user_notices"), ("break", "text", "upgrading")],
+)
+def test_an_incomplete_entry_is_rejected(kind, user_notices, message):
+    with pytest.raises(ValueError, match=message):
+        MayFail("a.py::test", kind, "error", "reason", user_notices)
 
 
-def test_ci_runs_tests_of_both_releases():
-    assert {release.commit for release in read_releases() if release.select(False, [])} >= {"e07a606c", "9e69949e"}
+def test_each_break_has_one_row_in_the_manual():
+    lines = (ROOT / "pykbroker/manual/upgrading.md").read_text("utf-8").splitlines()
+    texts = {entry.upgrading for release in read_releases() for entry in release.may_fail if entry.kind == "break"}
+    assert texts
+    assert [text for text in texts if sum(line.startswith("|") and text in line for line in lines) != 1] == []
+
+
+def test_ci_runs_tests_of_each_release_since_0_3():
+    commits = {release.commit for release in read_releases() if release.select(False, [])}
+    assert commits >= {"e07a606c", "9e69949e", "03ddcc00"}

@@ -1,6 +1,6 @@
-"""Runs the black-box tests of earlier releases, unchanged, against today's package.
+"""Runs the black-box tests of earlier releases, unchanged, against an install of today's package.
 
-releases.toml: the tests to run. may_fail.toml: those that may fail. plan.py: reads both files.
-tree.py: a release's files with today's package. plugin.py: runs inside the release's pytest.
-verdict.py: judges the results. gate.py: runs it all.
+releases.toml: the tests to run. may_fail.toml: those that may fail. moved.toml: internal names. plan.py: reads them.
+tree.py: a release's files. install.py: today's wheel in a new environment. repeats.py: finds identical tests.
+plugin.py and ports.py: run inside the release's pytest. verdict.py: judges the results. gate.py: runs it all.
 """

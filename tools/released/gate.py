@@ -3,22 +3,24 @@
 import json
 import re
 import subprocess
-import sys
 import tempfile
 import time
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
-from tools.environment import child_variables
-from tools.released import tree
+from tools.released import install, tree
 from tools.released.plan import Release
 from tools.released.plugin import Results, covers
+from tools.released.repeats import Fingerprint, Sources
 from tools.released.verdict import file_of, judge
 from tools.testrun.summary import Summary
 
 PYTEST_OPTIONS = ("-q", "--tb=short", "--color=no", "--continue-on-collection-errors")
+# The complete tests mostly wait, so each is divided among this many processes.
+COMPLETE_PARTS = 4
 
 
 @dataclass(frozen=True)
@@ -27,36 +29,60 @@ class Job:
     root: Path
     folder: str
     selected: list[str]  # files and test ids
+    left_out: list[str]
+    part: int | None = None  # only for a test in `complete`
 
 
 def run(
-    repository: Path, releases: list[Release], paths: list[str], *, everything: bool = False, workers: int = 1
+    repository: Path,
+    releases: list[Release],
+    paths: list[str],
+    *,
+    moved: dict[str, str],
+    everything: bool = False,
+    skip_repeats: bool = False,
+    workers: int = 1,
 ) -> Summary:
     """Runs the default tests, `everything`, or the tests at `paths`."""
-    summary, jobs = Summary(), []
-    with tempfile.TemporaryDirectory(prefix="released-") as folder, ThreadPoolExecutor(workers) as pool:
+    summary = Summary()
+    with tempfile.TemporaryDirectory(prefix="released-") as name, ThreadPoolExecutor(workers) as pool:
+        folder, jobs = Path(name).resolve(), []
         for release in releases:
             if reason := tree.why_unavailable(repository, release.commit):
                 summary.skipped[f"tests of earlier releases: {reason}"] += 1
-                continue
-            root = Path(folder).resolve() / release.commit
-            tree.build(repository, release.commit, root)
-            tree.provide_moved_names(root, release.moved)
-            problems = tree.wrong_packages(root) + unknown_names(release, root)
-            summary.failed += [f"{release.commit}:{problem}" for problem in problems]
-            jobs += plan_jobs(release, root, release.select(everything, paths))
+            elif release.default:
+                root = folder / release.commit
+                tree.extract_tests(repository, release.commit, root)
+                summary.failed += [f"{release.commit}:{problem}" for problem in unknown_names(release, root)]
+                jobs += plan_jobs(release, root, release.select(everything, paths))
         if not summary.skipped:
             selected = [name for job in jobs for name in job.selected]
             unmatched = [path for path in paths if not any(covers(path, name) for name in selected)]
             summary.failed += [f"{path} matches no test in releases.toml" for path in unmatched]
-        for result in pool.map(run_job, jobs):
+        if not jobs:
+            return summary
+        try:
+            installed = install.create(repository, folder, may_compile=everything)
+        except install.InstallError as error:
+            summary.failed.append(str(error))
+            return summary
+        for commit, root in {job.release.commit: job.root for job in jobs}.items():
+            commands = tree.read_project(repository, commit)["scripts"]
+            summary.failed += [f"{commit}:{problem}" for problem in installed.problems(root, commands)]
+            # A page's test looks for the variables that the page names in the image's source.
+            (root / "pykbroker" / "image").symlink_to(installed.packages / "pykbroker" / "image")
+        installed.provide_moved_names(moved)
+        jobs = without_repeats(repository, jobs) if skip_repeats else jobs
+        jobs.sort(key=lambda job: job.part is None)  # the longest first
+        for result in pool.map(partial(run_job, repository, installed), jobs):
             summary.add(result)
     return summary
 
 
 def unknown_names(release: Release, root: Path) -> list[str]:
     """Checks every listed name, also those outside this run. Only collecting a file can check the parameters."""
-    names = [*release.default, *release.further, *release.left_out, *(entry.test for entry in release.may_fail)]
+    names = [*release.default, *release.further, *release.complete, *release.left_out]
+    names += [entry.test for entry in release.may_fail]
     return [f"{name} is listed, but names no test" for name in names if not expand(name, root)]
 
 
@@ -70,20 +96,57 @@ def expand(name: str, root: Path) -> list[str]:
 
 
 def plan_jobs(release: Release, root: Path, names: list[str]) -> list[Job]:
-    folders = defaultdict(list)
-    for name in dict.fromkeys(test for listed in names for test in expand(listed, root)):
-        if not any(covers(left_out, name) for left_out in release.left_out):
+    tests = list(dict.fromkeys(test for listed in names for test in expand(listed, root)))
+    left_out, folders = release.left_out + release.complete, defaultdict(list)
+    for name in tests:
+        if not any(covers(other, name) for other in left_out):
             folders[file_of(name).rpartition("/")[0]].append(name)
-    return [Job(release, root, folder, selected) for folder, selected in folders.items()]
+    jobs = [Job(release, root, folder, selected, left_out) for folder, selected in folders.items()]
+    for test in release.complete:
+        if any(covers(name, test) for name in tests):
+            jobs += [Job(release, root, test, [test], release.left_out, part) for part in range(COMPLETE_PARTS)]
+        elif cases := [name for name in tests if covers(test, name)]:
+            jobs += [Job(release, root, case, [case], release.left_out, 0) for case in cases]
+    return jobs
 
 
-def run_job(job: Job) -> Summary:
+def without_repeats(repository: Path, jobs: list[Job]) -> list[Job]:
+    """Leaves out each test function that today's suite has too, or that an earlier job runs."""
+    today, sources = Sources(repository), {job.root: Sources(job.root) for job in jobs}
+    files = {file_of(name) for job in jobs for name in job.selected}
+    covered: set[Fingerprint | None] = {each for file in files for each in today.fingerprints(file).values()}
+    result, count = [], 0
+    for job in jobs:
+        selected, repeats, own = [], [], set()
+        for name in job.selected if job.part is None else ():
+            tests = {
+                test: fingerprint
+                for test, fingerprint in sources[job.root].fingerprints(file_of(name)).items()
+                if covers(name, test) and not any(covers(other, test) for other in job.left_out)
+            }
+            known = [test for test, fingerprint in tests.items() if fingerprint and fingerprint in covered]
+            repeats += known
+            selected += [] if tests and len(known) == len(tests) else [name]
+            own |= {tests[test] for test in tests if not any(covers(test, case) for case in job.left_out)}
+        covered |= own
+        count += len(repeats)
+        if job.part is not None:
+            result.append(job)
+        elif selected:
+            result.append(replace(job, selected=selected, left_out=job.left_out + repeats))
+    print(f"Not repeating {count} test functions that are the same in today's suite or in another release", flush=True)
+    return result
+
+
+def run_job(repository: Path, installed: install.Install, job: Job) -> Summary:
     """Runs and judges the tests of one folder. Prints pytest's output only if the verdict is a failure."""
     began, commit = time.monotonic(), job.release.commit
-    code, output, results = run_pytest(job)
+    code, output, results = run_pytest(repository, installed, job)
     summary = judge(job.release, job.selected, results) if results else Summary()
     if not results or code != (1 if results.failed else 0):
         summary.failed.append(f"{job.folder}: pytest exited with code {code}")
+    if results and results.package and not Path(results.package).is_relative_to(installed.packages):
+        summary.failed.append(f"{job.folder}: the tests used {results.package} instead of the installed package")
     listed = len(set(results.failed).difference(summary.failed)) if results else 0
     summary.failed = [f"{commit}:{name}" for name in summary.failed]
     counts = f"{summary.passed} passed, {len(summary.failed)} failed, {listed} failed as listed in may_fail.toml"
@@ -92,19 +155,19 @@ def run_job(job: Job) -> Summary:
     return summary
 
 
-def run_pytest(job: Job) -> tuple[int, str, Results | None]:
+def run_pytest(repository: Path, installed: install.Install, job: Job) -> tuple[int, str, Results | None]:
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
         scratch = Path(name)
-        fields = {"selected": job.selected, "left_out": job.release.left_out}
+        part = (0, 1) if job.part is None else (job.part, COMPLETE_PARTS)
+        fields = {"selected": job.selected, "left_out": job.left_out, "part": part, "repository": str(repository)}
         (scratch / "job.json").write_text(json.dumps(fields), encoding="utf-8")
-        command = [sys.executable, "-m", "pytest", *PYTEST_OPTIONS, "-c", tree.PYTEST_SETTINGS, "-p", tree.PLUGIN]
-        command += [
-            f"--released-job={scratch}",
-            f"--basetemp={scratch / 'tmp'}",
-            *sorted({*map(file_of, job.selected)}),
-        ]
+        command = [str(installed.python), "-m", "pytest", *PYTEST_OPTIONS, "-p", install.PLUGIN]
+        command += [f"--released-job={scratch}", f"--basetemp={scratch / 'tmp'}"]
+        command += sorted({*map(file_of, job.selected)})
         # The commands of one job must not discover the brokers of another.
-        variables = child_variables(root=job.root) | {"PYKBROKER_RUNTIME_DIR": str(scratch / "running")}
+        variables = installed.variables(job.root) | {"PYKBROKER_RUNTIME_DIR": str(scratch / "running")}
+        if job.part is not None:
+            variables["PYKBROKER_SHAKES"] = "1"
         # A pipe would stay open for as long as any process that a failed test has left behind.
         with (scratch / "output").open("wb") as log:
             code = subprocess.call(

@@ -1,4 +1,4 @@
-"""Reads releases.toml and may_fail.toml."""
+"""Reads releases.toml, may_fail.toml and moved.toml."""
 
 import tomllib
 from dataclasses import dataclass, field
@@ -7,7 +7,8 @@ from pathlib import Path
 
 from tools.released.plugin import covers
 
-KINDS = ("internals", "wording", "wrong result", "rejection", "addition", "released break")
+FOLDER = Path(__file__).parent
+KINDS = ("internals", "wording", "wrong result", "addition", "break")
 
 
 @dataclass(frozen=True)
@@ -16,11 +17,16 @@ class MayFail:
     kind: str
     error: str
     reason: str
+    user_notices: str
+    upgrading: str = ""
     case: str = ""
 
     def __post_init__(self) -> None:
-        if self.kind not in KINDS or not self.error or not self.reason:
-            raise ValueError(f"{self.test} needs an error, a reason, and one of the kinds {', '.join(KINDS)}")
+        if self.kind not in KINDS or not (self.error and self.reason and self.user_notices):
+            kinds = ", ".join(KINDS)
+            raise ValueError(f"{self.test} needs `error`, `reason`, `user_notices`, and one of the kinds {kinds}")
+        if (self.kind == "break") != bool(self.upgrading):
+            raise ValueError(f"{self.test}: each break, and no other kind, needs `upgrading`")
 
     def names(self, test: str) -> bool:
         """Returns whether the entry is for this test. An entry for a file is only for the file's collection."""
@@ -34,10 +40,10 @@ class MayFail:
 @dataclass(frozen=True)
 class Release:
     commit: str
-    default: list[str]
+    default: list[str] = field(default_factory=list)
     further: list[str] = field(default_factory=list)
     left_out: list[str] = field(default_factory=list)
-    moved: dict[str, str] = field(default_factory=dict)
+    complete: list[str] = field(default_factory=list)
     may_fail: list[MayFail] = field(default_factory=list)
 
     def select(self, everything: bool, paths: list[str]) -> list[str]:
@@ -49,7 +55,12 @@ class Release:
         return inside_a_path + [path for path in paths if any(covers(name, path) for name in known)]
 
 
-def read_releases(folder: Path = Path(__file__).parent) -> list[Release]:
+def read_moved() -> dict[str, str]:
+    moved: dict[str, str] = tomllib.loads((FOLDER / "moved.toml").read_text("utf-8"))
+    return moved
+
+
+def read_releases(folder: Path = FOLDER) -> list[Release]:
     releases = tomllib.loads((folder / "releases.toml").read_text("utf-8"))
     for entry in tomllib.loads((folder / "may_fail.toml").read_text("utf-8")).get("may_fail", []):
         for name, case in product(entry.pop("tests"), entry.pop("cases", [""])):

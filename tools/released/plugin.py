@@ -1,11 +1,14 @@
 """The plugin for a release's pytest: it selects the tests and records their results.
 
-This file is copied into the release's tree. It cannot import `tools`, which is the release's own package there.
+This file is copied next to the installed package. It cannot import `tools`, which is the release's own package there.
 """
 
 import json
+import sys
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -17,6 +20,7 @@ class Results:
     # The traceback or the reason, by test id. A file that could not be collected has its path as the id.
     failed: dict[str, str] = field(default_factory=dict)
     skipped: dict[str, str] = field(default_factory=dict)
+    package: str | None = None  # the file from which the tests imported pykbroker
 
 
 def covers(name: str, test: str) -> bool:
@@ -31,12 +35,24 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     folder = config.getoption("--released-job")
     job = json.loads((folder / "job.json").read_text("utf-8"))
-    config.pluginmanager.register(_Recorder(job["selected"], job["left_out"], folder / "results.json"))
+    config.pluginmanager.register(_Recorder(folder / "results.json", **job))
+
+
+def _clone_todays_repository(module: Any, repository: Path) -> None:
+    """Gives today's source to the pages of the manual that run `pip install .` in a clone."""
+    released_clone = module.clone
+
+    def clone(folder: Path) -> None:
+        with mock.patch.object(module, "ROOT", repository):
+            released_clone(folder)
+
+    module.clone = clone
 
 
 class _Recorder:
-    def __init__(self, selected: list[str], left_out: list[str], file: Path) -> None:
+    def __init__(self, file: Path, selected: list[str], left_out: list[str], part: list[int], repository: str) -> None:
         self._selected, self._left_out, self._file = selected, left_out, file
+        self._part, self._repository = part, Path(repository)
         self._results = Results()
 
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
@@ -46,7 +62,9 @@ class _Recorder:
             for item in items
             if any(covers(name, item.nodeid) for name in self._selected)
             and not any(covers(name, item.nodeid) for name in self._left_out)
-        ]
+        ][self._part[0] :: self._part[1]]
+        if pages := sys.modules.get("compat_tests.manual.test_pages"):
+            _clone_todays_repository(pages, self._repository)
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if not report.passed:
@@ -66,4 +84,5 @@ class _Recorder:
             self._results.passed.append(report.nodeid)
 
     def pytest_sessionfinish(self) -> None:
+        self._results.package = getattr(sys.modules.get("pykbroker"), "__file__", None)
         self._file.write_text(json.dumps(vars(self._results)), encoding="utf-8")

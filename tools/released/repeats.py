@@ -1,0 +1,133 @@
+"""Finds tests that are the same in several trees, together with the helpers and fixtures that they use.
+
+Comments, docstrings and the test's own name do not count, and neither do pytest's hooks in conftest.py.
+"""
+
+import ast
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+TEST_PACKAGES = ("tests", "compat_tests", "tools")
+Name = tuple[Path, str]  # a file, and a name at its top level. "*" stands for the whole file
+Fingerprint = frozenset[str]
+
+
+@dataclass
+class _Definition:
+    code: str = ""
+    uses: set[str] = field(default_factory=set)
+    imports: set[Name] = field(default_factory=set)
+    reads_files: bool = False
+
+
+class Sources:
+    """The test code of one tree."""
+
+    def __init__(self, root: Path) -> None:
+        self._root = root
+        self._modules: dict[Path, dict[str, _Definition]] = {}
+
+    def fingerprints(self, file: str) -> dict[str, Fingerprint | None]:
+        """Returns a value for each test function that is equal for equal tests.
+
+        It is None if the test reads files of its tree, such as the manual, because those may differ.
+        """
+        path = self._root / file
+        names = [name for name in self._module(path) if name.startswith(("test", "Test"))]
+        return {f"{file}::{name}": self._fingerprint(path, name) for name in names}
+
+    def _fingerprint(self, path: Path, test: str) -> Fingerprint | None:
+        conftests = [self._root / folder / "conftest.py" for folder in path.relative_to(self._root).parents]
+        pending = [(path, test), *((file, "") for file in conftests)]
+        seen: set[Name] = set()
+        parts = set()
+        while pending:
+            file, name = key = pending.pop()
+            if key in seen:
+                continue
+            seen.add(key)
+            module = self._module(file)
+            if name == "*":
+                pending += [(file, each) for each in module]
+            elif definition := module.get(name):
+                # ROOT alone is only a working directory, and the files in tools/ only say where Kafka's jars are.
+                if definition.reads_files and name != "ROOT" and not file.is_relative_to(self._root / "tools"):
+                    return None
+                parts.add(definition.code.replace(f"name={test!r}", "") if key == (path, test) else definition.code)
+                pending += [*definition.imports, (file, "")]
+                pending += [(place, used) for used in definition.uses for place in (file, path, *conftests)]
+        return frozenset(parts)
+
+    def _module(self, file: Path) -> dict[str, _Definition]:
+        """Returns the definitions by name. The name "" has the statements that apply to every test."""
+        if file not in self._modules:
+            self._modules[file] = definitions = defaultdict(_Definition)
+            for statement in _without_docstrings(ast.parse(file.read_bytes() if file.exists() else "")).body:
+                if isinstance(statement, ast.Import | ast.ImportFrom):
+                    self._add_import(statement, definitions)
+                    continue
+                code, nodes = ast.dump(statement), list(ast.walk(statement))
+                for name in _defined_names(statement, code):
+                    definitions[name].code += code
+                    definitions[name].uses.update(_used_names(nodes))
+                    definitions[name].reads_files |= any(map(_is_path_in_tree, nodes))
+                    for node in nodes:
+                        if isinstance(node, ast.Import | ast.ImportFrom):
+                            definitions[name].imports.update(target for *_, target in self._imports(node) if target)
+        return self._modules[file]
+
+    def _add_import(self, statement: ast.Import | ast.ImportFrom, definitions: dict[str, _Definition]) -> None:
+        for name, origin, target in self._imports(statement):
+            definition = definitions["" if name == "*" else name]
+            if target:
+                definition.imports.add(target)
+            else:
+                definition.code += f"import {origin} as {name}"
+
+    def _imports(self, statement: ast.Import | ast.ImportFrom) -> Iterator[tuple[str, str, Name | None]]:
+        """Yields each imported name, its dotted origin, and its definition if that is test code."""
+        for alias in statement.names:
+            origin = f"{statement.module}.{alias.name}" if isinstance(statement, ast.ImportFrom) else alias.name
+            name, target = alias.asname or alias.name.partition(".")[0], None
+            if origin.partition(".")[0] in TEST_PACKAGES:
+                path = self._root.joinpath(*origin.split("."))
+                target = (_file_of(path), "*") if _file_of(path).exists() else (_file_of(path.parent), path.name)
+            yield name, origin, target
+
+
+def _file_of(module: Path) -> Path:
+    return module / "__init__.py" if module.is_dir() else module.with_suffix(".py")
+
+
+def _without_docstrings(module: ast.Module) -> ast.Module:
+    for node in ast.walk(module):
+        if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
+            node.body = node.body[1:] if ast.get_docstring(node, clean=False) else node.body
+    return module
+
+
+def _defined_names(statement: ast.stmt, code: str) -> list[str]:
+    if isinstance(statement, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
+        return [statement.name, ""] if "arg='autouse'" in code else [statement.name]
+    stored = [node.id for node in ast.walk(statement) if isinstance(node, ast.Name) and type(node.ctx) is ast.Store]
+    is_assignment = isinstance(statement, ast.Assign | ast.AnnAssign) and stored and "pytestmark" not in stored
+    return stored if is_assignment else [*stored, ""]
+
+
+def _used_names(nodes: list[ast.AST]) -> Iterator[str]:
+    """Yields variables, and also parameters and strings, because those can name fixtures."""
+    for node in nodes:
+        if isinstance(node, ast.Name):
+            yield node.id
+        elif isinstance(node, ast.arg):
+            yield node.arg
+        elif isinstance(node, ast.Constant) and isinstance(node.value, str) and node.value.isidentifier():
+            yield node.value
+
+
+def _is_path_in_tree(node: ast.AST) -> bool:
+    """Returns whether the node is `__file__`, `ROOT / ...` or `ROOT.method`."""
+    base = node.left if isinstance(node, ast.BinOp) else node.value if isinstance(node, ast.Attribute) else None
+    return getattr(node, "id", "") == "__file__" or getattr(base, "id", "") == "ROOT"

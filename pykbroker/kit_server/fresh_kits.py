@@ -191,6 +191,8 @@ class FreshKits:
         if projects and loaded:
             declared = loaded.declared
             used = UsedProject(str(declared.path), [*declared.topics], loaded.files, projects.unshown(loaded.notices))
+        elif projects and (lines := projects.unshown()):
+            used = UsedProject("", [], [], lines)
         kit = FreshKit(name, f"/api/kits/{name}", servers, options.test, registry, used)
         self._kits[name] = kit, link
         return kit

@@ -1,6 +1,7 @@
 """Finds the project file for POST /api/kits. Only `run` and `kits` do so, because they serve local tests."""
 
 import os
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from pykbroker.project.location import find_project
@@ -9,7 +10,8 @@ from pykbroker.project.location import find_project
 class UsedProject(NamedTuple):
     """The project that a kit has started from. `files` are all its files and folders.
 
-    `notices` are lines to show to the user. Each is in only one response.
+    `notices` are lines to show to the user. Each is in only one response. `path` is empty if the kit has no project,
+    and the lines are about files that were ignored.
     """
 
     path: str
@@ -24,6 +26,7 @@ class KitProjects:
     def __init__(self, choice: str | bool) -> None:
         self._choice = choice
         self._shown: set[str] = set()
+        self.ignored: list[str] = []  # a line about each file that find() has skipped
 
     def find(self, project: str | bool = True, directory: str | None = None) -> str | None:
         """Returns the file for a kit with these options. Raises ConfigError or ValueError."""
@@ -31,15 +34,19 @@ class KitProjects:
             return None
         if project is not True:
             return _allowed(find_project(project, directory))
-        own = find_project(self._choice)
-        nearest = find_project(start=directory) if directory and self._choice is True else None
+        own = find_project(self._choice, notify=self._note)
+        nearest = find_project(True, directory, self._note) if directory and self._choice is True else None
         return own if nearest in (None, own) else _allowed(nearest)
 
-    def unshown(self, notices: list[str]) -> list[str]:
-        """Returns the lines that no earlier call has returned."""
-        new = [line for line in notices if line not in self._shown]
+    def unshown(self, notices: Iterable[str] = ()) -> list[str]:
+        """Returns the lines of `ignored` and `notices` that no earlier call has returned."""
+        new = [line for line in (*self.ignored, *notices) if line not in self._shown]
         self._shown.update(new)
         return new
+
+    def _note(self, line: str) -> None:
+        if line not in self.ignored:
+            self.ignored.append(line)
 
 
 def _allowed(path: str | None) -> str | None:

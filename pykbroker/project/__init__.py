@@ -1,6 +1,7 @@
 """pykbroker.toml, in which a project declares its Kafka. admin/project/ applies it to a broker.
 
 location   finds the file. Every start imports it, so this package imports nothing else up front
+foreign    recognizes a file of that name that has another meaning
 model      the content of a valid file
 service    the table [service], by which shaking judges
 keys       the table of keys, from which pykbroker.schema.json and the manual's reference are generated too

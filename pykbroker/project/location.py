@@ -1,6 +1,7 @@
 """Finds pykbroker.toml. Every start runs this module, so it must be quick to import."""
 
 import os
+from collections.abc import Callable
 
 FILE_NAME = "pykbroker.toml"
 PROJECT_VARIABLE = "PYKBROKER_PROJECT"
@@ -8,11 +9,20 @@ NO_PROJECT = "none"
 _REPOSITORY_MARKS = (".git", ".hg", ".jj", ".svn")
 
 
-def find_project(choice: str | os.PathLike[str] | bool = True, start: str | None = None) -> str | None:
+def _log(notice: str) -> None:
+    from logging import getLogger
+
+    getLogger("pykbroker.project").warning("%s", notice)
+
+
+def find_project(
+    choice: str | os.PathLike[str] | bool = True, start: str | None = None, notify: Callable[[str], object] = _log
+) -> str | None:
     """Returns the absolute path of the project file, or None. Raises ConfigError if a named file does not exist.
 
     `choice` is a file or its folder, relative to `start` (default: the working directory), or False for no project.
     With True, PYKBROKER_PROJECT decides. If that is not set, the search goes from `start` up to the repository's root.
+    The search skips a file of another meaning, and calls `notify` with a line about it. A named file is never skipped.
     """
     if choice is False:
         return None
@@ -26,7 +36,14 @@ def find_project(choice: str | os.PathLike[str] | bool = True, start: str | None
         return None
     paths = (os.path.join(parent, FILE_NAME) for parent in _searched_folders(folder))
     # A broken link counts, so that the reader reports it.
-    return next(filter(os.path.lexists, paths), None)
+    for path in filter(os.path.lexists, paths):
+        from pykbroker.project.foreign import why_foreign
+        from pykbroker.text.escaping import one_line
+
+        if (reason := why_foreign(path)) is None:
+            return path
+        notify(one_line(f"pykbroker project: ignoring {path}, because {reason}"))
+    return None
 
 
 def _searched_folders(start: str) -> list[str]:

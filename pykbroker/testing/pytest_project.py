@@ -1,6 +1,6 @@
 """Starts the broker of a pytest fixture from its project file."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import pytest
@@ -19,11 +19,15 @@ def start_broker(
     """
     choice = options.get("project", True)
     is_about_file = True
+
+    def notify(*lines: str) -> None:
+        notices.extend([line for line in lines if line not in notices])
+
     try:
-        if path := find_file(request.config, of_session if choice is True else choice):
+        if path := find_file(request.config, of_session if choice is True else choice, notify):
             from pykbroker.admin.local.project import kit_project
 
-            notices += [line for line in kit_project(path).notices if line not in notices]
+            notify(*kit_project(path).notices)
         # From here on, the cause may be an option of this test, or one release of --kafka-versions.
         is_about_file = bool(path) and not options and not request.config.pluginmanager.has_plugin("kafka-versions")
         return KafkaBroker(**{**options, "project": path}).start()
@@ -36,9 +40,12 @@ def start_broker(
     pytest.fail(message, pytrace=False)
 
 
-def find_file(config: pytest.Config, choice: str | bool | None) -> str | None:
+def find_file(
+    config: pytest.Config, choice: str | bool | None, notify: Callable[[str], object] = lambda _: None
+) -> str | None:
+    """Returns the project file. `notify` gets the lines about ignored files, which start_broker() shows."""
     if choice is None:
         return None
     # A test may have changed the working directory.
     start, root = str(config.invocation_params.dir), str(config.rootpath)
-    return find_project(choice, start) or (None if root == start else find_project(choice, root))
+    return find_project(choice, start, notify) or (None if root == start else find_project(choice, root, notify))

@@ -217,6 +217,8 @@ def _setup(options: Namespace) -> "Setup":
     kit = kit._replace(project=projects.find(), schemas=options.schemas)
     # The log would hide the warnings, because it shows only errors by default.
     register = schema_registration(options, lambda warning: _say(f"warning: {warning}"))
+    for line in projects.unshown():
+        print(line, file=sys.stderr)
     if kit.project:
         from pykbroker.admin.local.project import kit_project
 

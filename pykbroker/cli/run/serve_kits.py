@@ -36,7 +36,10 @@ def main(arguments: list[str]) -> int:
     raise_limit()
     projects = KitProjects(options.project)
     try:
-        if path := projects.find():
+        path = projects.find()
+        for line in projects.ignored:
+            line_writer.say(line, sys.stderr)
+        if path:
             from pykbroker.admin.local.project import kit_project
 
             line_writer.say("\n".join(kit_project(path).notices), sys.stderr)

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from pykbroker.schemas.columns import plain_name
 from pykbroker.serde.cells.times import moment_of
+from pykbroker.serde.cells.words import month_of
 from pykbroker.serde.csv_cells import NO_DELIMITER, Cells, split_rows
 from pykbroker.serde.csv_header import (
     MAX_TITLE_ROWS,
@@ -185,19 +186,46 @@ def _report_header(layout: Layout, options: ReadOptions) -> None:
     if layout.titles:
         title = " ".join(filter(None, layout.titles[0].cells))[:40]
         options.warn("header", f"{used}, and the text above it is left out: {title!r}. If that is wrong, set {option}")
+    kind = "header doubt" if _has_strong_doubt(header, rows) else "weak header doubt"
     if cell := data_cell(header.cells) or _date_or_amount(header.cells, options):
         advice = f"{no_header_advice(options)}; if another line is the header, set {option}"
-        options.warn("numeric header", f"{used}, although {cell[:40]!r} looks like data. {advice}")
+        options.warn(kind, f"{used}, although {cell[:40]!r} looks like data. {advice}")
     elif is_spaced_comment(header) and len(header.cells) > 1:
-        options.warn("comment", f"{used}, although it looks like a comment. If that is wrong, set {option}")
+        options.warn(kind, f"{used}, although it looks like a comment. If that is wrong, set {option}")
     elif sign := _sign_of_title(header, rows):
         advice = f"If it is a title, set {options.setting('header_row', rows[0].line)}"
-        options.warn("title", f"{used}, although {sign}. {advice}")
+        options.warn(kind, f"{used}, although {sign}. {advice}")
     elif row := _second_header(rows):
         advice = f"If it is the header, set {option}; if it holds units, remove it"
-        options.warn(
-            "second header", f"{used}, and line {row.line} is a record, although it looks like names. {advice}"
-        )
+        options.warn(kind, f"{used}, and line {row.line} is a record, although it looks like names. {advice}")
+
+
+def _has_strong_doubt(header: Cells, rows: list[Cells]) -> bool:
+    """Returns whether the header has a sign that is a Python warning in the test kit. Never add a sign."""
+    cells = header.cells
+    if data_cell(cells) or (is_spaced_comment(header) and len(cells) > 1):
+        return True
+    if rows and not data_cell(rows[0].cells) and (_is_set_apart(header, rows) or _names_period(cells)):
+        return True
+    for at in _table_starts(rows):
+        columns = zip(*(row.cells for row in rows[at:]), strict=False)
+        has_numbers = any(name and values and all(data_cell([each]) for each in values) for name, *values in columns)
+        if has_numbers and not data_cell(rows[at].cells):
+            return True
+    return False
+
+
+def _is_set_apart(header: Cells, rows: list[Cells]) -> bool:
+    return len(header.cells) > 1 and rows[0].follows_blank and not all(row.follows_blank for row in rows)
+
+
+def _names_period(cells: list[str]) -> bool:
+    """Returns whether a row is like `Report 2026`, or is a label and a period such as `March 2026` or `Q1 2026`."""
+    if extent(cells) == 1:
+        return " " in cells[0] and bool(YEAR.search(cells[0]))
+    if extent(cells) != 2 or not YEAR.search(cells[1]):
+        return False
+    return all(word == "Q" or month_of(word) for word in re.findall(r"[^\W\d]+", cells[1]))
 
 
 def _date_or_amount(cells: list[str], options: ReadOptions) -> str | None:
@@ -208,7 +236,7 @@ def _date_or_amount(cells: list[str], options: ReadOptions) -> str | None:
 def _sign_of_title(header: Cells, rows: list[Cells]) -> str | None:
     if not rows or is_record(rows[0].cells):
         return None
-    if len(header.cells) > 1 and rows[0].follows_blank and not all(row.follows_blank for row in rows):
+    if _is_set_apart(header, rows):
         return "an empty row follows it"
     if extent(header.cells) <= 2 and any(map(YEAR.search, header.cells)):
         return "it has a date, as titles do"
@@ -218,5 +246,8 @@ def _sign_of_title(header: Cells, rows: list[Cells]) -> str | None:
 
 
 def _second_header(rows: list[Cells]) -> Cells | None:
-    starts = (at for at, row in enumerate(rows[:MAX_TITLE_ROWS]) if at == 0 or row.follows_blank)
-    return next((rows[at] for at in starts if has_text_above_numbers(rows[at:])), None)
+    return next((rows[at] for at in _table_starts(rows) if has_text_above_numbers(rows[at:])), None)
+
+
+def _table_starts(rows: list[Cells]) -> list[int]:
+    return [at for at, row in enumerate(rows[:MAX_TITLE_ROWS]) if at == 0 or row.follows_blank]

@@ -56,7 +56,7 @@ class ReadOptions:
     ) -> None:
         self._on_warning = on_warning
         self.is_command = is_command
-        self._reported: set[str] = set()
+        self.reported: dict[str, str] = {}  # the first warning of each kind
         self.delimiter = "\t" if delimiter in (r"\t", "tab") else delimiter
         self.header_row = header_row
         self.encoding = None if encoding is None else self._codec_name(encoding)
@@ -119,8 +119,8 @@ class ReadOptions:
 
     def warn(self, kind: str, message: str) -> None:
         """Reports only the first warning of each kind, even if the file is read twice."""
-        if kind not in self._reported:
-            self._reported.add(kind)
+        if kind not in self.reported:
+            self.reported[kind] = message
             self._on_warning(message)
 
     def _one_of(self, option: str, value: str | None, allowed: tuple[str, ...]) -> str | None:

@@ -136,7 +136,7 @@ class TimeReader:
         if len(shown) == 1 and (other := shown[0]) != "dmy" and not _DATE_WITH_POINTS.match(order.in_file[other]):
             problem = f"{cell!r} is read as {days[other]}, because another column has {order.in_file[other]!r}"
             advice = f"{order.setting(other)} confirms that. If it means {days['dmy']}, write all dates in one order"
-            self._context.warn("order of file", f"{problem}. {advice}")
+            self._context.warn("file order", f"{problem}. {advice}")
         if len(shown) == 1 or self._context.is_string:
             return order.choose(cell, days)
         advice = f"{order.setting('dmy')} confirms that, and another order changes it"

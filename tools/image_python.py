@@ -1,4 +1,4 @@
-"""Runs a command of tools/dev.py again on the Python version of the container image."""
+"""Runs a command of tools/dev.py again on the Python version of the container image, and installs other Pythons."""
 
 import os
 import re
@@ -35,10 +35,15 @@ def _find_or_install() -> str | Path:
     # A version manager's shim can be on PATH and still fail.
     if (found := shutil.which(name)) and subprocess.run([found, "-c", ""], capture_output=True).returncode == 0:
         return found
-    prefix = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / f"pykbroker-python-{PINNED_RELEASE}"
+    return from_conda_forge("python", PINNED_RELEASE, name)
+
+
+def from_conda_forge(package: str, release: str, name: str) -> Path:
+    """Returns the program `name` of a package, which is installed into the user's cache at the first call."""
+    prefix = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / f"pykbroker-{package}-{release}"
     program = prefix / "bin" / name
     if not program.exists() and shutil.which("micromamba"):
-        run("micromamba", "create", "--quiet", "--yes", "-p", prefix, "-c", "conda-forge", f"python={PINNED_RELEASE}")
+        run("micromamba", "create", "--quiet", "--yes", "-p", prefix, "-c", "conda-forge", f"{package}={release}")
     if not program.exists():
         sys.exit(f"This command needs {name} on PATH, or micromamba to install it.")
     return program

@@ -5,12 +5,14 @@ Kafka's counterparts: CompressionType, GzipCompression, SnappyCompression (xeria
 imported on first use, because many brokers never need them.
 """
 
+import sys
 import zlib
 from collections import deque
 from collections.abc import Callable
 from enum import IntEnum
 from functools import lru_cache
 from struct import Struct
+from typing import Any
 
 from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
 
@@ -56,6 +58,8 @@ _GZIP_MIN_MEMBER_BYTES = 18
 _SNAPPY_CHUNK = 2048
 _ZSTD_MAX_WINDOW = 1 << 27  # 128 MiB, what zstd-jni accepts by default
 MAX_SPARE_BYTES = 4 << 20
+# cramjam writes to no memoryview in such a build, even while its GIL is enabled.
+_IS_FREE_THREADED = "free-threading" in sys.version
 # The memory of the last finished buffer. A deque's pop() and append() are thread-safe.
 _spare: deque[bytearray] = deque(maxlen=1)
 
@@ -90,6 +94,15 @@ class OutputBuffer:
             raise TooLargeDecompressed(self._size + self.room)
         self._size += size
         self.room -= size
+
+    def add_block(self, decompress_into: Callable[[Any, Any], int], block: Buffer, max_size: int) -> None:
+        """Adds the output of one of cramjam's functions. Raises its DecompressionError, or TooLargeDecompressed."""
+        if _IS_FREE_THREADED:
+            size = decompress_into(block, target := bytearray(max_size))
+            self.reserve(size)[:] = memoryview(target)[:size]
+        else:
+            size = decompress_into(block, self.reserve(max_size))
+        self.advance(size)
 
     def finish(self) -> bytes:
         """Returns the output and releases the memory for reuse. This must be the last call."""
@@ -250,7 +263,7 @@ def _snappy_block(block: memoryview, out: OutputBuffer) -> None:
             raise Undecompressable("snappy: the declared size is too large for the compressed block")
         if announced > out.room:
             raise TooLargeDecompressed(out.room)
-        out.advance(snappy.decompress_raw_into(block, out.reserve(announced)))
+        out.add_block(snappy.decompress_raw_into, block, announced)
     except DecompressionError as error:
         raise Undecompressable(f"snappy: {error}") from None
 
@@ -307,12 +320,12 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
             # invalid as the start of a block.
             bound = min(block_limit, 256 * size)
             try:
-                size = lz4.decompress_block_into(bound.to_bytes(4, "little") + block, out.reserve(bound))
+                out.add_block(lz4.decompress_block_into, bound.to_bytes(4, "little") + block, bound)
             except DecompressionError as error:
                 raise Undecompressable(f"lz4: {error}", out.finish()) from None
         else:
             out.reserve(size)[:] = block
-        out.advance(size)
+            out.advance(size)
 
 
 @lru_cache(maxsize=16)

@@ -9,6 +9,7 @@ import threading
 import traceback
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from inspect import iscoroutinefunction
 from types import FrameType
 from typing import Any
@@ -35,40 +36,45 @@ def pytest_itemcollected(item: pytest.Function) -> None:
 
 @pytest.fixture(autouse=True)
 def _stopped_clock(request: pytest.FixtureRequest) -> Iterator[None]:
+    is_stopped = not request.node.get_closest_marker("real_clock")
     with pytest.MonkeyPatch.context() as patch:
-        if not request.node.get_closest_marker("real_clock"):
-            patch.setattr(trio, "run", _run)
-            if request.node.get_closest_marker("trio"):
-                # Synchronous fixtures are set up before Trio runs. They see the time at which each MockClock starts.
-                patch.setattr(SystemClock, "monotonic", staticmethod(MockClock().current_time))
+        patch.setattr(trio, "run", partial(_run, is_stopped))
+        if is_stopped and request.node.get_closest_marker("trio"):
+            # Synchronous fixtures are set up before Trio runs. They see the time at which each MockClock starts.
+            patch.setattr(SystemClock, "monotonic", staticmethod(MockClock().current_time))
         yield
 
 
 def _run(
-    function: Callable[..., Awaitable[Any]], *args: Any, clock: trio.abc.Clock | None = None, **options: Any
+    is_stopped: bool,
+    function: Callable[..., Awaitable[Any]],
+    *args: Any,
+    clock: trio.abc.Clock | None = None,
+    **options: Any,
 ) -> Any:
-    """Replaces `trio.run`. Other threads, and callers that pass a clock other than a MockClock, are not affected."""
-    if threading.current_thread() is not threading.main_thread() or not isinstance(clock, MockClock | None):
+    """Replaces `trio.run`. Other threads, such as the kit's, are not affected."""
+    if threading.current_thread() is not threading.main_thread():
         return _trio_run(function, *args, clock=clock, **options)
-    if clock is None:
+    if clock is None and is_stopped:
         clock = MockClock(rate=0)
         clock.jump(START)
 
     async def main() -> Any:
-        with _cancelled_on_timeout(clock):
+        with _cancelled_on_timeout():
             return await function(*args)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(SystemClock, "monotonic", staticmethod(clock.current_time))
+        if isinstance(clock, MockClock):
+            patch.setattr(SystemClock, "monotonic", staticmethod(clock.current_time))
         return _trio_run(main, clock=clock, **options)
 
 
 @contextmanager
-def _cancelled_on_timeout(clock: MockClock) -> Iterator[None]:
+def _cancelled_on_timeout() -> Iterator[None]:
     """Cancels the block when pytest's timeout expires, and fails the test with the stacks of its tasks.
 
-    pytest-timeout alone would raise inside the idle event loop. That shows no line of the test, and leaves its tasks
-    running their cleanup during later tests.
+    pytest-timeout alone would raise inside the idle event loop. That shows no line of the test, and can leave
+    Trio in a state that fails later tests.
     """
     if not hasattr(signal, "SIGALRM") or not callable(raise_timeout := signal.getsignal(signal.SIGALRM)):
         yield
@@ -77,8 +83,10 @@ def _cancelled_on_timeout(clock: MockClock) -> Iterator[None]:
     reports: list[str] = []
 
     def cancel(timeout: BaseException) -> None:
-        reports.append(f"{timeout}\nTrio's clock is stopped, unless the test advances it.\n{_stacks(task)}")
-        clock.rate = 1000  # cleanup may wait for a timer
+        clock = trio.lowlevel.current_clock()
+        reports.append(f"{timeout}\nTrio's clock: {clock}\n{_stacks(task)}")
+        if isinstance(clock, MockClock):
+            clock.rate = 1000  # cleanup may wait for a timer
         scope.cancel()
 
     def on_alarm(number: int, frame: FrameType | None) -> None:

@@ -18,6 +18,7 @@ Fingerprint = frozenset[str]
 class _Definition:
     code: str = ""
     uses: set[str] = field(default_factory=set)
+    fixtures: set[str] = field(default_factory=set)
     imports: set[Name] = field(default_factory=set)
     reads_files: bool = False
 
@@ -56,8 +57,8 @@ class Sources:
                 if definition.reads_files and name != "ROOT" and not file.is_relative_to(self._root / "tools"):
                     return None
                 parts.add(definition.code.replace(f"name={test!r}", "") if key == (path, test) else definition.code)
-                pending += [*definition.imports, (file, "")]
-                pending += [(place, used) for used in definition.uses for place in (file, path, *conftests)]
+                pending += [*definition.imports, (file, ""), *((file, used) for used in definition.uses)]
+                pending += [(place, used) for used in definition.fixtures for place in (file, path, *conftests)]
         return frozenset(parts)
 
     def _module(self, file: Path) -> dict[str, _Definition]:
@@ -71,7 +72,8 @@ class Sources:
                 code, nodes = ast.dump(statement), list(ast.walk(statement))
                 for name in _defined_names(statement, code):
                     definitions[name].code += code
-                    definitions[name].uses.update(_used_names(nodes))
+                    definitions[name].uses.update(node.id for node in nodes if isinstance(node, ast.Name))
+                    definitions[name].fixtures.update(_fixture_names(nodes, code))
                     definitions[name].reads_files |= any(map(_is_path_in_tree, nodes))
                     for node in nodes:
                         if isinstance(node, ast.Import | ast.ImportFrom):
@@ -116,14 +118,14 @@ def _defined_names(statement: ast.stmt, code: str) -> list[str]:
     return stored if is_assignment else [*stored, ""]
 
 
-def _used_names(nodes: list[ast.AST]) -> Iterator[str]:
-    """Yields variables, and also parameters and strings, because those can name fixtures."""
+def _fixture_names(nodes: list[ast.AST], code: str) -> Iterator[str]:
+    """Yields the parameters of tests and of decorated functions, and any string if fixtures are requested by name."""
+    is_by_name = "attr='usefixtures'" in code or "attr='getfixturevalue'" in code
     for node in nodes:
-        if isinstance(node, ast.Name):
-            yield node.id
-        elif isinstance(node, ast.arg):
-            yield node.arg
-        elif isinstance(node, ast.Constant) and isinstance(node.value, str) and node.value.isidentifier():
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+            if node.decorator_list or node.name.startswith("test"):
+                yield from (parameter.arg for parameter in node.args.args + node.args.kwonlyargs)
+        elif is_by_name and isinstance(node, ast.Constant) and isinstance(node.value, str):
             yield node.value
 
 

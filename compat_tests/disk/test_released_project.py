@@ -1,0 +1,128 @@
+"""The project, the saved topics and the clone that release 0.5.0 wrote. See tests/golden/released/README.md."""
+
+import json
+import subprocess
+import sys
+import tarfile
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
+from confluent_kafka.admin import AdminClient, ConfigResource, ConfigSource
+
+from tests.support.brokers import Served
+from tests.support.golden_data import golden_path
+from tests.support.http_broker import HttpPort
+
+pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(180)]
+
+TOPICS = ("orders", "payments", "parcels")
+INTERNAL_TOPICS = ("_schemas", "__pykbroker_project")
+TIMEOUT_SECONDS = 60
+
+
+class Broker(Served):
+    def start(self, data: Path, *options: str) -> None:
+        where = "--host=127.0.0.1", "--port=0", "--http-port=0", f"--data-dir={data}"
+        self.bootstrap = self._serve(*where, *options)
+        self.http = HttpPort(self.process.stdout.readline().split()[-1])
+
+    def command(self, *words: str | Path) -> str:
+        return subprocess.check_output([sys.executable, "-m", "pykbroker", *words, "-b", self.bootstrap], text=True)
+
+    def registry(self, path: str) -> Any:
+        status, result = self.http.ask(f"/registry/{path}", method="GET")
+        assert status == 200, result
+        return result
+
+
+@contextmanager
+def serving(folder: Path, *options: str) -> Iterator[Broker]:
+    broker = Broker(folder / "stderr")
+    broker.start(folder / "data", *options)
+    try:
+        yield broker
+    finally:
+        assert broker.stop() == 0
+    assert "Traceback" not in broker.errors.read_text()
+
+
+def read_records(bootstrap: str, topic: str) -> list[list[Any]]:
+    """Returns the records of each partition, with keys and values in hex."""
+    with closing(
+        Consumer({"bootstrap.servers": bootstrap, "group.id": "none", "enable.partition.eof": True})
+    ) as reader:
+        partitions = [[] for _ in reader.list_topics(timeout=TIMEOUT_SECONDS).topics[topic].partitions]
+        unread = set(range(len(partitions)))
+        reader.assign([TopicPartition(topic, number, OFFSET_BEGINNING) for number in unread])
+        while unread:
+            message = reader.poll(TIMEOUT_SECONDS)
+            if error := message.error():
+                assert error.code() == KafkaError._PARTITION_EOF
+                unread.remove(message.partition())
+            else:
+                key, value = (None if part is None else part.hex() for part in (message.key(), message.value()))
+                headers = [[name, content.hex()] for name, content in message.headers() or ()]
+                partitions[message.partition()].append([message.offset(), message.timestamp()[1], key, value, headers])
+    return partitions
+
+
+def read_configs(bootstrap: str, topic: str) -> dict[str, str]:
+    admin = AdminClient({"bootstrap.servers": bootstrap})
+    (future,) = admin.describe_configs([ConfigResource("topic", topic)]).values()
+    configs = future.result(TIMEOUT_SECONDS).values()
+    return {config.name: config.value for config in configs if config.source == ConfigSource.DYNAMIC_TOPIC_CONFIG.value}
+
+
+def read_all(broker: Broker, topics: tuple[str, ...] = TOPICS) -> dict[str, Any]:
+    """Returns what clients read. The golden files have the same of release 0.5.0."""
+    versions = [
+        broker.registry(f"subjects/{subject}/versions/{version}")
+        for subject in sorted(broker.registry("subjects"))
+        for version in broker.registry(f"subjects/{subject}/versions")
+    ]
+    fields = "subject", "version", "id", "guid", "schemaType", "schema", "references"
+    return {
+        "schemas": [{field: version.get(field) for field in fields} for version in versions],
+        "by_guid": {one["guid"]: broker.registry(f"schemas/guids/{one['guid']}")["schema"] for one in versions},
+        "configs": {topic: read_configs(broker.bootstrap, topic) for topic in topics},
+        "records": {topic: read_records(broker.bootstrap, topic) for topic in topics},
+        "decoded": {topic: sorted(broker.command("consume", topic, "-e", "--decode").splitlines()) for topic in TOPICS},
+    }
+
+
+def unpack(name: str, folder: Path) -> dict[str, Any]:
+    """Unpacks the archive, and returns what the release served from it."""
+    with tarfile.open(golden_path("released", "5", f"{name}.tar.gz")) as archive:
+        archive.extractall(folder, filter="data")
+    served = json.loads((folder / "served.json").read_text("utf-8"))
+    assert all(any(partitions) for partitions in served["records"].values())
+    assert {version["schemaType"] for version in served["schemas"]} == {"AVRO", "JSON", "PROTOBUF"}
+    assert any(version["references"] for version in served["schemas"])
+    return served
+
+
+def test_a_projects_data_opens_whole_and_nothing_is_loaded_again(tmp_path: Path) -> None:
+    """A start that took a records file for new or changed would write to a topic, or name it in the log."""
+    served = unpack("project", tmp_path)
+    with serving(tmp_path, f"--project={tmp_path / 'project'}") as broker:
+        assert read_all(broker, TOPICS + INTERNAL_TOPICS) == served
+    log = broker.errors.read_text()
+    assert [name for name in ("orders.csv", "payments.jsonl", "parcels.jsonl") if name in log] == [], log
+
+
+def test_saved_topics_load_with_their_schemas(tmp_path: Path) -> None:
+    served = unpack("saved", tmp_path)
+    with serving(tmp_path, "--no-project") as broker:
+        for topic in TOPICS:
+            broker.command("load", tmp_path / f"{topic}.kafka")
+        assert read_all(broker) == served
+
+
+def test_a_clone_starts_with_its_records_and_schemas(tmp_path: Path) -> None:
+    served = unpack("clone", tmp_path)
+    with serving(tmp_path, f"--project={tmp_path / 'clone'}") as broker:
+        assert read_all(broker) == served

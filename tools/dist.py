@@ -11,6 +11,7 @@ import tempfile
 import venv
 from pathlib import Path
 
+from pykbroker import __version__
 from tools import build_hook, environment
 from tools.environment import PROGRAMS, PYTHON, RELEASE_PINS, ROOT
 from tools.testrun import programs
@@ -78,20 +79,21 @@ def build_jar(out: Path) -> Path:
         source = shutil.copytree(SDK / "java", Path(scratch, "java"), ignore=shutil.ignore_patterns("target"))
         options = ("--quiet", "--batch-mode", "-Dmaven.test.skip=true", "--file", str(source / "pom.xml"))
         _run("building the jar", shutil.which("mvn") or "mvn", *options, "package")
-        return _move_only_file(source / "target", out, "*.jar")
+        return _move_only_file(source / "target", out, "*.jar", f"pykbroker-junit-{__version__}.jar")
 
 
 def build_npm_tarball(out: Path) -> Path:
     with tempfile.TemporaryDirectory() as scratch:
         options = ("--loglevel=error", "--pack-destination", scratch)
         _run("building the npm tarball", shutil.which("npm") or "npm", "pack", *options, SDK / "node")
-        return _move_only_file(Path(scratch), out)
+        return _move_only_file(Path(scratch), out, name=f"pykbroker-{__version__}.tgz")
 
 
-def _move_only_file(folder: Path, out: Path, pattern: str = "*") -> Path:
+def _move_only_file(folder: Path, out: Path, pattern: str = "*", name: str | None = None) -> Path:
+    """Moves the file to `out`. The Java and Node packages need a `name`, because their version is not the release's."""
     (file,) = folder.glob(pattern)
     out.mkdir(parents=True, exist_ok=True)
-    return Path(shutil.move(file, out / file.name))
+    return Path(shutil.move(file, out / (name or file.name)))
 
 
 def check(release_python: Path, *files: Path) -> None:

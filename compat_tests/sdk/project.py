@@ -15,6 +15,8 @@ from tests.support.waiting import eventually
 
 CLONE = "PATH_OF_THE_CLONE"  # how the pages write it
 INSTALL_COMMAND = "uv tool install ."  # the README's; a package's message about a missing or old program has it
+# Users' builds name the version of the Java and Node packages, so no release may change it.
+PACKAGE_VERSION = "0.5.0"
 TIMEOUT_SECONDS = 600
 _FILE = re.compile(r"(?://|<!--) ([\w./-]+\.\w+)(?: -->)?\n")
 _RELEASE_WITHOUT_KITS = "echo \"pykbroker: no command 'kits'\" >&2; exit 2"

@@ -9,18 +9,19 @@ from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any, NamedTuple
+from xml.etree import ElementTree
 
 import pytest
 
-from compat_tests.sdk.project import INSTALL_COMMAND, TIMEOUT_SECONDS, Project
+from compat_tests.sdk.project import INSTALL_COMMAND, PACKAGE_VERSION, TIMEOUT_SECONDS, Project
 from compat_tests.shake.shaking import all_but
-from pykbroker import __version__
 from tools.oracle.cluster import free_ports
 from tools.oracle.jars import SMALL, jars
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.java, pytest.mark.timeout(TIMEOUT_SECONDS)]
 
 SOURCE = Path(__file__).resolve().parent / "java"
+FORMER_VERSION = "0.3.0"  # the manual of release 0.4 gave it
 PARALLEL = ("enabled=true", "config.strategy=fixed", "config.fixed.parallelism=2")
 PLANTED_BUGS = {
     "shop.ShopTest#placesAnOrder[2]": "write-unconfirmed",
@@ -126,18 +127,30 @@ def count(status: str, output: str) -> int:
     return len(re.findall(f"^{status} ", output, re.MULTILINE))
 
 
-def test_the_package_passes_its_linters_and_has_our_version(build: Build) -> None:
-    assert build.jar.name == f"pykbroker-junit-{__version__}.jar"
+def test_the_package_passes_its_linters_and_keeps_its_version(build: Build) -> None:
+    assert build.jar.name == f"pykbroker-junit-{PACKAGE_VERSION}.jar"
 
 
-def test_the_page_works(project: Project) -> None:
+def test_the_page_works_on_a_new_machine_with_each_released_version(project: Project, tmp_path: Path) -> None:
     def add_dependency(dependency: str) -> None:
-        assert f"<version>{__version__}</version>" in dependency
+        assert f"<version>{PACKAGE_VERSION}</version>" in dependency
         pom = (SOURCE / BOOT_3.pom).read_text("utf-8")
         project.write("pom.xml", pom.replace("</dependencies>", f"{dependency}</dependencies>"))
 
-    project.environment["JAVA_TOOL_OPTIONS"] = " ".join(SMALL)
+    # This repository shares the machine's downloads, but not what an earlier run has installed.
+    (repository := tmp_path / "repository").mkdir()
+    for group in Path.home().glob(".m2/repository/*"):
+        if group.name != "pykbroker":
+            (repository / group.name).symlink_to(group)
+    project.environment["JAVA_TOOL_OPTIONS"] = " ".join([*SMALL, f"-Dmaven.repo.local={repository}"])
     project.follow("java", {"xml": add_dependency})
+
+    pom = (project.folder / "pom.xml").read_text("utf-8")
+    project.write("pom.xml", pom.replace(f">{PACKAGE_VERSION}<", f">{FORMER_VERSION}<"))
+    assert "Tests run: 1, Failures: 0, Errors: 0" in project.run("mvn", "-B", "test", "-Dtest=OrdersTest")
+    for version in (FORMER_VERSION, PACKAGE_VERSION):  # Gradle rejects a pom that has another version than its folder
+        installed = repository / "pykbroker" / "pykbroker-junit" / version / f"pykbroker-junit-{version}.pom"
+        assert ElementTree.parse(installed).findtext("{*}version") == version
 
 
 @pytest.mark.program("ps")

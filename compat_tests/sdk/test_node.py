@@ -12,8 +12,7 @@ from typing import Any
 import pytest
 
 from compat_tests.node.programs import install, upgrade
-from compat_tests.sdk.project import INSTALL_COMMAND, Project
-from pykbroker import __version__
+from compat_tests.sdk.project import INSTALL_COMMAND, PACKAGE_VERSION, Project
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.node, pytest.mark.timeout(600)]
 
@@ -112,9 +111,9 @@ def server() -> Iterator[FakeServer]:
         fake.shutdown()
 
 
-def test_package_has_the_brokers_version_and_no_dependency(package: Path) -> None:
+def test_package_keeps_its_version_and_has_no_dependency(package: Path) -> None:
     manifest = json.loads((package / "package.json").read_text())
-    assert manifest["version"] == __version__
+    assert manifest["version"] == PACKAGE_VERSION
     assert not [field for field in manifest if "dependencies" in field.lower()]
 
 
@@ -134,12 +133,16 @@ def test_linter_and_type_checker_accept_the_package(linked: Project, package: Pa
     linked.run(tools / "node_modules/.bin/tsc", *options, "usage.mts")
 
 
-def test_manual_page_works(linked: Project, tools: Path) -> None:
+def test_manual_page_works(linked: Project, package: Path, tools: Path) -> None:
     # npm would replace the links of `linked`, so the tools are in the parent folder, where Node finds them too.
     (linked.folder / "node_modules" / "pykbroker").unlink()
     (linked.folder / "node_modules").rename(linked.folder.parent / "node_modules")
     (linked.folder.parent / "node_modules" / ".bin").symlink_to(tools / "node_modules" / ".bin")
     linked.follow("javascript")
+    # An upgrade changes the files but not the version, so npm must not keep its copy.
+    (package / "lib" / "added.js").touch()
+    linked.follow("javascript")
+    assert (linked.folder / "node_modules" / "pykbroker" / "lib" / "added.js").exists()
     linked.clone.rename(linked.clone.with_name("gone"))  # as on a colleague's machine
     for command in ("ci", "install"):
         linked.run("npm", command, "--offline", "--no-audit")

@@ -100,12 +100,18 @@ def does_something(block: Block) -> bool:
 def has_effect(block: Block, later: Sequence[Block]) -> bool:
     """Returns whether the block runs something, expects some output, or writes a file that a later block uses."""
     if block.kind == "file":
-        # pykbroker finds the project file without being given its name.
-        name = "" if block.name == "pykbroker.toml" else block.name.removesuffix(".py")
-        return any(map(does_something, later)) and any(name in step.content for step in later if step.kind != "text")
+        return any(map(does_something, later)) and any(_uses(step, block.name) for step in later)
     if block.kind in ("sh", "python"):
         return does_something(block) or block.content.startswith(STOP)
     return bool(block.content.strip())
+
+
+def _uses(block: Block, file: str) -> bool:
+    """Returns whether the block names the file, or finds it by convention."""
+    runs_all_tests = re.search(r"^(\$ )?pytest\b(?!.*\.py)", block.content, re.MULTILINE)
+    if file == "pykbroker.toml" or (file.startswith("test_") and runs_all_tests):
+        return True
+    return block.kind != "text" and file.removesuffix(".py") in block.content
 
 
 def expected(content: str, varying: Mapping[str, str]) -> re.Pattern[str]:

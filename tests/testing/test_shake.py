@@ -13,7 +13,7 @@ import pytest
 from pykbroker.testing.shake.survivors import Survivors
 from tests.testing.test_plugin import run as run  # the fixture
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]  # A test makes up to 43 runs.
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]  # A test starts up to 43 brokers, in other processes.
 pytest_plugins = ["pytester"]
 
 # write() sends one request without retries, so write-unconfirmed makes it fail. The other mishaps are left out for

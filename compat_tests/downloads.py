@@ -9,7 +9,9 @@ import sys
 import tempfile
 from pathlib import Path
 
+from compat_tests import free_threaded
 from compat_tests.franz_go import programs as go_programs
+from compat_tests.install import test_upgrade
 from compat_tests.kafka_python.test_upstream import download_source
 from compat_tests.manual.scenes import UV
 from compat_tests.node import programs as node_programs
@@ -17,6 +19,7 @@ from compat_tests.older_kafka.brokers import IN_CI, ORACLES
 from compat_tests.sdk import test_go, test_java
 from tools import dist, environment
 from tools.oracle.jars import SMALL, SUITES, jars
+from tools.released import tree
 from tools.testrun.offline import WHEELS
 
 HERE = Path(__file__).resolve().parent
@@ -32,7 +35,12 @@ def python(_: Path) -> None:
     run(*download, "--constraint", environment.PINS, *environment.dependencies(), *environment.BUILD_TOOLS, UV)
     if environment.is_oldest_python():
         run(*download, "--no-deps", *environment.lowest_versions())
+        commits = [commit for commit in test_upgrade.COMMITS if not tree.why_unavailable(environment.ROOT, commit)]
+        pins = {pin for commit in commits for pin in test_upgrade.oldest_packages(commit)}
+        for pin in pins.difference(environment.lowest_versions()):  # one at a time, because they conflict
+            run(*download, "--no-deps", pin)
     download_source(WHEELS)
+    free_threaded.download()
     dist.install_release_tools()
 
 

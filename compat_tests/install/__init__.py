@@ -1,1 +1,1 @@
-"""Tests of installing pykbroker: wheels of its dependencies, their lowest versions, and the files of a release."""
+"""Tests of installing pykbroker: wheels of its dependencies, their lowest versions, a release's files, and upgrades."""

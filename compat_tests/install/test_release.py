@@ -1,15 +1,13 @@
-"""The files that `tools/dev.py dist` builds, and an install from a git URL, work outside the checkout.
-
-The tests are in one file so that one worker runs them all and the compiled wheel is built once.
-"""
+"""The files that `tools/dev.py dist` builds, and an install from a git URL, work outside the checkout."""
 
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
 import tarfile
-import venv
+import tomllib
 import zipfile
 from email import message_from_bytes
 from pathlib import Path
@@ -17,10 +15,11 @@ from pathlib import Path
 import pytest
 from packaging.utils import parse_wheel_filename
 
+from compat_tests.install.installing import PINNED, assert_serves_a_record, install, site_packages
 from compat_tests.install.unit_tests import run_pytest
 from pykbroker import __version__
 from tools import build_hook, dist, environment
-from tools.environment import PROGRAMS, ROOT
+from tools.environment import ROOT
 
 pytestmark = [pytest.mark.slow, pytest.mark.own_broker, pytest.mark.timeout(900)]
 
@@ -66,58 +65,8 @@ def release_python() -> Path:
 
 
 @pytest.fixture(scope="session")
-def sdist(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return dist.build_sdist(tmp_path_factory.mktemp("dist"))
-
-
-@pytest.fixture(scope="session")
-def pure_wheel(sdist: Path) -> Path:
-    return dist.build_pure_wheel(sdist, sdist.parent)
-
-
-@pytest.fixture(scope="session")
 def compiled_wheel(sdist: Path, release_python: Path) -> Path:
     return dist.build_compiled_wheel(sdist, sdist.parent, release_python)
-
-
-def install(source: str | Path, folder: Path) -> Path:
-    """Installs `source` in a new virtual environment, with the pinned dependencies. Returns the command's path."""
-    venv.create(folder, symlinks=os.name != "nt")
-    options = ("--quiet", "--no-compile", "--constraint", environment.PINS)
-    subprocess.run([sys.executable, "-m", "pip", "--python", folder, "install", *options, source], check=True)
-    return folder / PROGRAMS / "pykbroker"
-
-
-def assert_serves_a_record(source: str | Path, folder: Path, build: str) -> None:
-    """Installs `source`, then writes and reads a record. Uses LZ4, because only this environment lacks lz4."""
-    command = install(source, folder / "venv")
-    variables = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
-    variables.pop("PYTHONDONTWRITEBYTECODE", None)
-
-    def output(*arguments: str | Path, stdin: str = "") -> str:
-        return subprocess.check_output(arguments, cwd=folder, env=variables, input=stdin, text=True)
-
-    assert output(command, "--version") == f"pykbroker {__version__}\n"
-    program = "from pykbroker.testing import *; import pykbroker; print(pykbroker.__file__)"
-    assert Path(output(command.with_name("python"), "-c", program).strip()).is_relative_to(folder)
-    ports = ("--port", "0", "--http-port", "off")
-    serve = (command, "serve", "--host", "127.0.0.1", *ports, "--data-dir", folder / "data")
-    with (
-        (folder / "log").open("wb") as log,
-        subprocess.Popen(serve, cwd=folder, env=variables, stdout=subprocess.PIPE, stderr=log, text=True) as broker,
-    ):
-        try:
-            assert broker.stdout is not None
-            ready, _, address = broker.stdout.readline().strip().partition(": ")
-            assert ready == "pykbroker ready"
-            record = "hello" * 1000 + "\n"
-            output(command, "produce", "greetings", "-z", "lz4", "-b", address, stdin=record)
-            assert output(command, "consume", "greetings", "-e", "-b", address) == record
-        finally:
-            broker.terminate()
-    assert f'build "{build}"' in (folder / "log").read_text(encoding="utf-8")
-    (segment,) = (folder / "data" / "greetings-0").glob("*.log")
-    assert b"\x04\x22\x4d\x18" in segment.read_bytes()  # the start of an LZ4 frame
 
 
 def assert_passes_compiled(tests: tuple[str, ...], root: Path, build: str) -> None:
@@ -129,16 +78,34 @@ def assert_passes_compiled(tests: tuple[str, ...], root: Path, build: str) -> No
     assert [file for file in files if not (file.suffix in (".so", ".pyd") and file.is_relative_to(root))] == []
 
 
-@pytest.mark.parametrize(
-    "name", ["sdist", "pure_wheel", pytest.param("compiled_wheel", marks=pytest.mark.program("cc"))]
-)
-def test_a_file_passes_twine_check_and_serves_a_record(
-    name: str, release_python: Path, request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("name", ["pure_wheel", pytest.param("compiled_wheel", marks=pytest.mark.program("cc"))])
+def test_a_wheel_passes_twine_check_and_serves_a_record(
+    name: str, release_python: Path, request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
-    monkeypatch.setenv(build_hook.VARIABLE, "none")
     file = request.getfixturevalue(name)
     dist.check(release_python, file)
-    assert_serves_a_record(file, tmp_path, "all" if name == "compiled_wheel" else "plain")
+    install(tmp_path, *PINNED, file)
+    assert_serves_a_record(tmp_path, "all" if name == "compiled_wheel" else "plain")
+
+
+def test_the_sdist_passes_twine_check_and_installs_offline_without_mypyc(
+    sdist: Path, release_python: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The folder has only what pyproject.toml declares. The build hook's own pip finds no index, and gives up."""
+    dist.check(release_python, sdist)
+    wheels = tmp_path / "wheels"
+    build_requirements = tomllib.loads(environment.SETTINGS.read_text("utf-8"))["build-system"]["requires"]
+    download = (sys.executable, "-m", "pip", "download", "--quiet", "--dest", wheels, *PINNED)
+    subprocess.run([*download, *environment.dependencies(), *build_requirements], check=True)
+    assert list(wheels.glob("mypy-*")) == []
+    for name in [name for name in os.environ if name.startswith(("PIP_", "UV"))] + [build_hook.VARIABLE]:
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("PIP_CONFIG_FILE", os.devnull)
+    with socket.socket() as index:  # It does not listen, so it refuses connections.
+        index.bind(("127.0.0.1", 0))
+        monkeypatch.setenv("PIP_INDEX_URL", f"http://127.0.0.1:{index.getsockname()[1]}/simple")
+        install(tmp_path, "--no-index", "--no-cache-dir", "--find-links", wheels, sdist)
+    assert_serves_a_record(tmp_path, "plain")
 
 
 @pytest.mark.program("git", "cc")
@@ -160,9 +127,10 @@ def test_a_default_install_from_a_git_url_compiles_the_record_modules(
     git = ("git", "-c", "user.name=Test", "-c", "user.email=test@example.com")
     for arguments in (("init", "-q"), ("add", "."), ("commit", "-q", "-m", "Test")):
         subprocess.run([*git, *arguments], cwd=repository, env=variables, check=True)
-    assert_serves_a_record(f"git+{repository.as_uri()}", tmp_path / "with space", "records")
-    (package,) = (tmp_path / "with space").glob("venv/[Ll]ib/**/site-packages/pykbroker")
-    shutil.copytree(package, tmp_path / "tree" / "pykbroker")
+    folder = tmp_path / "with space"
+    install(folder, *PINNED, f"git+{repository.as_uri()}")
+    assert_serves_a_record(folder, "records")
+    shutil.copytree(site_packages(folder) / "pykbroker", tmp_path / "tree" / "pykbroker")
     assert_passes_compiled(TESTS_OF_RECORD_MODULES, tmp_path / "tree", "records")
 
 

@@ -9,11 +9,11 @@ from pathlib import Path
 from tools import environment, image_python
 from tools.testrun.offline import WHEELS
 
-RELEASE = "3.14.3"
+RELEASE = "3.14.7"
 
 
 def python() -> Path:
-    return image_python.from_conda_forge("python-freethreading", RELEASE, "python3.14t")
+    return image_python.from_conda_forge(RELEASE, is_free_threaded=True)
 
 
 def download() -> None:

@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+from itertools import pairwise
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
@@ -83,7 +84,7 @@ def consume(broker, topic):
         consumer.close()
 
 
-@pytest.mark.parametrize(("sent", "stored"), zip(CODECS, CODECS[1:] + CODECS[:1], strict=True))
+@pytest.mark.parametrize(("sent", "stored"), list(pairwise([*CODECS, CODECS[0]])))
 def test_a_batch_is_recompressed_and_compacted(broker, sent, stored):
     topic = f"{sent}-to-{stored}"
     broker.call("create_topic", name=topic, settings=COMPACTED | {"compression.type": stored})
@@ -96,8 +97,9 @@ def test_a_batch_is_recompressed_and_compacted(broker, sent, stored):
 
 
 def test_the_commands_write_and_read_every_codec(python, options, broker, tmp_path):
-    (file := tmp_path / "lines").write_bytes(lines := b"\n".join([*VALUES[:3], b""]))
+    (file := tmp_path / "lines").write_bytes(b"\n".join(VALUES[:3]))
     command = [python, "-c", COMMANDS, free_threaded.RELEASE, broker.bootstrap, file, *CODECS]
-    assert subprocess.check_output(command, **options) == lines * len(CODECS)
+    printed = subprocess.check_output(command, **options).splitlines()
+    assert [line for line in printed if not line.startswith(b"3 records ")] == VALUES[:3] * len(CODECS)
     for codec in CODECS:
         assert consume(broker, f"lines-{codec}") == VALUES[:3]

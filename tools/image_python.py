@@ -35,15 +35,18 @@ def _find_or_install() -> str | Path:
     # A version manager's shim can be on PATH and still fail.
     if (found := shutil.which(name)) and subprocess.run([found, "-c", ""], capture_output=True).returncode == 0:
         return found
-    return from_conda_forge("python", PINNED_RELEASE, name)
+    return from_conda_forge(PINNED_RELEASE)
 
 
-def from_conda_forge(package: str, release: str, name: str) -> Path:
-    """Returns the program `name` of a package, which is installed into the user's cache at the first call."""
-    prefix = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / f"pykbroker-{package}-{release}"
+def from_conda_forge(release: str, *, is_free_threaded: bool = False) -> Path:
+    """Returns the Python of exactly this release, which is installed into the user's cache at the first call."""
+    # The package python-freethreading would leave the release of the interpreter open.
+    suffix, build = ("t", "=*_cp*t") if is_free_threaded else ("", "")
+    name = f"python{release.rpartition('.')[0]}{suffix}"
+    prefix = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / f"pykbroker-python-{release}{suffix}"
     program = prefix / "bin" / name
     if not program.exists() and shutil.which("micromamba"):
-        run("micromamba", "create", "--quiet", "--yes", "-p", prefix, "-c", "conda-forge", f"{package}={release}")
+        run("micromamba", "create", "--quiet", "--yes", "-p", prefix, "-c", "conda-forge", f"python={release}{build}")
     if not program.exists():
         sys.exit(f"This command needs {name} on PATH, or micromamba to install it.")
     return program

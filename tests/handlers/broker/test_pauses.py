@@ -143,7 +143,7 @@ def coordinating() -> tuple[GroupCoordinatorService, Any]:
 async def test_group_handlers_yield_to_other_tasks(
     request_: Message, version: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Turn, "SECONDS", 0)
+    monkeypatch.setattr(Turn, "SECONDS", -1)  # each turn is over immediately, even on a stopped clock
     service, broker = coordinating()
     broker.image = broker.image._replace(features=FeaturesImage(dict.fromkeys(OF_THE_GROUPS, 1)))
     for name in NAMES:

@@ -60,14 +60,14 @@ def judge(
     judging: Judging,
     verdict: Verdict[R] | None = None,
     *,
-    own_clients: Collection[str] = (),
+    own_clients: Collection[str] = ("Producer", "Consumer"),
 ) -> Generator[Step, R, Verdict[R]]:
     """Yields the runs that a test needs after its clean run has passed, and must be sent the result of each.
 
     A failure is blamed on a mishap only if it occurs three times after the mishap was reached, and the test then
     passes without the mishap. One failure is enough if its cause has been confirmed before. A given `verdict` is
     filled after each mishap, so that an interrupted caller has the findings so far. `own_clients` has "Producer" or
-    "Consumer" if the test is known to create such a client itself.
+    "Consumer" if the test may create such a client itself.
     """
     return _Trial(clean, test, judging, verdict or Verdict(), own_clients).steps(plans)
 

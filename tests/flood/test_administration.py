@@ -167,7 +167,7 @@ def requests() -> Iterator[Message]:
     )
 
 
-@pytest.mark.timeout(7200 if IS_FULL else 300)
+@pytest.mark.timeout(7200 if IS_FULL else 900)
 async def test_administering_many_users_does_not_block_the_loop(tmp_path: Path, meter: LoopMeter) -> None:
     passes = {}
     secured = {

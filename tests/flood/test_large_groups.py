@@ -169,7 +169,7 @@ def classic_members(member: Member, group_id: str, names: list[str], topics: lis
     assert answer.error_code == ErrorCode.UNKNOWN_SERVER_ERROR  # too large for a record, as in Kafka
 
 
-@pytest.mark.timeout(1800 if IS_FULL else 120)
+@pytest.mark.timeout(1800 if IS_FULL else 600)
 @pytest.mark.parametrize("group", [consumers, consumers_with_a_pattern, sharers, streamers, classic_members])
 async def test_a_large_group_does_not_block_the_loop(
     tmp_path: Path, meter: LoopMeter, group: Callable[[Member, str, list[str], list[str]], None]

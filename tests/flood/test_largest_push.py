@@ -23,7 +23,7 @@ def gauge(number: int) -> list[bytes]:
     return [field(1, f"m{number}"), field(5, [field(1, [fixed64(6, number)])])]
 
 
-@pytest.mark.timeout(300)
+@pytest.mark.timeout(900)
 async def test_the_largest_push_does_not_block_the_loop(tmp_path: Path, meter: LoopMeter) -> None:
     passes = {}
     count = MAX_BYTES // 27

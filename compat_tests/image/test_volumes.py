@@ -82,6 +82,8 @@ def test_recreating_a_broker_and_its_zookeeper_keeps_the_records(with_record):
         ("./data:/var/lib/kafka", "root"),
         ("data:/bitnami", "1001"),
         ("data:/kafka", "0"),
+        ("data:/tmp/kafka-logs", "4711:4711"),
+        ("data:/tmp", "1001"),
     ],
 )
 def test_a_mounted_volume_outlives_the_container(with_record, volume, user):
@@ -104,4 +106,42 @@ def test_data_in_the_anonymous_volume_moves_to_the_volume_above_it(with_record):
 def test_data_in_an_anonymous_volume_at_the_former_default_is_found(with_record):
     project = with_record(volumes=["/tmp/kafka-logs"], environment=SETTINGS | {"KAFKA_LOG_DIRS": "/tmp/kafka-logs"})
     edit(project, KAFKA_LOG_DIRS="")
+    assert consume(ADDRESS) == b"kept"
+
+
+@pytest.mark.parametrize("user", ["appuser", "root", "4711:4711"])
+def test_tmp_is_sticky_and_its_link_serves_every_user(container, user):
+    container.user = user
+    container.start()
+    container.wait_for()
+    # With fs.protected_symlinks, other users can follow a link only if it has the directory's owner.
+    listed = container.run("stat -c '%a %U %F' /tmp /tmp/kraft-combined-logs")
+    assert listed.splitlines() == ["1777 appuser directory", "777 appuser symbolic link"]
+    container.run("touch /tmp/mine")
+    assert container.docker.exec_run("ls /tmp/kraft-combined-logs/meta.properties", user="4712").exit_code == 0
+    assert container.docker.exec_run("rm -f /tmp/mine", user="4712").exit_code == 1
+
+
+def test_another_user_removes_the_link_when_the_data_is_stored_elsewhere(container):
+    container.user = "4711"
+    choose = "python -c 'from pykbroker.image.data_directory import choose; print(choose(\"/tmp/kafka-logs\"))'"
+    foreign_data = "install -m 0 /dev/null /var/lib/kafka/data/meta.properties && touch -d 2001-01-01 $_"
+    output = container.run(
+        f"{choose} && test -L /tmp/kafka-logs && {foreign_data} && {choose} && mkdir /tmp/kafka-logs"
+    )
+    assert output.splitlines()[-1] == "/tmp/kafka-logs"
+
+
+def test_the_setuid_program_changes_only_its_links(container):
+    container.user = "4711"
+    link = "/opt/kafka/libs/tmp-link"
+    assert "usage" in container.run(f"{link} add /opt/kafka/logs", 2)
+    assert "not empty" in container.run(f"touch /tmp/kafka-logs/a && {link} add /tmp/kafka-logs", 1)
+    file = f"{link} add /tmp/kafka-logs && {link} remove /tmp/kafka-logs && touch /tmp/kafka-logs"
+    container.run(f"{file} && {link} remove /tmp/kafka-logs && test -f /tmp/kafka-logs")
+
+
+def test_a_user_without_setuid_keeps_the_records_and_gets_a_warning(with_record):
+    project = with_record(user="4711", security_opt=["no-new-privileges"])
+    assert "scripts may not find the data at /tmp/kafka-logs" in edit(project, TZ="UTC")
     assert consume(ADDRESS) == b"kept"

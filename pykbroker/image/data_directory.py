@@ -7,6 +7,8 @@ recreates a container. The container's own /tmp is last.
 import os
 import shutil
 import socket
+import stat
+import subprocess
 import sys
 from contextlib import suppress
 from pathlib import Path
@@ -17,6 +19,7 @@ from pykbroker.config.sources.environment import settings as broker_settings
 from pykbroker.image.mounts import has_generated_host_name, mount_points
 
 VOLUME = Path("/var/lib/kafka/data")  # see the Dockerfile
+TMP_LINK = Path("/opt/kafka/libs/tmp-link")  # see tools/image/tmp-link.c
 _DOCKERS_MARK = Path("/.dockerenv")
 META = "meta.properties"
 _ROLES_FILE = ".pykbroker-roles"
@@ -31,7 +34,7 @@ def choose(default: str) -> str:
         if chosen == VOLUME and mount_points().get(VOLUME) is False:
             _use_anonymous_volume(usual)
         elif _is_our_link(usual):
-            usual.unlink()
+            _set_link(usual, exists=False)
     except OSError as error:
         warn(f"scripts may not find the data at {usual}: {error}")
     return str(chosen)
@@ -69,9 +72,29 @@ def _use_anonymous_volume(usual: Path) -> None:
     if _roles() not in (recorded := _recorded_roles()):
         (VOLUME / _ROLES_FILE).write_text("\n".join([*recorded, _roles()]))
     if not _is_our_link(usual):
+        _set_link(usual, exists=True)
+
+
+def _set_link(path: Path, *, exists: bool) -> None:
+    """Replaces an empty directory with a link to the anonymous volume, or removes that link. Raises OSError."""
+    if _needs_owner(path.parent):
+        done = subprocess.run([TMP_LINK, "add" if exists else "remove", path], capture_output=True, check=False)
+        if done.returncode:
+            raise OSError(done.stderr.decode(errors="replace").strip())
+    elif exists:
         with suppress(FileNotFoundError):
-            usual.rmdir()
-        usual.symlink_to(VOLUME)
+            path.rmdir()
+        path.symlink_to(VOLUME)
+    else:
+        path.unlink()
+
+
+def _needs_owner(directory: Path) -> bool:
+    """Returns whether `directory` has the sticky bit and belongs to the user that TMP_LINK runs as, but we do not."""
+    if sys.platform == "win32" or not TMP_LINK.exists():  # the platform is named for the type checker
+        return False
+    status = directory.stat()
+    return bool(status.st_mode & stat.S_ISVTX) and status.st_uid == TMP_LINK.stat().st_uid != os.geteuid()
 
 
 def _is_our_link(path: Path) -> bool:

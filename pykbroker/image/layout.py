@@ -10,6 +10,7 @@ from itertools import product
 from pathlib import Path
 
 from pykbroker.image import scripts
+from pykbroker.image.data_directory import TMP_LINK
 from pykbroker.image.scripts import missing
 
 LIBS = Path("/opt/kafka/libs")
@@ -75,8 +76,9 @@ def main() -> None:
         for path in map(Path, names):
             path.mkdir(parents=True, exist_ok=True)
             _give_to_appuser(path, mode)
-    # The broker replaces /tmp/kafka-logs with a link. With the sticky bit, only appuser could create or follow it.
-    Path("/tmp").chmod(0o777)
+    # The broker replaces /tmp/kafka-logs with a link. tools/image/tmp-link.c explains the owner and the modes.
+    _give_to_appuser(Path("/tmp"), 0o1777)
+    _give_to_appuser(TMP_LINK, 0o4755)
     for folder, step in product(_STEP_DIRECTORIES, _STEPS):
         # These are copies, because start scripts edit them.
         _give_to_appuser(shutil.copyfile(LIBS / "step", Path(folder, step)), 0o775)

@@ -22,6 +22,9 @@ COPY tools/build_hook.py /src/tools/
 COPY pykbroker /src/pykbroker
 RUN PYKBROKER_COMPILE=all /opt/pykbroker/bin/pip install --no-cache-dir --no-index --find-links /src/wheels /src
 
+COPY tools/image/tmp-link.c /src/
+RUN gcc -O2 -Wall -Wextra -o /src/tmp-link /src/tmp-link.c
+
 FROM python:3.13-slim
 
 # Health checks that were written for those images call these programs.
@@ -32,6 +35,7 @@ RUN apt-get update \
 RUN useradd --uid 1000 --user-group --create-home --shell /bin/bash appuser
 
 COPY --from=build /opt/pykbroker /opt/pykbroker
+COPY --from=build /src/tmp-link /opt/kafka/libs/
 COPY tools/image/confluent-run tools/image/entrypoint tools/image/every-shell tools/image/first-shell \
      tools/image/run tools/image/sh tools/image/step tools/image/tool /opt/kafka/libs/
 RUN chmod -R a+rX /opt/kafka/libs \

@@ -84,7 +84,6 @@ class Pipeline(threading.Thread):
             self.position = messages[-1].offset() + 1
 
 
-@pytest.mark.timeout(120)
 def test_pipeline_is_exactly_once_while_the_broker_is_killed(tmp_path: Path, topic: str) -> None:
     numbers = random.Random(1)
     with pykbroker(

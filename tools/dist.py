@@ -70,7 +70,8 @@ def _build_wheel(sdist: Path, out: Path, *, is_compiled: bool) -> None:
     """Builds from the sdist, which shows that the sdist is complete."""
     options = ("--quiet", "--no-deps", "--no-index", "--no-build-isolation", "--no-cache-dir", "--wheel-dir", out)
     variables = {build_hook.VARIABLE: "all" if is_compiled else "none"}
-    _run("building a wheel", PYTHON, "-m", "pip", "wheel", *options, sdist, variables=variables)
+    command = environment.at_low_priority(PYTHON, "-m", "pip", "wheel", *options, sdist)
+    _run("building a wheel", *command, variables=variables)
 
 
 def build_jar(out: Path) -> Path:

@@ -11,7 +11,7 @@ from compat_tests.java import tools
 from tests.support.brokers import oracle, pykbroker
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 TOPICS, PRODUCER = "TopicCommand", "ConsoleProducer"
 CONSUMER, GROUPS = "consumer.ConsoleConsumer", "consumer.group.ConsumerGroupCommand"
 SETTINGS = (

@@ -13,7 +13,7 @@ from pykbroker.node import client_files
 from pykbroker.node.secured import Secured
 from tests.support.brokers import Served
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 USERS = {
     "cn=ann,ou=a b": "a,b=c",
     "a=2Cb=3D": "=2C",

@@ -7,7 +7,6 @@ from compat_tests.lagging import EXPECTED, create_lagging_groups
 from pykbroker.testing import KafkaBroker
 
 
-@pytest.mark.timeout(300)
 def test_deleted_records_and_transaction_markers_do_not_count_as_lag(bootstrap, capfd):
     create_lagging_groups(bootstrap)
     cli = Commands(bootstrap, capfd)

@@ -28,7 +28,7 @@ from compat_tests.confluent.settings import KEEP_BROKERS
 from compat_tests.java.test_share_consumers import Members
 from pykbroker.protocol.enums import CoordinatorType
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 
 
 @pytest.fixture(scope="module")

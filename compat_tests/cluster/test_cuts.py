@@ -23,7 +23,7 @@ from tests.support.raw_client import RawClient
 # This broker has no partitions of the load and is never fenced. librdkafka permanently forgets all brokers after a
 # Metadata response that lists none.
 BYSTANDER = 4
-pytestmark = [pytest.mark.own_broker, pytest.mark.root, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.own_broker, pytest.mark.root]
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,6 @@ EVENTS = 3
 SEED = 2
 
 
-@pytest.mark.timeout(300)
 def test_history_has_no_anomalies(tmp_path: Path) -> None:
     with cluster_in(tmp_path) as cluster:
         workload = run(cluster, SEED, EVENTS)

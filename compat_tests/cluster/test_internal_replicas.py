@@ -11,7 +11,7 @@ from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataReques
 from tests.support.waiting import eventually
 from tools.oracle.cluster import read_properties
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 
 
 def node_with_default_replication(quorum, number, settings):

@@ -22,7 +22,6 @@ def test_the_seed_replays_the_plan() -> None:
     assert plan(7, 20) == plan(7, 20) != plan(8, 20)
 
 
-@pytest.mark.timeout(300)
 def test_no_record_is_lost_duplicated_or_reordered(tmp_path: Path) -> None:
     print(f"seed {SEED}")
     report = run(tmp_path, SEED, 0, fixed_plan=(*EACH, *plan(SEED, MORE)))

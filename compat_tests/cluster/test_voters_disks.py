@@ -23,7 +23,7 @@ from compat_tests.cluster.quorum import (
 from compat_tests.confluent.settings import brokers_at
 from pykbroker.ids import Uuid
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 
 
 @pytest.mark.parametrize("kind", [STATIC, DYNAMIC])

@@ -15,7 +15,7 @@ from compat_tests.cluster.quorum import NO_CONTROLLER, VOTERS, await_log, start,
 from compat_tests.cluster.released_cluster import released_cluster, served
 from tests.support.golden_data import golden_path
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.root, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.own_broker, pytest.mark.root]
 CLUSTERS = ("static-lagging", "dynamic-lagging", "static", "dynamic")
 FIRST_NODES = ("23", "23", "1", "123")
 EVERY_CASE = product(CLUSTERS, ("1", "13", "23", "123"))

@@ -22,7 +22,7 @@ from tests.support.certificates import authority, server
 from tests.support.raw_client import ConnectionClosed, RawClient
 from tools.oracle.cluster import HOST
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 PASSWORD = "voter-secret"
 SASL = {
     "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",

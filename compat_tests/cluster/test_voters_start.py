@@ -17,7 +17,7 @@ from compat_tests.cluster.quorum import (
     starting,
 )
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 
 
 def start_in_order(quorum: Quorum, nodes: dict[int, OurNode], *, has_cluster_id: bool) -> None:

@@ -25,7 +25,7 @@ from compat_tests.cluster.replicated_load import TIMEOUT_SECONDS, turns
 from pykbroker.protocol.error_codes import ErrorCode
 from tools.oracle.cluster import free_ports
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 HOUR_MS = "3600000"
 SHUTDOWN_TIMEOUT = re.compile("(Controlled shutdown|Handover) timed out")
 

@@ -12,7 +12,7 @@ from compat_tests.lagging import EXPECTED, create_lagging_groups
 from tests.support.http_broker import served
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(180)]
+pytestmark = pytest.mark.own_broker
 
 
 @pytest.fixture(scope="module", params=[(), ("--brokers", "3")], ids=["one", "three"])

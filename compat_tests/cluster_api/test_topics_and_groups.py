@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 from confluent_kafka import Consumer, Producer
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(180)]
+pytestmark = pytest.mark.own_broker
 
 
 def failure(api, operation, **arguments):

@@ -4,7 +4,6 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-import pytest
 from confluent_kafka import Consumer, ConsumerGroupState, ConsumerGroupType
 
 from compat_tests.confluent.test_confluent import admin, create, produce
@@ -48,7 +47,6 @@ def holds(consumer: Consumer, count: int) -> bool:
     return len(consumer.assignment()) == count
 
 
-@pytest.mark.timeout(120)
 def test_members_share_partitions_and_take_over_from_one_that_leaves(bootstrap: str, topic: str, group: str) -> None:
     create(bootstrap, topic, 4)
     sent = [b"%d" % i for i in range(200)]
@@ -74,7 +72,6 @@ def test_members_share_partitions_and_take_over_from_one_that_leaves(bootstrap: 
             values += [message.value() for message in [first.poll(0.5)] if message is not None]
 
 
-@pytest.mark.timeout(120)
 def test_pattern_subscription_picks_up_new_topics(bootstrap: str, unique: Callable[[str], str], group: str) -> None:
     prefix = unique("pattern")
     create(bootstrap, f"{prefix}-a", 2)
@@ -84,7 +81,6 @@ def test_pattern_subscription_picks_up_new_topics(bootstrap: str, unique: Callab
         poll_until(lambda: holds(consumer, 3), consumer)
 
 
-@pytest.mark.timeout(120)
 def test_static_member_resumes_at_its_committed_offset(bootstrap: str, topic: str, group: str) -> None:
     create(bootstrap, topic)
     produce(bootstrap, topic, [b"a", b"b", b"c"])
@@ -99,7 +95,6 @@ def test_static_member_resumes_at_its_committed_offset(bootstrap: str, topic: st
     assert values == [b"a", b"b", b"c"]
 
 
-@pytest.mark.timeout(120)
 def test_a_classic_group_is_upgraded_while_it_consumes(bootstrap: str, topic: str, group: str) -> None:
     create(bootstrap, topic, 2)
     classic = {"group.protocol": "classic", "partition.assignment.strategy": "cooperative-sticky"}

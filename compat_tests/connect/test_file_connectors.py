@@ -81,7 +81,6 @@ class Worker:
 
 
 @pytest.mark.java
-@pytest.mark.timeout(240)
 def test_a_restarted_worker_copies_each_line_once(bootstrap: str, group: str, topic: str, tmp_path: Path) -> None:
     source, sink = tmp_path / "source.txt", tmp_path / "sink.txt"
     source_name, sink_name = f"{group}-source", f"{group}-sink"

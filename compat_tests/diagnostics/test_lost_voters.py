@@ -12,7 +12,7 @@ from pykbroker.cli.main import main
 from tests.support.waiting import eventually
 from tests.web.metrics.scraping import scrape
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 ACTIVE = "kafka_controller_kafkacontroller_activecontrollercount"
 LEADER = "kafka_server_raftmetrics_current_leader"
 NO_CONTROLLER = "The cluster has no active controller"

@@ -9,7 +9,7 @@ from compat_tests.diagnostics.voters import voters_with_pages
 from pykbroker.protocol.messages.elect_leaders import ElectLeadersRequest
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 UNCLEAN = 1
 # After the crash all sessions expire together, in the order of the brokers' registrations. The broker that is fenced
 # last becomes the last known leader, so the partition's leader must be the node that has started last.

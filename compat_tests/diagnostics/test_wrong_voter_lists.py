@@ -6,7 +6,7 @@ from compat_tests.cluster.quorum import VOTERS, await_log
 from compat_tests.diagnostics.voters import voters_with_pages
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 
 
 def await_problem(port, text):

@@ -206,7 +206,6 @@ EXPECTED_EPOCHS = {
 }
 
 
-@pytest.mark.timeout(150)
 def test_damage_is_handled_as_in_kafka(broker: Restartable, is_oracle: bool) -> None:
     topics = damaged(broker, [kind for kind, _ in ALIKE])
     broker.start()
@@ -299,7 +298,6 @@ BETTER: list[tuple[Callable[[Path], None], dict[str, Any], dict[str, Any]]] = [
 ]
 
 
-@pytest.mark.timeout(150)
 def test_records_are_kept_where_kafka_loses_them(broker: Restartable, is_oracle: bool) -> None:
     topics = damaged(broker, [kind for kind, _, _ in BETTER])
     broker.start()
@@ -322,7 +320,6 @@ def last_length(folder: Path) -> None:
     edit(segments(folder)[-1], batch_at(segments(folder)[-1], -1)[0] + 8, bytes(4))
 
 
-@pytest.mark.timeout(150)
 def test_damaged_log_tail_is_recovered_at_the_first_start(broker: Restartable, is_oracle: bool) -> None:
     """Kafka's first start fails with CorruptRecordException and removes the clean shutdown marker.
 

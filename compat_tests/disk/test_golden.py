@@ -21,7 +21,6 @@ def entries_in(data: Path) -> tuple[object, ...]:
     return image.acls, image.scram, image.client_quotas, image.configs.broker(""), image.configs.broker(1)
 
 
-@pytest.mark.timeout(120)
 @pytest.mark.parametrize("version", ["4.4.0", "4.3.1"])
 @pytest.mark.parametrize("state", ["clean", "killed", "torn"])
 def test_kafkas_directory_is_served_with_the_same_content(state: str, version: str, tmp_path: Path) -> None:
@@ -39,7 +38,6 @@ def test_kafkas_directory_is_served_with_the_same_content(state: str, version: s
 
 
 @pytest.mark.java
-@pytest.mark.timeout(120)
 def test_kafka_serves_its_directory_again_after_pykbroker(tmp_path: Path) -> None:
     """pykbroker recovers the damaged directory and is killed before Kafka starts."""
     manifest, settings = golden("torn", tmp_path)

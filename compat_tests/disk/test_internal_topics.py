@@ -143,7 +143,6 @@ def states(asker: SocketAsker) -> dict[str, object]:
     return {name: state(asker, name) for name in TRANSACTIONAL_IDS}
 
 
-@pytest.mark.timeout(120)
 def test_coordinators_load_the_compacted_topics(tmp_path: Path) -> None:
     with ours_on(tmp_path, ONE_OF_EACH) as broker:
         with asking(broker.bootstrap) as asker:

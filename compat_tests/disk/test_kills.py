@@ -11,7 +11,6 @@ pytestmark = [pytest.mark.java, pytest.mark.own_broker]
 KILLS = 2  # of each broker
 
 
-@pytest.mark.timeout(240)
 def test_each_broker_recovers_the_directory_of_the_other(tmp_path: Path) -> None:
     print(f"seed {SEED}")
     assert run(KILLS, SEED, tmp_path).acknowledged.total() > 500

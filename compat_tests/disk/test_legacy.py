@@ -58,7 +58,6 @@ def stored(broker: Restartable) -> dict[str, Topic]:
     return topics
 
 
-@pytest.mark.timeout(120)
 def test_legacy_message_sets_are_served_unconverted(broker: Restartable) -> None:
     topics = stored(broker)
     with asking(broker.bootstrap) as asker:

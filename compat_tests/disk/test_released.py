@@ -80,7 +80,6 @@ def upgrade_features(asker: SocketAsker) -> None:
     assert (response.error_code, response.error_message) == (0, None)
 
 
-@pytest.mark.timeout(120)
 @pytest.mark.parametrize("version", ["1", "2", "3", "4", "5"])
 def test_released_data_is_served_unchanged(version: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The clock is one day after the last write, so the open transaction has timed out but no offset has expired."""

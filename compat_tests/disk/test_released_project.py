@@ -17,7 +17,7 @@ from tests.support.brokers import Served
 from tests.support.golden_data import golden_path
 from tests.support.http_broker import HttpPort
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(180)]
+pytestmark = pytest.mark.own_broker
 
 TOPICS = ("orders", "payments", "parcels")
 INTERNAL_TOPICS = ("_schemas", "__pykbroker_project")

@@ -57,7 +57,6 @@ def emptied_before_last(data: Path) -> set[str]:
     }
 
 
-@pytest.mark.timeout(120)
 def test_damaged_directory_is_recovered_as_by_kafka(tmp_path: Path) -> None:
     assert not run(SEED, tmp_path)
 

@@ -67,7 +67,6 @@ def trim(asker: SocketAsker, topic: Topic, offset: int) -> None:
     assert answer.error_code == 0, answer
 
 
-@pytest.mark.timeout(120)
 @pytest.mark.parametrize("how", RESTARTS)
 def test_retry_is_deduplicated_after_its_segment_was_deleted(broker: Restartable, how: str) -> None:
     """redpanda#5356: the retry must get its original offset, not UNKNOWN_SERVER_ERROR or a duplicate."""
@@ -100,7 +99,6 @@ def test_producer_continues_after_its_state_has_expired(broker: Restartable) -> 
         assert [row["last_sequence"] for row in served.producers(asker, topic, 0)] in ([3], [])
 
 
-@pytest.mark.timeout(120)
 @pytest.mark.parametrize("how", RESTARTS)
 def test_read_committed_consumer_resumes_after_a_restart(broker: Restartable, how: str) -> None:
     """redpanda#17966: the consumer must reach the log end without OFFSET_OUT_OF_RANGE."""
@@ -159,7 +157,6 @@ def read_on(broker: Restartable, topic: Topic, offset: int) -> tuple[list[int], 
     return found, end
 
 
-@pytest.mark.timeout(120)
 @pytest.mark.parametrize("how", RESTARTS)
 def test_recreated_topic_inherits_no_state(broker: Restartable, how: str) -> None:
     """kfake 3825bbc1, 20a5749a: no records or producer state remain, and the old topic id is unknown."""

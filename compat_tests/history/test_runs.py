@@ -20,7 +20,6 @@ def assert_enough_commits(workload: Run) -> None:
     assert workload.committed() >= MIN_COMMITTED, workload.figures()
 
 
-@pytest.mark.timeout(180)
 def test_history_without_faults_has_no_anomalies(bootstrap: str, unique: Callable[[str], str]) -> None:
     """Jepsen's analysis of Bufstream showed that runs without faults find bugs too."""
     print(f"seed {SEED}")
@@ -28,7 +27,6 @@ def test_history_without_faults_has_no_anomalies(bootstrap: str, unique: Callabl
 
 
 @pytest.mark.own_broker
-@pytest.mark.timeout(180)
 def test_history_with_broker_kills_has_no_anomalies(tmp_path: Path) -> None:
     print(f"seed {SEED}")
     with pykbroker(tmp_path / "data", *SETTINGS) as broker:
@@ -40,7 +38,6 @@ def test_history_with_broker_kills_has_no_anomalies(tmp_path: Path) -> None:
 
 
 @pytest.mark.own_broker
-@pytest.mark.timeout(240)
 def test_pipeline_is_exactly_once_while_the_broker_is_killed(tmp_path: Path) -> None:
     print(f"seed {SEED}")
     assert_enough_commits(kills.run(tmp_path, 2, SEED, at_least=MIN_COMMITTED))

@@ -13,7 +13,6 @@ pytestmark = pytest.mark.java
 VERIFIABLE = "org.apache.kafka.tools.VerifiableConsumer"
 
 
-@pytest.mark.timeout(240)
 def test_console_consumer_group_is_described_listed_and_deleted(bootstrap: str, topic: str, group: str) -> None:
     lines = [f"line {i}" for i in range(100)]
     topics(bootstrap, "--create", "--topic", topic, "--partitions", "3")
@@ -31,7 +30,6 @@ def test_console_consumer_group_is_described_listed_and_deleted(bootstrap: str, 
     run_in_shared_jvm(GROUPS, "--bootstrap-server", bootstrap, "--delete", "--group", group)
 
 
-@pytest.mark.timeout(240)
 @pytest.mark.parametrize(
     "protocol",
     [

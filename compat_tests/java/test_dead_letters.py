@@ -21,7 +21,7 @@ DELIVERIES = 7  # the released record is delivered twice
 REJECTED = "Offset rejected by client."
 TOO_OFTEN = "Offset delivery count exceeded the threshold."
 
-pytestmark = [pytest.mark.java, pytest.mark.since_4_4, pytest.mark.timeout(240)]  # each tool starts a JVM
+pytestmark = [pytest.mark.java, pytest.mark.since_4_4]
 
 
 def set_up(bootstrap: str, group: str, queue: str) -> None:

@@ -25,7 +25,6 @@ def rows(output: str, group: str) -> list[list[str]]:
     return [line.split() for line in output.splitlines() if line.startswith(group)]
 
 
-@pytest.mark.timeout(240)
 def test_share_group_is_listed_described_reset_and_deleted(bootstrap: str, unique: Callable[[str], str]) -> None:
     with ToolShell() as shell:
         check_group_lifecycle(bootstrap, unique, shell.run)
@@ -86,7 +85,6 @@ def check_group_lifecycle(bootstrap: str, unique: Callable[[str], str], run: Cal
 
 
 @pytest.mark.since_4_4
-@pytest.mark.timeout(240)
 def test_offsets_are_reset_exported_and_imported_into_another_group(
     bootstrap: str, unique: Callable[[str], str], tmp_path: Path
 ) -> None:

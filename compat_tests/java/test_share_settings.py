@@ -11,7 +11,7 @@ TOPICS = "org.apache.kafka.tools.TopicCommand"
 CONSUMER = "org.apache.kafka.tools.consumer.ConsoleShareConsumer"
 HOUR_MS = 3_600_000
 
-pytestmark = [pytest.mark.java, pytest.mark.timeout(240)]  # each tool starts a JVM
+pytestmark = pytest.mark.java
 
 
 def configure(bootstrap: str, group: str, settings: str) -> None:

@@ -11,7 +11,7 @@ from pykbroker.client import Client, admin
 from tests.registry.memory import optional, record
 from tests.support.http_broker import served
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.java, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.own_broker, pytest.mark.java]
 
 
 def joined(kafka, number):

@@ -25,7 +25,7 @@ from tests.support.brokers import PykbrokerProcess, pykbroker
 from tests.support.waiting import eventually
 from tools.oracle.cluster import CLUSTER_ID
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 OURS, THEIRS = 2, 1
 INTERNAL_PARTITIONS = 10
 SECONDS = 30

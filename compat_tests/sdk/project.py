@@ -94,7 +94,7 @@ class Project:
             elif file := _FILE.match(content):
                 self.write(file[1], content[file.end() :])
             elif kind == "sh":
-                outputs.append(self.run("bash", "-e", "-c", content))
+                outputs.append(self.run("bash", "-e", "-o", "pipefail", "-c", content))
             else:
                 assert kind == "text", f"a block of kind {kind!r} must begin with its file's name:\n{content}"
                 assert expected(content, {}).search(outputs[-1]), f"the page shows:\n{content}"

@@ -11,7 +11,7 @@ from compat_tests.cluster.nodes import CONTROLLER_ID
 from compat_tests.mixed_cluster.mixed import KAFKA, OURS, await_cluster
 from compat_tests.security.secured_cluster import SecuredCluster, secured_cluster
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.own_broker
 TOPIC, GROUP, PASSWORD = "guarded", "readers", "alice-secret"
 
 

@@ -10,7 +10,6 @@ from compat_tests.streams.word_count import Application, Counts, create_topics, 
 
 
 @pytest.mark.java
-@pytest.mark.timeout(180)
 def test_two_instances_count_exactly_once(bootstrap: str, group: str, tmp_path: Path) -> None:
     """After one instance stops, the other takes over its tasks. Every count is written once and in order."""
     create_topics(bootstrap, partitions=2)

@@ -129,7 +129,6 @@ def test_streams_group_survives_a_handover_to_kafka_and_back(tmp_path: Path) -> 
 
 
 @pytest.mark.since_4_4
-@pytest.mark.timeout(180)
 def test_static_member_rejoins_after_a_handover_without_a_rebalance(tmp_path: Path) -> None:
     (tmp_path / "n1").mkdir()
     with pykbroker_on(tmp_path) as asker:

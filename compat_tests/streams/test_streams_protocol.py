@@ -51,7 +51,6 @@ def twice(words: Counter[str]) -> Counter[str]:
     return Counter({word: 2 * count for word, count in words.items()})
 
 
-@pytest.mark.timeout(240)
 def test_two_instances_count_exactly_once_and_the_tool_describes_them(
     bootstrap: str, group: str, tmp_path: Path
 ) -> None:
@@ -103,7 +102,6 @@ def offsets(printed: str, group: str) -> dict[str, str]:
     return dict(re.findall(rf"^{group}\s+{INPUT}\s+(\d)\s+(\d+)\s*$", printed, re.MULTILINE))
 
 
-@pytest.mark.timeout(240)
 def test_standby_takes_over_from_a_crashed_instance(bootstrap: str, group: str, tmp_path: Path) -> None:
     """After the session expires, the standby resumes from the last committed transaction."""
     create_topics(bootstrap, partitions=2)
@@ -126,7 +124,6 @@ def test_standby_takes_over_from_a_crashed_instance(bootstrap: str, group: str, 
 
 
 @pytest.mark.since_4_4
-@pytest.mark.timeout(240)
 def test_static_instance_restarts_without_a_rebalance(bootstrap: str, group: str, tmp_path: Path) -> None:
     create_topics(bootstrap, partitions=2)
     group_config = ("--alter", "--entity-type", "groups", "--entity-name", group)

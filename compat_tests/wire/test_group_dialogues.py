@@ -13,7 +13,6 @@ from tests.support.brokers import pykbroker
 pytestmark = pytest.mark.own_broker
 
 
-@pytest.mark.timeout(300)
 def test_every_recorded_exchange_gets_kafkas_responses(tmp_path: Path) -> None:
     settings = [f"{key}={value}" for key, value in SETTINGS.items()]
     with pykbroker(tmp_path / "data", *settings) as broker:

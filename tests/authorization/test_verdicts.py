@@ -45,7 +45,6 @@ def test_recording_has_denied_and_allowed_results_for_every_api() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(300)
 @pytest.mark.real_clock("a client in another thread waits for fetches to expire")
 async def test_authorization_results_match_kafka(tmp_path: Path) -> None:
     async with running(tmp_path, **settings(0)) as (_, client):

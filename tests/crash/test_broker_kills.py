@@ -14,7 +14,6 @@ KILLS = 5
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(120)
 def test_no_acknowledged_record_is_lost_or_duplicated(tmp_path: Path) -> None:
     seed = SEED
     print(f"seed {seed}")

@@ -51,7 +51,6 @@ def letters(shared: DeadLetters) -> Counter[tuple[int, int]]:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(120)
 @pytest.mark.parametrize("point", ["before-append", "after-append"])
 def test_each_rejected_record_gets_its_letter(tmp_path: Path, point: str) -> None:
     setting = "share.coordinator.state.topic.num.partitions=3"

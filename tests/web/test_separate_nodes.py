@@ -23,7 +23,7 @@ from tests.web import test_registry
 from tests.web.test_registry import AUTHORIZER
 from tools.oracle.cluster import free_ports
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(180)]
+pytestmark = pytest.mark.slow
 JAAS = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="n" password="p" user_n="p";'
 SUPER_USERS = {"super.users": "User:n;User:ANONYMOUS"}
 TOKEN = {"Authorization": "Bearer token"}

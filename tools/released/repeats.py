@@ -64,7 +64,8 @@ class Sources:
     def _module(self, file: Path) -> dict[str, _Definition]:
         """Returns the definitions by name. The name "" has the statements that apply to every test."""
         if file not in self._modules:
-            self._modules[file] = definitions = defaultdict(_Definition)
+            definitions: dict[str, _Definition] = defaultdict(_Definition)
+            self._modules[file] = definitions
             for statement in _without_docstrings(ast.parse(file.read_bytes() if file.exists() else "")).body:
                 if isinstance(statement, ast.Import | ast.ImportFrom):
                     self._add_import(statement, definitions)

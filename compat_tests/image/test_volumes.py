@@ -141,7 +141,9 @@ def test_the_setuid_program_changes_only_its_links(container):
     container.run(f"{file} && {link} remove /tmp/kafka-logs && test -f /tmp/kafka-logs")
 
 
-def test_a_user_without_setuid_keeps_the_records_and_gets_a_warning(with_record):
-    project = with_record(user="4711", security_opt=["no-new-privileges"])
-    assert "scripts may not find the data at /tmp/kafka-logs" in edit(project, TZ="UTC")
-    assert consume(ADDRESS) == b"kept"
+def test_a_user_without_setuid_gets_the_volume_and_a_warning(container):
+    container.user = "4711"
+    container.start("setpriv", "--no-new-privs", "/etc/kafka/docker/run")
+    container.wait_for()
+    assert "scripts may not find the data at /tmp/kraft-combined-logs" in container.log
+    container.run("test -f /var/lib/kafka/data/meta.properties")

@@ -1,7 +1,7 @@
 """A reordering breaks the test of an undeclared service, unless the producer may be the test's."""
 
 import sys
-from runpy import run_path
+from importlib import import_module
 
 import pytest
 
@@ -47,29 +47,40 @@ def test_only_a_reordering_by_the_program_breaks_a_test_that_reads_the_records_b
     assert verdict_of(script, **options) == word
 
 
-@pytest.mark.parametrize(
-    ("call", "expected"),
-    [
-        ("Producer({})", {"Producer"}),
-        ("kafka.KafkaProducer(), AIOKafkaConsumer()", {"Producer", "Consumer"}),
-        ("OrderProducer().send(), shop.publish()", set()),
-    ],
-)
-def test_the_clients_of_a_helper_in_the_same_file_belong_to_the_test(tmp_path, call, expected):
-    (file := tmp_path / "test_shop.py").write_text(f"def helper(): {call}\ndef test(): helper()\n")
-    assert own_clients([run_path(str(file))["test"], print]) == expected
+WRITES, READS = "def write(): kafka.KafkaProducer()\n", "def read(): AIOKafkaConsumer()\n"
+PROXY = "class Lazy:\n    __class__ = property(lambda _: 1 / 0)\nlazy = Lazy()\n"
+PROJECTS = {
+    "the test writes": (WRITES + "import shop.reader", {"shop/reader": READS}, {"Producer"}),
+    "the test reads": (READS + "from shop.writer import write", {"shop/writer": WRITES}, {"Consumer"}),
+    "the program is installed": (READS + "def call(): OrderProducer()", {}, {"Consumer"}),
+    "no client is found": ("", {}, {"Producer"}),
+    "one package does both": ("import shop.a, shop.b", {"shop/a": WRITES + PROXY, "shop/b": READS}, set()),
+    "two packages": ("import feeding, shop.reader", {"feeding": WRITES, "shop/reader": READS}, {"Producer"}),
+    "both do both": ("import feeding, shop.a", {"feeding": WRITES + READS, "shop/a": WRITES + READS}, {"Producer"}),
+    "the reader is imported indirectly": (
+        "import feeding; from shop.main import service",
+        {
+            "feeding": WRITES + READS,
+            "shop/main": "from shop.a import read\nclass Service: pass\nservice = Service()",
+            "shop/a": READS,
+        },
+        {"Producer"},
+    ),
+    "a helper writes": ("import shop.a, shop.testing", {"shop/a": READS, "shop/testing": WRITES}, {"Producer"}),
+    "a helper reads": ("import shop.latest, it_tests.a", {"shop/latest": WRITES, "it_tests/a": READS}, {"Consumer"}),
+}
 
 
-@pytest.mark.parametrize("statement", ["import feeding", "from feeding import feed"])
-@pytest.mark.parametrize(("folder", "expected"), [("tests", {"Producer"}), ("src", set())])
-def test_an_imported_producer_belongs_to_the_test_if_it_is_in_the_folder_of_tests(
-    tmp_path, monkeypatch, request, statement, folder, expected
-):
-    (tmp_path / "tests" / "unit").mkdir(parents=True)
-    (tmp_path / "src").mkdir()
-    (tmp_path / folder / "feeding.py").write_text("def feed(): Producer({})\n")
-    (file := tmp_path / "tests" / "unit" / "test_shop.py").write_text(f"{statement}\ndef test(): pass\n")
-    monkeypatch.syspath_prepend(tmp_path / folder)
-    request.addfinalizer(lambda: sys.modules.pop("feeding"))
-    exec(compile(file.read_text(), file, "exec"), names := {})
-    assert own_clients([names["test"]]) == expected
+@pytest.mark.parametrize(("source", "modules", "expected"), PROJECTS.values(), ids=PROJECTS)
+def test_a_producer_may_be_the_tests_unless_it_must_be_the_programs(tmp_path, monkeypatch, source, modules, expected):
+    files = modules | {"check_shop": f"{source}\ndef test(): pass\n"}
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / f"{name}.py").write_text(text)
+    monkeypatch.syspath_prepend(tmp_path)
+    try:
+        assert own_clients([import_module("check_shop").test, print], tmp_path) == expected
+    finally:
+        packages = {name.partition("/")[0] for name in files}
+        for name in [name for name in sys.modules if name.partition(".")[0] in packages]:
+            del sys.modules[name]

@@ -10,7 +10,7 @@ elsewhere     notices brokers in other processes
 held_reports  keeps the reports of waiting tests if a worker of pytest-xdist dies
 outcome       puts the findings in the reports that pytest shows
 internals     all that pytest has no public API for
-own_clients   finds the clients that a test creates itself
+own_clients   finds the clients that may be the test's own
 markers       reads shake=, shake_except=, service= and mishap=
 progress      the progress on a terminal or in a log
 survivors     finds the threads that outlive a run

@@ -1,29 +1,56 @@
-"""Finds the clients that a test creates itself. To the broker, they look the same as those of the program."""
+"""Finds the clients that may be a test's own. To the broker, they look the same as those of the program."""
 
 import linecache
 import re
+import sys
 from collections.abc import Iterable, Iterator
-from inspect import getmodule, isclass, isfunction, ismodule, unwrap
+from inspect import isfunction, unwrap
 from pathlib import Path
+from types import FunctionType, ModuleType
 from typing import Any
 
 _CONSTRUCTOR = re.compile(r"\b(?:AIO)?(?:Kafka|Avro|Serializing|Deserializing)?(Producer|Consumer)\(")
+_TEST_PATH = re.compile(r"(?<![a-z])(?:conf)?test(?:s|ing)?(?![a-z])", re.IGNORECASE)
+_TEST = "the test"  # no package has this name
 
 
-def own_clients(functions: Iterable[Any]) -> set[str]:
-    """Returns "Producer" and "Consumer" if a file of the functions, or one of its helpers, creates such a client."""
-    files = {file for function in functions for file in _test_files(unwrap(function))}
-    return {kind for file in files for kind in _CONSTRUCTOR.findall("".join(linecache.getlines(file)))}
+def own_clients(functions: Iterable[Any], root: Path) -> set[str]:
+    """Returns "Consumer" if the test's code creates one, and "Producer" unless the producers must be the program's.
+
+    `functions` are the test and its fixtures, and `root` is the project's folder. If one package writes and another
+    reads, either could be a helper of the test.
+    """
+    owners: dict[str, set[str]] = {"Producer": set(), "Consumer": set()}
+    for file, owner in _files(functions, root):
+        for kind in _CONSTRUCTOR.findall("".join(linecache.getlines(file))):
+            owners[kind].add(owner)
+    writers, readers = owners["Producer"], owners["Consumer"]
+    is_programs = _TEST not in writers and len(writers) <= 1 and bool(readers) and readers - {_TEST} <= writers
+    return {kind for kind, is_own in (("Producer", not is_programs), ("Consumer", _TEST in readers)) if is_own}
 
 
-def _test_files(function: Any) -> Iterator[str]:
-    """Yields the file of a function, and the files that it imports from the same folder of tests."""
-    if not isfunction(function := getattr(function, "__func__", function)):
-        return
-    yield function.__code__.co_filename
-    folders = [folder for folder in Path(function.__code__.co_filename).parents if folder.name in ("test", "tests")]
-    for value in list(function.__globals__.values()) if folders else ():
-        if ismodule(value) or isclass(value) or isfunction(value):
-            file = getattr(getmodule(value), "__file__", None)
-            if file and Path(file).is_relative_to(folders[0]):
-                yield file
+def _files(functions: Iterable[Any], root: Path) -> Iterator[tuple[str, str]]:
+    """Yields the functions' files and the project's files that they import, each with _TEST or its top package."""
+    plain = (unwrap(getattr(function, "__func__", function)) for function in functions)
+    own = {function.__code__.co_filename: function.__globals__ for function in plain if isfunction(function)}
+    yield from ((file, _TEST) for file in own)
+    pending, seen = list(own.values()), {id(names) for names in own.values()}
+    while pending:
+        for names in map(_module_names, list(pending.pop().values())):
+            # A package without __init__.py has only a folder.
+            file = names.get("__file__") or next(iter(names.get("__path__", ())), None)
+            if id(names) in seen or not isinstance(file, str):
+                continue
+            seen.add(id(names))
+            if (path := Path(file)).is_relative_to(root) and "site-packages" not in path.parts:
+                pending.append(names)
+                is_test = _TEST_PATH.search(str(path.relative_to(root)))
+                yield file, _TEST if is_test else names["__name__"].partition(".")[0]
+
+
+def _module_names(value: Any) -> dict[str, Any]:
+    """Returns the globals of the module that defines a value. isinstance() would evaluate a lazy proxy."""
+    kind = type(value)
+    if not issubclass(kind, ModuleType):
+        value = sys.modules.get(getattr(value if issubclass(kind, type | FunctionType) else kind, "__module__", ""))
+    return getattr(value, "__dict__", {})

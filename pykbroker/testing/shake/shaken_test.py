@@ -200,7 +200,7 @@ class ShakenTest:
             seen = clean.brokers.seen
             self._baselines = [each.baseline for each in seen]
             plans = [each.plan for each in seen if each.plan]
-            own = own_clients(internals.functions_of(self.item))
+            own = own_clients(internals.functions_of(self.item), self.item.config.rootpath)
             steps = judge(plans, clean, self.item.nodeid, self._stage.judging, self._verdict, own_clients=own)
             verdict = drive(steps, run)
         else:

@@ -8,13 +8,13 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from compat_tests import free_threaded
-from compat_tests.install.installing import PINNED, install
+from compat_tests.install.installing import PINNED, TIMEOUT_SECONDS, install
 from tests.support import http_broker
 from tests.support.waiting import eventually
 from tools.environment import ROOT
 from tools.testrun.offline import WHEELS
 
-pytestmark = [pytest.mark.slow, pytest.mark.own_broker, pytest.mark.program("micromamba"), pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.own_broker, pytest.mark.program("micromamba"), pytest.mark.timeout(TIMEOUT_SECONDS)]
 
 CODECS = ("gzip", "snappy", "lz4", "zstd")
 # A batch of these has several blocks, and some of them cannot be compressed.

@@ -11,13 +11,14 @@ from tools import environment
 from tools.environment import PROGRAMS
 
 PINNED = ("--constraint", environment.PINS)
+TIMEOUT_SECONDS = 3600  # compiles run at a low priority, so they can take ten times their CPU time
 
 
 def pip(folder: Path, *arguments: str | Path) -> None:
     """Runs pip for the environment in `folder`. PYTHONPATH would show it the checkout's packages."""
     variables = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     command = (sys.executable, "-m", "pip", "--python", folder / "venv", "--disable-pip-version-check", *arguments)
-    subprocess.run(command, cwd=folder, env=variables, check=True)
+    subprocess.run(environment.at_low_priority(*command), cwd=folder, env=variables, check=True)  # it may compile
 
 
 def install(folder: Path, *arguments: str | Path) -> None:

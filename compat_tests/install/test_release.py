@@ -15,13 +15,13 @@ from pathlib import Path
 import pytest
 from packaging.utils import parse_wheel_filename
 
-from compat_tests.install.installing import PINNED, assert_serves_a_record, install, site_packages
+from compat_tests.install.installing import PINNED, TIMEOUT_SECONDS, assert_serves_a_record, install, site_packages
 from compat_tests.install.unit_tests import run_pytest
 from pykbroker import __version__
 from tools import build_hook, dist, environment
 from tools.environment import ROOT
 
-pytestmark = [pytest.mark.slow, pytest.mark.own_broker, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.own_broker, pytest.mark.timeout(TIMEOUT_SECONDS)]
 
 # mypyc enforces declared types at run time, so the tests of these modules can fail only when they are compiled.
 TESTS_OF_RECORD_MODULES = (
@@ -118,7 +118,7 @@ def test_a_default_install_from_a_git_url_compiles_the_record_modules(
     for name in ("pyproject.toml", "README.md", "LICENSE", "NOTICE", ".gitignore"):
         shutil.copy(ROOT / name, repository)
     # A busy machine must not cause the fallback to plain Python.
-    hook = Path(build_hook.__file__).read_text(encoding="utf-8") + "DEFAULT_TIMEOUT_SECONDS = 800\n"
+    hook = Path(build_hook.__file__).read_text(encoding="utf-8") + "DEFAULT_TIMEOUT_SECONDS = 3000\n"
     (repository / "tools").mkdir()
     (repository / "tools" / "build_hook.py").write_text(hook, encoding="utf-8")
     monkeypatch.delenv(build_hook.VARIABLE, raising=False)

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from compat_tests.install.installing import assert_serves_a_record, install, pip, site_packages
+from compat_tests.install.installing import TIMEOUT_SECONDS, assert_serves_a_record, install, pip, site_packages
 from tools import build_hook, environment
 from tools.environment import PROGRAMS, ROOT
 from tools.released import tree
 from tools.released.plan import read_releases
 
-pytestmark = [pytest.mark.slow, pytest.mark.own_broker, pytest.mark.timeout(900), pytest.mark.program("git", "cc")]
+pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(TIMEOUT_SECONDS), pytest.mark.program("git", "cc")]
 
 COMMITS = [release.commit for release in read_releases()]
 # Up to 0.4, pykbroker did not use regex, so a project could pin any release of it.

@@ -3,16 +3,19 @@
 `tools/dev.py` runs `python -m compat_tests.downloads TOOLCHAIN` for each toolchain, and then runs the tests offline.
 """
 
+import hashlib
 import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from compat_tests import free_threaded
 from compat_tests.franz_go import programs as go_programs
 from compat_tests.install import test_upgrade
-from compat_tests.kafka_python.test_upstream import download_source
+from compat_tests.kafka_python.test_upstream import RELEASE, download_source
 from compat_tests.manual.scenes import UV
 from compat_tests.node import programs as node_programs
 from compat_tests.older_kafka.brokers import IN_CI, ORACLES
@@ -23,6 +26,7 @@ from tools.released import tree
 from tools.testrun.offline import WHEELS
 
 HERE = Path(__file__).resolve().parent
+MAVEN_REPOSITORY = Path.home() / ".m2" / "repository"
 
 
 def run(*command: str | Path, cwd: Path | None = None) -> None:
@@ -30,18 +34,40 @@ def run(*command: str | Path, cwd: Path | None = None) -> None:
     subprocess.run(command, cwd=cwd, env=variables, check=True)
 
 
+def once(stamp: Path, inputs: list[str | Path], download: Callable[[], None]) -> None:
+    """Calls `download`, unless it has succeeded with the same texts and file contents, and the same code in this file.
+
+    `stamp` must be inside the folder that is filled, so that it is deleted with the downloads.
+    """
+    parts = [part.read_bytes() if isinstance(part, Path) else part for part in (Path(__file__), *inputs)]
+    digest = hashlib.sha256(repr(parts).encode()).hexdigest()
+    if not stamp.exists() or stamp.read_text("ascii") != digest:
+        download()
+        stamp.parent.mkdir(parents=True, exist_ok=True)
+        stamp.write_text(digest, "ascii")
+
+
 def python(_: Path) -> None:
-    download = (sys.executable, "-m", "pip", "download", "--quiet", "--dest", WHEELS)
-    run(*download, "--constraint", environment.PINS, *environment.dependencies(), *environment.BUILD_TOOLS, UV)
+    current = [*environment.dependencies(), *environment.BUILD_TOOLS, UV]
+    old = []
     if environment.is_oldest_python():
-        run(*download, "--no-deps", *environment.lowest_versions())
         commits = [commit for commit in test_upgrade.COMMITS if not tree.why_unavailable(environment.ROOT, commit)]
         pins = {pin for commit in commits for pin in test_upgrade.oldest_packages(commit)}
-        for pin in pins.difference(environment.lowest_versions()):  # one at a time, because they conflict
-            run(*download, "--no-deps", pin)
+        old = sorted(pins.union(environment.lowest_versions()))
+    inputs = [environment.PINS, *current, *old, RELEASE, Path(free_threaded.__file__), str(shutil.which("micromamba"))]
+    once(WHEELS / ".complete", inputs, partial(download_wheels, current, old))
+    dist.install_release_tools()
+
+
+def download_wheels(current: list[str], old: list[str]) -> None:
+    if WHEELS.exists():  # a wheel of earlier pins could hide a missing download
+        shutil.rmtree(WHEELS)
+    download = (sys.executable, "-m", "pip", "download", "--quiet", "--dest", WHEELS)
+    run(*download, "--constraint", environment.PINS, *current)
+    for pin in old:  # one at a time, because they conflict
+        run(*download, "--no-deps", pin)
     download_source(WHEELS)
     free_threaded.download()
-    dist.install_release_tools()
 
 
 def java(scratch: Path) -> None:
@@ -51,7 +77,12 @@ def java(scratch: Path) -> None:
     jars(pom=HERE / "image" / "modules" / "pom.xml")
     for libraries in (test_java.JUNIT, test_java.BOOT_3, test_java.BOOT_4):
         jars(libraries.kafka_version, test_java.SOURCE / libraries.pom)
-    # Maven downloads a plugin's dependencies only when the plugin has work to do.
+    poms = [dist.SDK / "java" / "pom.xml", test_java.SOURCE / test_java.BOOT_3.pom]
+    once(MAVEN_REPOSITORY / ".pykbroker-plugins", poms, partial(download_maven_plugins, scratch))
+
+
+def download_maven_plugins(scratch: Path) -> None:
+    """Runs two builds, because Maven downloads a plugin's dependencies only when the plugin has work to do."""
     package = shutil.copytree(dist.SDK / "java", scratch / "package", ignore=shutil.ignore_patterns("target"))
     run("mvn", "-q", "-B", "-Plint", "-Dmaven.install.skip", "install", cwd=package)
     (tests := scratch / "src" / "test" / "java").mkdir(parents=True)
@@ -68,8 +99,10 @@ def go(scratch: Path) -> None:
 
 
 def node(scratch: Path) -> None:
+    cache = Path(subprocess.check_output(["npm", "config", "get", "cache"], text=True).strip(), "_cacache")
     for lock in HERE.rglob("package-lock.json"):
-        node_programs.install_packages(scratch, lock.parent)
+        stamp = cache / "-".join(["pykbroker", *lock.parent.relative_to(HERE).parts])
+        once(stamp, [lock], partial(node_programs.install_packages, scratch, lock.parent))
 
 
 if __name__ == "__main__":

@@ -35,9 +35,10 @@ COVERAGE = ROOT / "build" / "coverage"
 NEW_DURATIONS = ROOT / "build" / "durations.txt"
 GATE = "tools/released"  # the name of the job that runs the tests of earlier releases
 CHECKS = {"ruff": ("-m", "ruff", "check", "."), "mypy": ("-m", "mypy")}
+MYPY_CACHE = environment.CACHE / "pykbroker-mypy"  # so that a new clone checks only the files that have changed
 SLOW_CHECKS = {
     **{
-        f"mypy for {name}": ("-m", "mypy", f"--platform={name}", f"--cache-dir=.mypy_cache/{name}", "pykbroker")
+        f"mypy for {name}": ("-m", "mypy", f"--platform={name}", f"--cache-dir={MYPY_CACHE / name}", "pykbroker")
         for name in ("linux", "win32", "darwin")
         if name != sys.platform
     },

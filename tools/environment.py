@@ -18,6 +18,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 VENV = Path(os.environ.get("PYKBROKER_VENV") or ROOT / ".venv")
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")  # outlasts a clone
 PROGRAMS = "Scripts" if os.name == "nt" else "bin"
 PYTHON = VENV / PROGRAMS / "python"
 SETTINGS = ROOT / "pyproject.toml"

@@ -1,13 +1,12 @@
 """Runs a command of tools/dev.py again on the Python version of the container image, and installs other Pythons."""
 
-import os
 import re
 import shutil
 import subprocess
 import sys
 from pathlib import Path
 
-from tools.environment import ROOT, VENV, run
+from tools.environment import CACHE, ROOT, VENV, run
 
 # Installed from conda-forge if the machine has no Python of the image's version.
 PINNED_RELEASE = "3.13.16"
@@ -43,7 +42,7 @@ def from_conda_forge(release: str, *, is_free_threaded: bool = False) -> Path:
     # The package python-freethreading would leave the release of the interpreter open.
     suffix, build = ("t", "=*_cp*t") if is_free_threaded else ("", "")
     name = f"python{release.rpartition('.')[0]}{suffix}"
-    prefix = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / f"pykbroker-python-{release}{suffix}"
+    prefix = CACHE / f"pykbroker-python-{release}{suffix}"
     program = prefix / "bin" / name
     if not program.exists() and shutil.which("micromamba"):
         run("micromamba", "create", "--quiet", "--yes", "-p", prefix, "-c", "conda-forge", f"python={release}{build}")

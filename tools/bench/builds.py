@@ -11,10 +11,11 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from pykbroker.system.build import DESCRIPTIONS
+from tools import environment
 from tools.bench.processes import ROOT, SETTINGS, Pykbroker
 
 NAMES = tuple(DESCRIPTIONS)
-CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "pykbroker-bench"
+CACHE = environment.CACHE / "pykbroker-bench"
 
 
 def source_digest(root: Path) -> str:

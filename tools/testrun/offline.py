@@ -5,11 +5,12 @@ A test that needs another download then fails on every machine, instead of whene
 
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
-from tools.environment import VENV
+from tools.environment import CACHE
 
-WHEELS = VENV / "wheels"
+WHEELS = CACHE / "pykbroker-wheels" / "{}.{}".format(*sys.version_info)
 
 
 def variables() -> dict[str, str]:

@@ -13,6 +13,9 @@ from compat_tests.disk import small_disk
 from tests.support.brokers import oracle, pykbroker
 from tools.oracle.jars import VERSION
 
+# Many tests write records with a fixed, old timestamp. Retention would delete them during whichever test is running.
+NO_RETENTION = "log.initial.task.delay.ms=86400000"
+
 
 def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
     pluginmanager.import_plugin("tools.testrun.plugin")
@@ -96,10 +99,10 @@ def serve(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     if given:
         yield given
     elif request.config.getoption("--oracle"):
-        with oracle() as address:
+        with oracle(NO_RETENTION) as address:
             yield address
     else:
-        with pykbroker(tmp_path_factory.mktemp("broker") / "data", *settings) as broker:
+        with pykbroker(tmp_path_factory.mktemp("broker") / "data", NO_RETENTION, *settings) as broker:
             yield broker.bootstrap
 
 

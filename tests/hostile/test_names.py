@@ -39,16 +39,22 @@ PATHS = [
 PATHS += ["a\nb", "%2e%2e", "a:b", "C:", "~", "$HOME"]
 
 
+def file_names(broker: WatchedBroker) -> set[str]:
+    """Returns the names in and next to the data directory, except the checkpoints, which a timer writes."""
+    names = (*os.listdir(broker.process.data_dir.parent), *os.listdir(broker.process.data_dir))
+    return {name for name in names if "-offset-checkpoint" not in name}
+
+
 @pytest.mark.parametrize("name", PATHS, ids=range(len(PATHS)))
 def test_topic_names_that_are_paths_are_rejected(name: str, broker: WatchedBroker) -> None:
-    before = set(os.listdir(broker.process.data_dir.parent)) | set(os.listdir(broker.process.data_dir))
+    before = file_names(broker)
     topic = CreatableTopic(name=name, num_partitions=1, replication_factor=1)
     (row,) = broker.ask(CreateTopicsRequest(topics=[topic], timeout_ms=10_000), 7).topics
     assert row.error_code == ErrorCode.INVALID_TOPIC_EXCEPTION
     request = MetadataRequest(topics=[MetadataRequestTopic(name=name)], allow_auto_topic_creation=True)
     (found,) = broker.ask(request, 9).topics
     assert found.error_code == ErrorCode.INVALID_TOPIC_EXCEPTION
-    after = set(os.listdir(broker.process.data_dir.parent)) | set(os.listdir(broker.process.data_dir))
+    after = file_names(broker)
     assert after == before
 
 

@@ -195,7 +195,8 @@ def test_a_kill_loses_no_acknowledged_record(tmp_path, topic):
         producer.purge()
         producer.flush(SECONDS)
     assert not (tmp_path / ".kafka_cleanshutdown").exists()
-    with broker(tmp_path) as second:
+    # The consumer causes the creation of __consumer_offsets, which must be complete when the broker stops.
+    with broker(tmp_path, "--set=offsets.topic.num.partitions=1") as second:
         clients = Clients(second.bootstrap)
         clients.write(topic, [b"after"])
         kept = clients.read(topic)

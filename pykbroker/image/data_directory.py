@@ -91,10 +91,10 @@ def _set_link(path: Path, *, exists: bool) -> None:
 
 def _needs_owner(directory: Path) -> bool:
     """Returns whether `directory` has the sticky bit and belongs to the user that TMP_LINK runs as, but we do not."""
-    if sys.platform == "win32" or not TMP_LINK.exists():  # the platform is named for the type checker
-        return False
-    status = directory.stat()
-    return bool(status.st_mode & stat.S_ISVTX) and status.st_uid == TMP_LINK.stat().st_uid != os.geteuid()
+    if sys.platform != "win32" and TMP_LINK.exists():  # the platform is named for the type checker
+        status = directory.stat()
+        return bool(status.st_mode & stat.S_ISVTX) and status.st_uid == TMP_LINK.stat().st_uid != os.geteuid()
+    return False
 
 
 def _is_our_link(path: Path) -> bool:

@@ -214,6 +214,14 @@ def test_an_entry_with_a_case_excuses_no_other_case():
     assert judge(release, ["a.py"], Results(list(failures), [], failures)).failed == ["a.py::test[y-1]"]
 
 
+@pytest.mark.parametrize(("ran", "is_checked"), [("a.py::other", False), ("a.py::test[some]", True)])
+def test_the_cases_of_a_complete_test_are_checked_only_in_its_own_jobs(ran, is_checked):
+    entry = MayFail("a.py::test", "addition", "KeyError", "reason", "notice", case="bug")
+    release = Release("v1", [], complete=["a.py::test"], may_fail=[entry])
+    summary = judge(release, ["a.py"], Results(["a.py::other", "a.py::test[some]"], [ran]))
+    assert bool(summary.failed) == is_checked
+
+
 def test_a_selected_case_that_does_not_exist_fails():
     summary = judge(Release("v1", []), ["a.py::test[2]"], Results(["a.py::test[1]"]))
     assert summary.failed == ["a.py::test[2] is selected, but no such test ran"]

@@ -19,6 +19,8 @@ def judge(release: Release, selected: list[str], results: Results) -> Summary:
         if not any(covers(name, test) or covers(test, name) for test in reported):
             failed.append(f"{name} is selected, but no such test ran")
     for entry in release.may_fail:
+        if entry.test in release.complete and not any(covers(entry.test, test) for test in reported):
+            continue  # such a test has other cases in the job that runs it
         neighbours = [test for test in results.collected if file_of(test) == file_of(entry.test)]
         named = [test for test in neighbours if entry.names(test)]
         if neighbours and not named:

@@ -1,3 +1,11 @@
 """Runs the tests of the same name in tests/handlers/controller over a socket."""
 
+import pytest
+
+from pykbroker.clock import SystemClock
 from tests.handlers.controller.test_describe_quorum import *  # noqa: F403
+
+
+@pytest.fixture
+def wall_ms():
+    return SystemClock().wall_ms

@@ -1,5 +1,6 @@
 """DescribeQuorum for a quorum of one voter, with Apache Kafka's responses."""
 
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -21,9 +22,16 @@ def describe(asker: Asker, *topics: tuple[str, list[int]], version: int) -> Any:
     return response
 
 
-@pytest.mark.parametrize("version", [0, 1, 2])
-def test_describes_the_leader_and_its_voter(cluster: Asker, cluster_stand: MemoryCluster, version: int) -> None:
+@pytest.fixture
+def wall_ms(cluster_stand: MemoryCluster) -> Callable[[], int]:
+    """Returns the leader's clock."""
     cluster_stand.clock.advance(1)  # the leader reports the current time, not that of its last append
+    return cluster_stand.clock.wall_ms
+
+
+@pytest.mark.parametrize("version", [0, 1, 2])
+def test_describes_the_leader_and_its_voter(cluster: Asker, wall_ms: Callable[[], int], version: int) -> None:
+    before = wall_ms()
     response = describe(cluster, (METADATA, [0]), version=version)
     (topic,) = response.topics
     (partition,) = topic.partitions
@@ -38,7 +46,7 @@ def test_describes_the_leader_and_its_voter(cluster: Asker, cluster_stand: Memor
     if version == 0:
         assert voter.last_fetch_timestamp == -1
     else:
-        assert voter.last_fetch_timestamp == cluster_stand.clock.wall_ms()
+        assert before <= voter.last_fetch_timestamp <= wall_ms()
 
 
 @pytest.mark.parametrize("version", [0, 1, 2])

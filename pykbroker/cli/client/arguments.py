@@ -355,6 +355,8 @@ def clone(arguments: list[str]) -> int:
         help="add the last N committed records of each partition (default: none)",
     )
     add("-y", "--yes", action="store_true", help="replace pykbroker.toml and `cloned` without confirmation")
+    add("--strict", action="store_true", help="exit with 1 if anything that was requested had to be left out")
+    parser.added_in("0.6", "--strict")
     options = parser.parse_in_any_order(arguments)
     if options.subjects and not options.topics:
         parser.error("--subjects needs --topics, because all subjects are cloned otherwise")

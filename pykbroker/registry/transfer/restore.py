@@ -23,7 +23,13 @@ from pykbroker.serde.saved_schema import Place, SavedSchema
 from pykbroker.text import words
 
 
-def restore(call: Call, schemas: Sequence[SavedSchema], warn: Warn, topic: str) -> dict[Place, SavedSchema]:
+class NotRestored(ValueError):
+    """The registry responds, but has not taken schemas that records need. The caller must write no record."""
+
+
+def restore(
+    call: Call, schemas: Sequence[SavedSchema], warn: Warn, topic: str, *, keep_ids: bool = False
+) -> dict[Place, SavedSchema]:
     """Registers the schemas of records that go to `topic`. Returns what each has become, by its former place.
 
     A schema that cannot be registered causes a warning, and is not in the result.

@@ -22,11 +22,16 @@ class Denied(Failure):
     """The registry does not allow this user to make the call."""
 
 
+class Unreachable(Failure):
+    """No registry is known, or no connection can be made to a registry that has never responded to this client."""
+
+
 class Client:
     """One connection to a registry. The timeouts are in seconds. The constructor raises UsageError."""
 
     def __init__(self, location: Location, connect_timeout: float, response_timeout: float = RESPONSE_TIMEOUT) -> None:
         self._location = location
+        self._has_responded = False
         tls = None
         if location.scheme == "https":
             tls = client_config.tls_context(dict(location.tls)) if location.tls else ssl.create_default_context()
@@ -41,12 +46,16 @@ class Client:
         flags = urlencode({name: "true" if value is True else value for name, value in query.items() if value})
         target = self._location.path + path + (f"?{flags}" if flags else "")
         payload = None if body is None else json.dumps(body).encode()
-        return self._result(*self._exchange(method, target, payload))
+        status, data = self._exchange(method, target, payload)
+        self._has_responded = True
+        return self._result(status, data)
 
     def _result(self, status: int, data: bytes) -> Any:
         if status == 401:
             problem = "rejects the credentials" if self._location.authorization else "needs credentials"
             raise Failure(f"{self._location} {problem}: {_CREDENTIALS}")
+        if status == 403:
+            raise Denied(f"{self._location} responds with {_cause(status, data)}")
         if 300 <= status < 400:
             raise Failure(f"{self._location} redirects, which is not followed: give the final URL with --registry")
         try:
@@ -59,8 +68,7 @@ class Client:
             case {"error_code": int(code), "message": str(message)} if status in (404, 409, 422) and code > 404:
                 raise RegistryError(code, message[:_MAX_MESSAGE_LENGTH])
             case {"error_code": int(), "message": str(message)} if status != 404:
-                failure = Denied if status == 403 else Failure
-                raise failure(f"{self._location} responds with HTTP {status}: {message[:_MAX_MESSAGE_LENGTH]}")
+                raise Failure(f"{self._location} responds with HTTP {status}: {message[:_MAX_MESSAGE_LENGTH]}")
         raise self._foreign(f"HTTP {status}")
 
     def _foreign(self, detail: str) -> Failure:
@@ -80,6 +88,19 @@ class Client:
             advice = "check the URL, and that the registry runs"
             if isinstance(error, ssl.SSLError):
                 advice = "check the URL, and schema.registry.ssl.ca.location in --config"
-            raise Failure(f"cannot reach the registry at {self._location} ({cause}): {advice}") from None
+            failure = Failure if self._has_responded else Unreachable
+            raise failure(f"cannot reach the registry at {self._location} ({cause}): {advice}") from None
         except InvalidResponse as error:
             raise self._foreign(str(error)) from None
+
+
+def _cause(status: int, data: bytes) -> str:
+    """Returns the status of a response, with its message if it has one."""
+    try:
+        body = json.loads(data)
+    except (ValueError, RecursionError):
+        body = None
+    match body:
+        case {"message": str(message)}:
+            return f"HTTP {status}: {message[:_MAX_MESSAGE_LENGTH]}"
+    return f"HTTP {status}"

@@ -11,7 +11,7 @@ from pykbroker.cli.client.connection import Kafka, describe
 from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas import location
-from pykbroker.cli.schemas.rest import Client
+from pykbroker.cli.schemas.rest import Client, Unreachable
 from pykbroker.client import ClientError
 from pykbroker.client.offsets import END, START, Offsets, list_offsets
 from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
@@ -60,7 +60,7 @@ class Source:
         if method == "GET":
             return self.get(path, **query)
         if self._client is None:
-            raise Failure("the cluster's registry is not known: give --registry URL")
+            raise Unreachable("the cluster's registry is not known: give --registry URL")
         return self._client.call(method, path, body, **query)
 
     def schema(self, place: Place, subject: str) -> Schema:

@@ -8,7 +8,6 @@ replication, tiered storage and a vendor's configs.
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple
 
@@ -21,6 +20,7 @@ from pykbroker.config.types import INERT, InvalidValue, is_valid, parse_valid
 from pykbroker.config.validate import validate_broker, validate_topic_overrides
 from pykbroker.config.values import ConfigValues
 from pykbroker.errors import KafkaError
+from pykbroker.loading.limits import Extent, Limits, as_configs
 from pykbroker.serde.saved_topic import accepted_settings
 
 # The topic configs that clients notice. The broker's defaults for them are cloned too.
@@ -37,7 +37,6 @@ _NOTICED_SETTINGS = re.compile(
     r"|group\.share\..*(delivery\.count\.limit|record\.lock\.duration\.ms|record\.locks)"
 )
 _REPLICATION = re.compile(r".*(replication\.|min\.insync\.|\.min\.isr|unclean\.leader\.).*")
-_NO_LIMIT = 2**63 - 1
 
 
 class Described(NamedTuple):
@@ -45,15 +44,6 @@ class Described(NamedTuple):
 
     value: str | None
     is_own: bool
-
-
-@dataclass
-class Extent:
-    """Measures the copied records of a topic. `max_bytes` is enough for an uncompressed batch of any one record."""
-
-    count: int = 0
-    max_bytes: int = 0
-    max_timestamp: int = -1
 
 
 def local_broker(version: str, settings: Mapping[str, str]) -> BrokerConfig:
@@ -105,21 +95,14 @@ def topic_config(topic: str, described: Mapping[str, Described], broker: BrokerC
     return accepted
 
 
-def lifted_limits(topic: str, config: TopicConfig, extent: Extent, now_ms: int, notes: Notes) -> dict[str, str]:
+def lifted_limits(topic: str, limits: Limits, extent: Extent, now_ms: int, notes: Notes) -> dict[str, str]:
     """Returns the overrides with which the topic accepts and keeps its records, however late the clone is started."""
-    needed = {name: max(config.get(name), extent.max_bytes) for name in ("max.message.bytes", "segment.bytes")}
-    if "delete" in config.cleanup_policy:
-        needed |= {"retention.ms": -1, "retention.bytes": -1}
-    if config.message_timestamp_type == "LogAppendTime":
+    if not limits.keeps_timestamps:
         notes.add("changed", "the records get the time at which they are loaded (LogAppendTime)", topic)
-    else:
-        needed |= dict.fromkeys(("message.timestamp.before.max.ms", "message.timestamp.difference.max.ms"), _NO_LIMIT)
-        if extent.max_timestamp - now_ms > config.message_timestamp_after_max_ms:
-            needed["message.timestamp.after.max.ms"] = _NO_LIMIT
-    lifted = {name: str(value) for name, value in needed.items() if name in config.TABLE and config.get(name) != value}
-    for name, text in lifted.items():
-        notes.add("changed", f"{name} from {config.get(name)} to {text}, to keep the cloned records", topic)
-    return lifted
+    lifts = limits.lifts(extent, now_ms, is_lasting=True)
+    for lift in lifts:
+        notes.add("changed", f"{lift.name} from {lift.former} to {lift.value}, to keep the cloned records", topic)
+    return as_configs(lifts)
 
 
 def _why_not_local(name: str, local: ConfigValues) -> str | None:

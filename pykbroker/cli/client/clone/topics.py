@@ -22,10 +22,10 @@ from pykbroker.cli.client.connection import Kafka
 from pykbroker.client.offsets import Offsets
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.topic_config import TopicConfig
+from pykbroker.loading.limits import Extent, Limits
 from pykbroker.project.model import DeclaredTopic, RecordsFile
 from pykbroker.registry.transfer.frames import Uses
 from pykbroker.serde import saved_topic
-from pykbroker.serde.batches import size_of
 from pykbroker.serde.record import NewRecord, Record
 from pykbroker.state.model import Topic
 
@@ -38,15 +38,14 @@ class _Spool:
 
     def __init__(self, file: IO[bytes], config: TopicConfig) -> None:
         self._file = file
-        self.config, self.extent, self.uses = config, configs.Extent(), Uses()
+        self.limits, self.extent, self.uses, self.count = Limits.of(config), Extent(), Uses(), 0
 
     def add(self, record: Record) -> None:
-        new, extent = NewRecord.of(record), self.extent
+        new = NewRecord.of(record)
         self._file.write(saved_topic.record_line(new).encode())
         self.uses.add([record])
-        extent.count += 1
-        extent.max_bytes = max(extent.max_bytes, size_of(new))
-        extent.max_timestamp = max(extent.max_timestamp, record.timestamp)
+        self.extent = self.limits.measure([new], "none", self.extent)
+        self.count += 1
 
     def save(self, path: Path, head_line: str) -> None:
         self._file.seek(0)
@@ -90,12 +89,12 @@ class TopicCopy:
             }
             for record in records.read(self.kafka, starts, ends, on_progress):
                 spool = spools[record.topic]
-                if record.key is None and "compact" in spool.config.cleanup_policy:
+                if record.key is None and spool.limits.needs_key:
                     self.notes.add("left out", "records without a key, which a compacted topic rejects", record.topic)
                 else:
                     spool.add(record)
             for name, spool in spools.items():
-                if spool.extent.count:
+                if spool.count:
                     self._save(name, spool)
 
     def _save(self, name: str, spool: _Spool) -> None:
@@ -103,9 +102,10 @@ class TopicCopy:
         assert topic.partitions is not None
         # The configs are only in the project file, so that there is one place to edit them.
         spool.save(path, saved_topic.head_line(name, topic.partitions, {}, self.schemas.used_by(name, spool.uses)))
-        lifted = configs.lifted_limits(name, spool.config, spool.extent, int(time.time() * 1000), self.notes)
-        self.declared[name] = topic._replace(config=topic.config | lifted, records=RecordsFile(path, name))
-        self.record_count += spool.extent.count
+        lifted = configs.lifted_limits(name, spool.limits, spool.extent, int(time.time() * 1000), self.notes)
+        file = RecordsFile(path, name, now=not spool.limits.keeps_timestamps)
+        self.declared[name] = topic._replace(config=topic.config | lifted, records=file)
+        self.record_count += spool.count
 
 
 def _file_name(topic: str) -> str:

@@ -1,0 +1,142 @@
+"""Measures records, and finds the configs with which a new topic accepts them.
+
+A topic can hold records that it would reject today, because they have aged or its configs have changed since.
+"""
+
+from collections.abc import Iterable, Mapping
+from typing import Final, NamedTuple
+
+from pykbroker.config.topic_config import TopicConfig
+from pykbroker.config.types import to_text
+from pykbroker.record.compression import CODEC_NAMES, Codec
+from pykbroker.serde.batches import batch_of, fitting_batch, size_of
+from pykbroker.serde.record import NewRecord
+
+NO_LIMIT: Final = 2**63 - 1
+_SIZES: Final = ("max.message.bytes", "segment.bytes")
+_DECOMPRESSED: Final = "max.decompressed.message.bytes"
+_BEFORE, _AFTER = "message.timestamp.before.max.ms", "message.timestamp.after.max.ms"
+_DIFFERENCE: Final = "message.timestamp.difference.max.ms"  # Kafka 3 and 2 limit both directions with it
+_TEXTS: Final = ("cleanup.policy", "compression.type", "message.timestamp.type")
+_NAMES: Final = (*_SIZES, _DECOMPRESSED, _BEFORE, _AFTER, _DIFFERENCE, "retention.ms", "retention.bytes", *_TEXTS)
+_AGING_MS: Final = 10_000  # records get older while they are written
+
+
+class Extent(NamedTuple):
+    """The extremes of some records.
+
+    `max_bytes` is enough for a batch of any one record, and `max_batch_bytes` is enough if a load may compress it.
+    """
+
+    max_bytes: int = 0
+    max_batch_bytes: int = 0
+    oldest: int = NO_LIMIT
+    newest: int = -1
+    has_keyless: bool = False
+
+
+class Lift(NamedTuple):
+    """A config that a topic needs instead of its `former` value."""
+
+    name: str
+    former: str
+    value: str
+    reason: str
+
+    def notice(self, topic: str) -> str:
+        return f"{topic} gets {self.name}={self.value} instead of {self.former}, because {self.reason}"
+
+
+class Limits:
+    """The configs that decide whether a topic accepts and keeps a record. A config that is unknown sets no limit."""
+
+    def __init__(self, configs: Mapping[str, str]) -> None:
+        self.configs = configs
+        self._policies = [policy.strip() for policy in configs.get("cleanup.policy", "").split(",")]
+        self.needs_key = "compact" in self._policies
+        self.keeps_timestamps = configs.get("message.timestamp.type") != "LogAppendTime"
+        self.max_batch_bytes = min(map(self._number, _SIZES))
+        # Compression can enlarge a record a little.
+        self._safe_bytes = min(self.max_batch_bytes, self._number(_DECOMPRESSED)) * 99 // 100 - 64
+        self._max_age, self._max_lead = (min(self._number(own), self._number(_DIFFERENCE)) for own in (_BEFORE, _AFTER))
+
+    @classmethod
+    def of(cls, config: TopicConfig) -> "Limits":
+        return cls({name: to_text(config.get(name)) for name in _NAMES if name in config.TABLE})
+
+    def _number(self, name: str) -> int:
+        return int(self.configs.get(name, NO_LIMIT))
+
+    @property
+    def retention_ms(self) -> int:
+        """Returns the age at which a loaded record expires."""
+        retention = self._number("retention.ms")
+        return retention if retention >= 0 and "delete" in self._policies and self.keeps_timestamps else NO_LIMIT
+
+    def may_reject(self, record: NewRecord, now: int) -> bool:
+        """Returns false for most records that need no lift, much faster than lifts() does."""
+        timestamp = record.timestamp
+        return (
+            size_of(record) > self._safe_bytes
+            or (self.needs_key and record.key is None)
+            or (timestamp is not None and not now + _AGING_MS - self._max_age <= timestamp <= now + self._max_lead)
+        )
+
+    def measure(
+        self, records: Iterable[NewRecord], compression: str | None = None, earlier: Extent | None = None
+    ) -> Extent:
+        """Returns the extent of the records together with `earlier` ones.
+
+        `compression` is the writer's codec, or None if it compresses only what is too large.
+        """
+        max_bytes, max_batch_bytes, oldest, newest, has_keyless = earlier or Extent()
+        for record in records:
+            if (size := size_of(record)) > max_batch_bytes or size > self._safe_bytes:
+                encoded = size if size <= self._safe_bytes else self._batch_bytes(record, compression)
+                max_bytes, max_batch_bytes = max(max_bytes, size, encoded), max(max_batch_bytes, encoded)
+            if (timestamp := record.timestamp) is not None and timestamp >= 0:
+                oldest, newest = min(oldest, timestamp), max(newest, timestamp)
+            has_keyless |= record.key is None
+        return Extent(max_bytes, max_batch_bytes, oldest, newest, has_keyless)
+
+    def _batch_bytes(self, record: NewRecord, compression: str | None) -> int:
+        """Returns the size of the record's batch, which a broker checks before and after it changes the codec."""
+        codecs = {compression, self.configs.get("compression.type")} - {None, "producer"}
+        sizes = [len(batch_of([record], 0, CODEC_NAMES.get(str(codec), Codec.NONE))) for codec in codecs]
+        if compression is None:
+            sizes.append(len(fitting_batch([record], 0, self.max_batch_bytes)))
+        return max(sizes)
+
+    def lifts(self, extent: Extent, now: int, *, is_lasting: bool = False) -> list[Lift]:
+        """Returns the changes with which the topic accepts the records.
+
+        With `is_lasting`, it also accepts and keeps them at any later time, and without compression.
+        """
+        needed: dict[str, tuple[object, str]] = {}
+        size = f"a record has up to {extent.max_bytes:,} bytes"
+        for name in (*_SIZES, _DECOMPRESSED):
+            if (extent.max_bytes if is_lasting or name == _DECOMPRESSED else extent.max_batch_bytes) > self._number(
+                name
+            ):
+                needed[name] = extent.max_bytes, size
+        loses_policy = self.needs_key and extent.has_keyless
+        if loses_policy:
+            needed["cleanup.policy"] = "delete", "a record has no key"
+        if ("delete" in self._policies and is_lasting) or ("delete" not in self._policies and loses_policy):
+            needed |= dict.fromkeys(("retention.ms", "retention.bytes"), (-1, "the records would expire otherwise"))
+        if self.keeps_timestamps:
+            age = NO_LIMIT if is_lasting else now + _AGING_MS - extent.oldest
+            for names, distance, reason in (
+                ((_BEFORE, _DIFFERENCE), age, "a record is older than that"),
+                ((_AFTER, _DIFFERENCE), extent.newest - now, "a record's timestamp is further in the future"),
+            ):
+                needed |= {name: (NO_LIMIT, reason) for name in names if distance > self._number(name)}
+        return [
+            Lift(name, self.configs[name], str(value), reason)
+            for name, (value, reason) in needed.items()
+            if self.configs.get(name, str(value)) != str(value)
+        ]
+
+
+def as_configs(lifts: Iterable[Lift]) -> dict[str, str]:
+    return {lift.name: lift.value for lift in lifts}

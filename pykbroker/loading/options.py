@@ -1,0 +1,32 @@
+"""The user's choices for a load, and the released differences between the front ends."""
+
+from typing import Final, NamedTuple
+
+
+class LoadOptions(NamedTuple):
+    """Each field is named like the option of `pykbroker load` that it stands for."""
+
+    now: bool = False
+    no_schemas: bool = False
+    keep_ids: bool = False
+    by_key: bool = False
+
+
+class FrontEnd(NamedTuple):
+    """`spelling` formats an option's `name` or `flag` as the user types it.
+
+    If `keeps_numbers` is true, records keep their partition numbers in a topic with more partitions, and a topic with
+    fewer is an error. Otherwise the records of a saved topic are partitioned again in both cases.
+    """
+
+    spelling: str
+    keeps_numbers: bool = False
+
+    def option(self, name: str) -> str:
+        return self.spelling.format(name=name, flag=name.replace("_", "-"))
+
+
+COMMAND: Final = FrontEnd("--{flag}", keeps_numbers=True)
+KIT: Final = FrontEnd("`{name}=True`")
+PAGE: Final = FrontEnd("`{name}` or `pykbroker load --{flag}`")
+PROJECT: Final = FrontEnd("`{name} = true`")

@@ -2,5 +2,7 @@
 
 objects    splits the text into JSON objects, however they are laid out
 envelopes  recognizes the object that each tool prints for a record, and unpacks it
-reader     recognizes a dump, chooses its topic, orders its records, and reports what may be lost
+reader     recognizes a dump, chooses its topic, and reports what may be lost
+ordering   orders the records, in constant memory
+spool      stores and sorts data in temporary files
 """

@@ -36,11 +36,11 @@ _SERDES: dict[str, Callable[[str], bytes]] = {
 
 
 class Envelope(NamedTuple):
-    """A record and its offset. `doubt` says how the record may differ from the original."""
+    """A record and its offset. `doubts` say how the record may differ from the original."""
 
     offset: int
     record: NewRecord
-    doubt: str = ""
+    doubts: tuple[str, ...] = ()
 
 
 class Shape(NamedTuple):
@@ -107,7 +107,7 @@ def _of_kcat(fields: Fields) -> Envelope:
     doubt = "there is no timestamp, so the current time is used" if record.timestamp is None else ""
     if fields.keys() == _KCAT:
         doubt += ". kafkacat before 1.4 also leaves out headers, and prints null keys and tombstones as empty text"
-    return Envelope(_number(fields, "offset"), record, doubt)
+    return Envelope(_number(fields, "offset"), record, (doubt,) if doubt else ())
 
 
 def _kcat_headers(headers: Any) -> list[tuple[Any, Any]]:
@@ -159,7 +159,7 @@ def _of_export(fields: Fields) -> Envelope:
         _milliseconds(fields["Timestamp"]),
     )
     doubt = "kafka-ui exports the text that it shows, so data that it had decoded, such as Avro, is loaded as text"
-    return Envelope(_number(fields, "Offset"), record, doubt)
+    return Envelope(_number(fields, "Offset"), record, (doubt,))
 
 
 def _of_api(event: Fields) -> Envelope:
@@ -173,8 +173,8 @@ def _of_api(event: Fields) -> Envelope:
         _milliseconds(fields["timestamp"]),
     )
     is_whole = fields.get("headersSize") in (None, sum(len(name_bytes(name) + (data or b"")) for name, data in headers))
-    doubt = "" if is_whole else "the headers do not match headersSize, because kafka-ui loses repeated and binary ones"
-    return Envelope(_number(fields, "offset"), record, doubt)
+    doubt = "the headers do not match headersSize, because kafka-ui loses repeated and binary ones"
+    return Envelope(_number(fields, "offset"), record, () if is_whole else (doubt,))
 
 
 def _serialized(fields: Fields, name: str, text: Any) -> bytes | None:

@@ -1,5 +1,6 @@
 """Splits a dump into its JSON objects. They may be lines, items of lists, indented, or server-sent events."""
 
+import io
 import json
 import re
 from collections.abc import Iterator
@@ -56,13 +57,24 @@ def _object(text: str, start: int, number: int, lines: Iterator[str]) -> tuple[d
             raise invalid_json(error, number) from None
         except json.JSONDecodeError as error:
             count = text.count("\n", start)
-            more = "".join(islice(lines, 4 * count))  # the text grows by a factor, so parsing again takes linear time
+            room = MAX_PIECE - (len(text) - start)
+            more = _joined(islice(lines, 4 * count), room)  # growth by a factor keeps the time of all attempts linear
             if not more and not any(bracket in text[error.pos :] for bracket in "}]"):
                 raise Truncated(number + count - 1) from None
             if error.pos < len(text):
                 raise invalid_json(error, number - text.count("\n", 0, start)) from None
-            text, start = text[start:] + more, 0
-            if len(text) > MAX_PIECE:
+            if room < 0:
                 raise ValueError(f"the object in line {number} has more than 100 MB") from None
+            text, start = text[start:] + more, 0
         else:
             return fields, text, start, end
+
+
+def _joined(lines: Iterator[str], room: int) -> str:
+    """Joins the lines up to the first that exceeds `room` characters in total."""
+    text = io.StringIO()
+    for line in lines:
+        room -= text.write(line)
+        if room < 0:
+            break
+    return text.getvalue()

@@ -4,11 +4,10 @@ Each partition is ordered by offset. Decoded records are rejected. kafka-ui's ex
 decoded, so they are loaded as text, with a warning. Damage by jq or PowerShell gets a warning too.
 """
 
-import heapq
 import re
-from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator
-from itertools import pairwise
+from collections.abc import Callable, Iterable, Iterator
+from itertools import groupby
+from operator import itemgetter
 from typing import NamedTuple
 
 from pykbroker.serde.dumps.envelopes import Envelope, Fields, is_progress_event, missing_fields, shape_of
@@ -27,11 +26,13 @@ _STARTS = {
 
 
 class Dump(NamedTuple):
-    """`partitions` is a minimum, because a dump does not show the empty ones."""
+    """`partitions` is a minimum, because a dump does not show the empty ones.
+
+    `records` can be iterated repeatedly and concurrently, also in a forked child, but cannot be pickled."""
 
     topic: str
     partitions: int
-    records: list[NewRecord]
+    records: Iterable[NewRecord]
 
 
 def tool_of(file: File) -> str | None:
@@ -85,29 +86,37 @@ def read(lines: Iterator[str], topic: str | None, warn: Callable[[str], object],
     """Reads the whole dump, because only its end shows its topics, partitions and order. Raises ValueError.
 
     `topic` is the target, and also chooses among several topics. `is_converted` says that the text no longer has the
-    tool's encoding."""
-    topics: dict[str, list[Envelope]] = defaultdict(list)
+    tool's encoding. The records of a large dump are kept in temporary files."""
+    from pykbroker.serde.dumps.ordering import OrderedRecords
+
+    names: set[str] = set()
     errors: dict[str, str] = {}  # only those of the chosen topic count
-    for line, fields in _without_events(objects_in(lines), warn):
-        shape, name = shape_of(fields), fields.get("topic", "")
-        if shape is None or not isinstance(name, str):
-            cause = f"its fields are {list(fields)!r:.200}{missing_fields(fields)}"
-            raise ValueError(f"line {line} is not a record of a dump: {cause}")
-        envelopes = topics[name]
-        try:
-            offset, record, doubt = shape.unpack(fields)
-            envelopes.append(Envelope(offset, record._replace(line=line), doubt))
-        except ValueError as error:
-            errors.setdefault(name, f"line {line}: {error}")
-    name = _chosen(sorted(topics), topic, warn)
+
+    def envelopes() -> Iterator[tuple[str, Envelope]]:
+        for line, fields in _without_events(objects_in(lines), warn):
+            shape, name = shape_of(fields), fields.get("topic", "")
+            if shape is None or not isinstance(name, str):
+                cause = f"its fields are {list(fields)!r:.200}{missing_fields(fields)}"
+                raise ValueError(f"line {line} is not a record of a dump: {cause}")
+            names.add(name)
+            if name not in errors and (name == topic or len(names) == 1):  # no other topic can be chosen
+                try:
+                    yield name, _completed(shape.unpack(fields), line, is_converted=is_converted)
+                except ValueError as error:
+                    errors[name] = f"line {line}: {error}"
+
+    try:
+        # There are two groups at most: the first topic of the dump, and then the target.
+        topics = {name: OrderedRecords(map(itemgetter(1), own)) for name, own in groupby(envelopes(), itemgetter(0))}
+    except MemoryError:
+        raise ValueError("a line or record of the dump does not fit in memory: write one record per line") from None
+    name = _chosen(sorted(names), topic, warn)
     if name in errors:
         raise ValueError(errors[name])
-    partitions: dict[int, list[Envelope]] = defaultdict(list)
-    for envelope in sorted(topics[name], key=lambda envelope: envelope.offset):
-        partitions[envelope.record.partition or 0].append(envelope)
-    _report((doubt for run in partitions.values() for doubt in _doubts(run, is_converted=is_converted)), warn)
-    merged = heapq.merge(*partitions.values(), key=lambda envelope: envelope.record.timestamp or 0)
-    return Dump(name or topic or "", max(partitions) + 1, [envelope.record for envelope in merged])
+    records = topics[name]
+    for doubt, count, line in records.doubts():
+        warn(f"{doubt} ({words.count(count, 'record')}, see line {line})")
+    return Dump(name or topic or "", records.partitions, records)
 
 
 def _without_events(
@@ -141,27 +150,15 @@ def _chosen(names: list[str], topic: str | None, warn: Callable[[str], object]) 
     return topic
 
 
-def _doubts(partition: list[Envelope], *, is_converted: bool) -> Iterator[tuple[str, NewRecord]]:
-    """Yields each reason why a record may differ from the original."""
-    for _, record, doubt in partition:
-        headers = (part for name, value in record.headers or () for part in (name_bytes(name), value))
-        data = b" ".join(filter(None, (record.key, record.value, *headers)))
-        if doubt:
-            yield doubt, record
-        if _REPLACEMENT in data:
-            yield "data may be damaged: it has U+FFFD, with which jq, kafka-ui and editors replace binary bytes", record
-        elif is_converted and not data.isascii():
-            yield "data that is not ASCII may be damaged, because PowerShell or an editor converted the dump", record
-    for previous, envelope in pairwise(partition):
-        if previous.offset == envelope.offset:
-            yield "an offset occurs again in its partition, and is loaded again", envelope.record
-
-
-def _report(doubts: Iterator[tuple[str, NewRecord]], warn: Callable[[str], object]) -> None:
-    counts: Counter[str] = Counter()
-    lines: dict[str, int | None] = {}
-    for doubt, record in doubts:
-        counts[doubt] += 1
-        lines.setdefault(doubt, record.line)
-    for doubt, count in counts.items():
-        warn(f"{doubt} ({words.count(count, 'record')}, see line {lines[doubt]})")
+def _completed(envelope: Envelope, line: int, *, is_converted: bool) -> Envelope:
+    """Adds the record's line, and the doubts that apply to all tools."""
+    offset, (value, key, headers, partition, timestamp, _), doubts = envelope
+    parts = [key, value]
+    for name, text in headers or ():
+        parts += name_bytes(name), text
+    data = b" ".join(filter(None, parts))
+    if _REPLACEMENT in data:
+        doubts += ("data may be damaged: it has U+FFFD, with which jq, kafka-ui and editors replace binary bytes",)
+    elif is_converted and not data.isascii():
+        doubts += ("data that is not ASCII may be damaged, because PowerShell or an editor converted the dump",)
+    return Envelope(offset, NewRecord(value, key, headers, partition, timestamp, line), doubts)

@@ -1,11 +1,11 @@
-"""The dumps of kcat, kafka-ui and consume --json. compat_tests/cli/test_dumps.py has the real kcat."""
+"""The dumps of kcat, kafka-ui, rpk, kafkactl and consume --json. compat_tests/cli/test_dumps.py has the real kcat."""
 
 import json
 
 import pytest
 
 from pykbroker.serde import saved_topic
-from pykbroker.serde.dumps.reader import envelope_warning, tool_of
+from pykbroker.serde.dumps.reader import envelope_warning, is_released_dump, tool_of
 from pykbroker.serde.text import in_memory
 
 TIME, ISO = 1673956802437, "2023-01-17T12:00:02.437Z"
@@ -15,11 +15,18 @@ KCAT = PLACE | {"tstype": "create", "ts": TIME, "broker": 1, "headers": ["h", "1
 CONSUME = PLACE | {"timestamp": TIME, "key": "k", "value": "v", "headers": [["h", "1"]]}
 EXPORT = {"Offset": 7, "Key": "k", "Partition": 2, "Headers": {"h": "1"}, "Timestamp": ISO}
 API = {"partition": 2, "offset": 7, "timestamp": ISO, "timestampType": "CREATE_TIME", "key": "k", "headers": {"h": "1"}}
+RPK = {"topic": "t", "key": "k", "value": "v", "headers": [{"key": "h", "value": "1"}], "timestamp": TIME} | PLACE
+KAFKACTL = {"Partition": 2, "Offset": 7, "Headers": {"h": "1"}, "Key": "k", "Value": "v"}
+KAFKACTL["Timestamp"] = "2023-01-17T13:00:02.437+01:00"
 PHASE, DONE = {"type": "PHASE", "phase": {"name": "Polling"}}, {"type": "DONE", "consuming": {}, "cursor": None}
 
 
 def lines(*objects, form="%s\n", indent=None):
     return "".join(form % json.dumps(fields, indent=indent, ensure_ascii=False) for fields in objects).encode()
+
+
+def without(fields, *names):
+    return {name: value for name, value in fields.items() if name not in names}
 
 
 def read(data, topic="t"):
@@ -136,8 +143,18 @@ def test_a_list_that_is_truncated_after_its_first_record_is_incomplete(indent):
 
 @pytest.mark.parametrize(
     "data",
-    [lines(PLACE | {"key": "aw==", "value": "dg=="}), lines(KCAT | {"error": "x"}), b"a,b\n", b"[1]\n", b"{a\n"],
-    ids=["REST proxy", "dead letter", "CSV", "list", "not JSON"],
+    [
+        b"a,b\n",
+        b"[1]\n",
+        b"{a\n",
+        lines({"topic": "a/b", "key": "k", "value": "v", "timestamp": TIME}),
+        lines(PLACE | {"timestamp": TIME}),
+        lines(PLACE | {"timestamp": TIME, "group": "g", "lag": 3}),
+        lines({"Partition": 1, "Offset": 2048, "Size": 9}),
+        lines({"id": 1, "partition": "eu", "offset": 2, "key": "k", "value": 3.5, "unit": "mm"}),
+        lines(PLACE | {"value": 1} | dict.fromkeys("abcdef")),
+    ],
+    ids=["CSV", "list", "not JSON", "MQTT", "positions", "lag", "disks", "sensor", "wide row"],
 )
 def test_other_files_are_no_dumps(data):
     assert (tool_of(in_memory(data)), envelope_warning(data, "load")) == (None, None)
@@ -157,3 +174,68 @@ def test_a_missing_field_is_named(whole, name):
     for data in (lines(partial), lines([partial], indent=2), lines(whole, partial)):
         with pytest.raises(ValueError, match=f"also needs '{name}'$"):
             read(data)
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+@pytest.mark.parametrize(("tool", "fields"), [("rpk", RPK), ("kafkactl", KAFKACTL)])
+def test_rpk_and_kafkactl_give_the_same_records(tool, fields, layout):
+    data = LAYOUTS[layout](fields, fields)
+    assert read(data)[0] == [RECORD] * 2
+    assert (tool_of(in_memory(data)), is_released_dump(tool)) == (tool, False)
+    assert f"a dump of {tool}," in envelope_warning(data, "load")
+
+
+@pytest.mark.parametrize("fields", [KCAT, CONSUME, API, EXPORT | {"Value": "v"}, PHASE])
+def test_the_other_tools_are_released(fields):
+    assert is_released_dump(tool_of(in_memory(lines(fields))))
+
+
+@pytest.mark.parametrize(
+    ("fields", "record", "expected"),
+    [
+        (without(RPK, "key", "headers") | {"value": ""}, (b"", None, [], 2, TIME), ["empty key"]),
+        (without(RPK, "key", "value", "headers"), (None, None, [], 2, TIME), ["empty key", "tombstone"]),
+        (RPK | {"value": "\0\ufffd"}, ("\0\ufffd".encode(), *RECORD[1:]), ["use-schema-registry", "U+FFFD"]),
+        (KAFKACTL | {"Key": "6b", "Value": "/w=="}, (b"/w==", b"6b", *RECORD[2:]), ["base64 or hex", "repeated"]),
+        (KAFKACTL | {"Timestamp": "0001-01-01T00:00:00Z"}, (*RECORD[:4], None), ["hex", "repeated", "no timestamp"]),
+        (
+            {"Partition": 2, "Offset": 7, "Value": None},
+            (None, None, [], 2, None),
+            ["decoded", "--print-timestamps", "--print-keys", "--print-headers"],
+        ),
+    ],
+)
+def test_what_rpk_and_kafkactl_cannot_show_is_reported_and_not_guessed(fields, record, expected):
+    records, warnings = read(lines(fields))
+    assert records == [record]
+    assert all(part in warning for part, warning in zip(expected, warnings, strict=True))
+
+
+def test_one_key_shows_that_kafkactl_has_printed_them():
+    _, warnings = read(lines(without(KAFKACTL, "Key", "Headers"), KAFKACTL))
+    assert "--print" not in str(warnings)
+
+
+NEARLY = {
+    "kcat -J has no field 'error'": KCAT | {"error": "x"},
+    "kcat -J also needs 'offset'": without(KCAT, "offset"),
+    "kcat -J has no field 'env', and also needs 'topic'": without(KCAT, "topic") | {"env": "x"},
+    "consume --json has no field 'id'": CONSUME | {"id": 1},
+    "kafka-ui has no field 'topic'": API | {"topic": "t", "content": "v"},
+    "rpk has no field 'id'": RPK | {"id": 1},
+    "rpk also needs 'timestamp'": PLACE | {"value": "dg=="},
+    "rpk has another type in 'value'": without(RPK, "key", "headers") | {"value": {"a": 1}},
+    "--meta-only leaves out the values": without(RPK, "value") | {"value_size": 1},
+    "kafkactl has decoded the value": KAFKACTL | {"valueSchema": "{}", "valueSchemaId": 1},
+    "kafkactl has another type in 'Value'": {"Partition": 2, "Offset": 7, "Value": 1.5},
+}
+
+
+@pytest.mark.parametrize("obstacle", NEARLY)
+def test_the_field_that_keeps_an_object_from_being_an_envelope_is_named(obstacle):
+    data = lines(NEARLY[obstacle])
+    assert tool_of(in_memory(data)) is None
+    assert obstacle in envelope_warning(data, "load")
+    for dump in (data, lines(KCAT) + data):
+        with pytest.raises(ValueError, match=obstacle):
+            read(dump)

@@ -1,27 +1,20 @@
-"""The JSON objects that tools print for a record."""
+"""Unpacks the JSON objects that tools print for a record."""
 
 from base64 import b64decode
-from collections.abc import Callable
+from collections.abc import Callable, Container, Iterator
 from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple, TypeAlias
 
+from pykbroker.serde.dumps import formats
+from pykbroker.serde.dumps.formats import Fields, Format
 from pykbroker.serde.json_bytes import bytes_from_json, bytes_to_json
 from pykbroker.serde.record import NewRecord, name_bytes
 from pykbroker.text.json_text import pairs_of
 
-Fields: TypeAlias = dict[str, Any]
 _Headers: TypeAlias = list[tuple[str | bytes, bytes | None]]
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
-_KCAT = {"topic", "partition", "offset", "key", "payload"}
-_KCAT_DECODING = {"key": ("key_schema_id", "key_error"), "payload": ("value_schema_id", "payload_error")}
-_KCAT_ALL = _KCAT.union({"tstype", "ts", "broker", "headers"}, *_KCAT_DECODING.values())
-_CONSUME = {"topic", "partition", "offset", "timestamp", "key", "value", "headers"}
-_CONSUME_ALL = _CONSUME | {"key_schema", "value_schema"}
-_EXPORT = {"Partition", "Offset", "Timestamp"}
-_EXPORT_ALL = _EXPORT | {"Key", "Value", "Content", "Headers"}
-_API = {"partition", "offset", "timestamp", "timestampType", "headers"}
-_EVENTS = ("PHASE", "CONSUMING", "DONE", "EMIT_THROTTLING")
+_NO_TIMESTAMP = "there is no timestamp, so the current time is used"
 # The serdes of kafka-ui whose text gives the bytes back.
 _SERDES: dict[str, Callable[[str], bytes]] = {
     "String": str.encode,
@@ -43,57 +36,31 @@ class Envelope(NamedTuple):
     doubts: tuple[str, ...] = ()
 
 
-class Shape(NamedTuple):
-    """`unpack` raises ValueError."""
-
-    tool: str
-    unpack: Callable[[Fields], Envelope]
-
-
-def shape_of(fields: Fields) -> Shape | None:
-    """Recognizes an envelope by all its fields, because other tools use similar names for base64 or decoded data."""
-    names = fields.keys()
-    if _KCAT <= names <= _KCAT_ALL:
-        return Shape("kcat -J", _of_kcat)
-    if _CONSUME <= names <= _CONSUME_ALL:
-        return Shape("consume --json", _of_consume)
-    if _EXPORT <= names <= _EXPORT_ALL and len(names) > len(_EXPORT):
-        return Shape("kafka-ui", _of_export)
-    message = _message(fields)
-    if message.keys() >= _API and "topic" not in message and isinstance(message["timestampType"], str):
-        return Shape("kafka-ui", _of_api)
-    return None
+def unpack(form: Format, fields: Fields) -> Envelope:
+    """Raises ValueError."""
+    if form is formats.KCAT:
+        return _of_kcat(fields)
+    if form is formats.CONSUME:
+        return _of_consume(fields)
+    if form is formats.RPK:
+        return _of_rpk(fields)
+    if form is formats.KAFKACTL:
+        return _of_kafkactl(fields)
+    return _of_export(fields) if form is formats.UI_EXPORT else _of_api(fields)
 
 
-def missing_fields(fields: Fields) -> str:
-    """Returns a sentence to append to an error if the object has most fields of an envelope, or else ""."""
-    names = _message(fields).keys()
-    for tool, required, is_similar in (
-        ("kcat -J", _KCAT, names <= _KCAT_ALL),
-        ("consume --json", _CONSUME, names <= _CONSUME_ALL),
-        ("kafka-ui", _EXPORT, names <= _EXPORT_ALL),
-        ("kafka-ui", _API, "timestampType" in names),
-    ):
-        if is_similar and 0 < len(missing := required - names) < len(required) / 2:
-            return f". A record of {tool} also needs {' and '.join(map(repr, sorted(missing)))}"
-    return ""
-
-
-def is_progress_event(fields: Fields) -> bool:
-    """Returns whether this is one of the events that kafka-ui's API sends between the records."""
-    return fields.get("type") in _EVENTS and ("phase" in fields or "consuming" in fields)
-
-
-def _message(fields: Fields) -> Fields:
-    message = fields.get("message")
-    return message if fields.get("type") == "MESSAGE" and isinstance(message, dict) else fields
+def omissions(tool: str, names: Container[str]) -> Iterator[str]:
+    """Yields a warning for each part that the tool prints only on request, and that is in none of a dump's fields."""
+    for name, part in (("Key", "keys"), ("Headers", "headers")) if tool == formats.KAFKACTL.tool else ():
+        if name not in names:
+            yield f"the dump has no {part}, which kafkactl prints only with --print-{part}"
 
 
 # kcat
 
 
 def _of_kcat(fields: Fields) -> Envelope:
-    for name, (schema_id, error) in _KCAT_DECODING.items():
+    for name, (schema_id, error) in formats.KCAT_DECODING.items():
         # If decoding fails, kcat prints null, which is no tombstone.
         if schema_id in fields or error in fields or not isinstance(fields[name], str | None):
             raise _decoded(name, "dump the topic again without -s, and leave the field a string")
@@ -104,8 +71,8 @@ def _of_kcat(fields: Fields) -> Envelope:
         _partition(fields, "partition"),
         None if "ts" not in fields or fields.get("tstype") == "unknown" else _number(fields, "ts", -1),
     )
-    doubt = "there is no timestamp, so the current time is used" if record.timestamp is None else ""
-    if fields.keys() == _KCAT:
+    doubt = _NO_TIMESTAMP if record.timestamp is None else ""
+    if fields.keys() == formats.KCAT.required:
         doubt += ". kafkacat before 1.4 also leaves out headers, and prints null keys and tombstones as empty text"
     return Envelope(_number(fields, "offset"), record, (doubt,) if doubt else ())
 
@@ -163,7 +130,7 @@ def _of_export(fields: Fields) -> Envelope:
 
 
 def _of_api(event: Fields) -> Envelope:
-    fields = _message(event)
+    fields = formats.message_in(event)
     headers = _ui_headers(fields["headers"])
     record = NewRecord(
         _serialized(fields, "value", fields.get("value", fields.get("content"))),
@@ -203,6 +170,47 @@ def _milliseconds(text: Any) -> int:
         return (datetime.fromisoformat(text) - _EPOCH) // timedelta(milliseconds=1)
     except (TypeError, ValueError):
         raise ValueError(f"the timestamp must be like 2024-05-01T12:00:00Z, with a zone, not {text!r:.40}") from None
+
+
+# rpk topic consume and kafkactl consume, whose types format_of() has checked
+
+
+def _of_rpk(fields: Fields) -> Envelope:
+    record = NewRecord(
+        _utf8(fields.get("value")),
+        _utf8(fields.get("key")),
+        [_header(_utf8(header["key"]), _utf8(header["value"])) for header in fields.get("headers", ())],
+        _partition(fields, "partition"),
+        _number(fields, "timestamp", -1),
+    )
+    doubts = [
+        "rpk prints an empty key as none and a null header as empty, "
+        "and data that it had decoded (--use-schema-registry) is loaded as text"
+    ]
+    if record.value is None:
+        doubts.append("a record without a value is loaded as a tombstone, but older rpk also leaves out an empty value")
+    return Envelope(_number(fields, "offset"), record, tuple(doubts))
+
+
+def _of_kafkactl(fields: Fields) -> Envelope:
+    # For a record without a timestamp, --print-all prints the year 1.
+    has_time = "Timestamp" in fields and not fields["Timestamp"].startswith("0001-")
+    record = NewRecord(
+        _utf8(fields["Value"]),
+        _utf8(fields.get("Key")),
+        _ui_headers(fields.get("Headers")),
+        _partition(fields, "Partition"),
+        _milliseconds(fields["Timestamp"]) if has_time else None,
+    )
+    doubts = [
+        "kafkactl does not mark data that it prints as base64 or hex, as it does all binary data, or that it had "
+        "decoded, such as Avro. Such data is loaded as that text: use `pykbroker save` to keep the bytes"
+    ]
+    if record.headers:
+        doubts.append("kafkactl sorts headers, keeps only the last of a repeated name, and prints null as empty")
+    if not has_time:
+        doubts.append(f"{_NO_TIMESTAMP}. kafkactl prints it only with --print-timestamps")
+    return Envelope(_number(fields, "Offset"), record, tuple(doubts))
 
 
 # All tools

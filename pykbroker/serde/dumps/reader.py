@@ -1,16 +1,20 @@
 """Recognizes a dump, and reads the records of one topic from it.
 
-Each partition is ordered by offset. Decoded records are rejected. kafka-ui's export files do not show whether they were
-decoded, so they are loaded as text, with a warning. Damage by jq or PowerShell gets a warning too.
+Each partition is ordered by offset. Decoded records are rejected. The dumps of rpk and kafkactl, and kafka-ui's export
+files, do not show whether they were decoded, so they are loaded as text, with a warning. Damage by jq or PowerShell
+gets a warning too.
 """
 
 import re
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from itertools import groupby
 from operator import itemgetter
 from typing import NamedTuple
 
-from pykbroker.serde.dumps.envelopes import Envelope, Fields, is_progress_event, missing_fields, shape_of
+from pykbroker.serde.dumps import formats
+from pykbroker.serde.dumps.envelopes import Envelope, omissions, unpack
+from pykbroker.serde.dumps.formats import Fields, format_of, is_progress_event, mismatch_of, tool_starting_with
 from pykbroker.serde.dumps.objects import Truncated, objects_in
 from pykbroker.serde.record import NewRecord, name_bytes
 from pykbroker.serde.text import File, in_memory, raw_text
@@ -22,6 +26,7 @@ _HEAD_BYTES = 1 << 20
 _STARTS = {
     "kcat -J": rb'\[?\{"topic":"[^"]+","partition":\d+,"offset":\d+,"tstype":',
     "consume --json": rb'\[?\{"topic":"[^"]+","partition":\d+,"offset":\d+,"timestamp":\d+,"key":',
+    "kafkactl": rb'\[?\{"Partition":\d+,"Offset":\d+,"(Headers|Key|Value)":',
 }
 
 
@@ -38,48 +43,66 @@ class Dump(NamedTuple):
 def tool_of(file: File) -> str | None:
     """Returns the tool that wrote the file, or None if it is no dump. Raises OSError."""
     try:
-        return _first_tool(raw_text(file).lines)
+        return tool_starting_with(_first_object(raw_text(file).lines))
     except ValueError:
         return None  # the reader of the file's own format reports what is wrong
 
 
+def is_released_dump(tool: str) -> bool:
+    """Returns whether 0.5.0 knew the tool. A project of that release stored the dumps of the others as values."""
+    return tool in (formats.KCAT.tool, formats.CONSUME.tool, formats.UI_EXPORT.tool)
+
+
 def tool_in(lines: Iterator[str]) -> tuple[str | None, str]:
-    """Works like tool_of(), for the lines of raw_text(). Also returns missing_fields() of the first object."""
+    """Works like tool_of(), for the lines of raw_text().
+
+    Also returns a sentence to append to an error if the first object resembles an envelope, or else ""."""
     try:
-        _, fields = next(objects_in(lines), (0, Fields()))
+        fields = _first_object(lines)
     except ValueError:
         return None, ""
-    return _tool(fields), missing_fields(fields)
+    tool = tool_starting_with(fields)
+    return tool, "" if tool else _obstacle(fields)
 
 
-def _first_tool(lines: Iterator[str]) -> str | None:
-    """Returns the tool that printed the first object, if any. Raises ValueError if the lines do not start with one."""
-    _, fields = next(objects_in(lines), (0, Fields()))
-    return _tool(fields)
+def _first_object(lines: Iterator[str]) -> Fields:
+    """Raises ValueError if the lines start with anything but an object."""
+    return next(objects_in(lines), (0, Fields()))[1]
 
 
-def _tool(fields: Fields) -> str | None:
-    if shape := shape_of(fields):
-        return shape.tool
-    return "kafka-ui" if is_progress_event(fields) else None
+def _obstacle(fields: Fields) -> str:
+    mismatch = mismatch_of(fields)
+    return f". {mismatch}" if mismatch else ""
 
 
 def likely_tool(head: bytes) -> str | None:
     """Works like tool_of() for the first bytes of a file. It guesses if they end inside the first record."""
-    try:
-        return _first_tool(raw_text(in_memory(head[:_HEAD_BYTES])).lines)
-    except Truncated:
-        start = b"".join(head[:1000].split())
-        return next((tool for tool, pattern in _STARTS.items() if re.match(pattern, start)), None)
-    except ValueError:
-        return None
+    return _probe(head)[0]
 
 
 def envelope_warning(head: bytes, loader: str) -> str | None:
-    """Returns the warning for storing a file's rows as values, if `head` is the start of a dump."""
-    if tool := likely_tool(head):
+    """Returns the warning for storing a file's rows as values, if `head` is the start of a dump or nearly so."""
+    tool, fields = _probe(head)
+    if tool:
         return f"it is a dump of {tool}, whose envelopes are stored as values. To restore its records, use {loader}"
+    if (mismatch := mismatch_of(fields)) and mismatch.is_close:
+        return (
+            f"it resembles a dump, but its envelopes are stored as values. {mismatch}. "
+            f"To restore its records, correct that and use {loader}"
+        )
     return None
+
+
+def _probe(head: bytes) -> tuple[str | None, Fields]:
+    """Returns the likely tool, and the first object if `head` has all of it."""
+    try:
+        fields = _first_object(raw_text(in_memory(head[:_HEAD_BYTES])).lines)
+    except Truncated:
+        start = b"".join(head[:1000].split())
+        return next((tool for tool, pattern in _STARTS.items() if re.match(pattern, start)), None), {}
+    except ValueError:
+        return None, {}
+    return tool_starting_with(fields), fields
 
 
 def read(lines: Iterator[str], topic: str | None, warn: Callable[[str], object], *, is_converted: bool) -> Dump:
@@ -91,17 +114,19 @@ def read(lines: Iterator[str], topic: str | None, warn: Callable[[str], object],
 
     names: set[str] = set()
     errors: dict[str, str] = {}  # only those of the chosen topic count
+    printed: dict[tuple[str, str], set[str]] = defaultdict(set)  # the fields that occur, by topic and tool
 
     def envelopes() -> Iterator[tuple[str, Envelope]]:
         for line, fields in _without_events(objects_in(lines), warn):
-            shape, name = shape_of(fields), fields.get("topic", "")
-            if shape is None or not isinstance(name, str):
-                cause = f"its fields are {list(fields)!r:.200}{missing_fields(fields)}"
+            form, name = format_of(fields), fields.get("topic", "")
+            if form is None or not isinstance(name, str):
+                cause = f"its fields are {list(fields)!r:.200}{_obstacle(fields)}"
                 raise ValueError(f"line {line} is not a record of a dump: {cause}")
             names.add(name)
             if name not in errors and (name == topic or len(names) == 1):  # no other topic can be chosen
+                printed[name, form.tool].update(form.allowed & fields.keys())
                 try:
-                    yield name, _completed(shape.unpack(fields), line, is_converted=is_converted)
+                    yield name, _completed(unpack(form, fields), line, is_converted=is_converted)
                 except ValueError as error:
                     errors[name] = f"line {line}: {error}"
 
@@ -116,6 +141,8 @@ def read(lines: Iterator[str], topic: str | None, warn: Callable[[str], object],
     records = topics[name]
     for doubt, count, line in records.doubts():
         warn(f"{doubt} ({words.count(count, 'record')}, see line {line})")
+    for warning in (text for (own, tool), seen in printed.items() if own == name for text in omissions(tool, seen)):
+        warn(warning)
     return Dump(name or topic or "", records.partitions, records)
 
 
@@ -158,7 +185,7 @@ def _completed(envelope: Envelope, line: int, *, is_converted: bool) -> Envelope
         parts += name_bytes(name), text
     data = b" ".join(filter(None, parts))
     if _REPLACEMENT in data:
-        doubts += ("data may be damaged: it has U+FFFD, with which jq, kafka-ui and editors replace binary bytes",)
+        doubts += ("data may be damaged: it has U+FFFD, with which jq, rpk, kafka-ui and editors replace binary bytes",)
     elif is_converted and not data.isascii():
         doubts += ("data that is not ASCII may be damaged, because PowerShell or an editor converted the dump",)
     return Envelope(offset, NewRecord(value, key, headers, partition, timestamp, line), doubts)

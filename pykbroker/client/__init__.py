@@ -2,7 +2,9 @@
 
 cluster          Client: metadata, coordinators, and requests with retries
 connection       one socket: TLS, SASL, version negotiation and pipelined requests
-security         the TLS and SASL settings
+security         the TLS context and the SASL credentials, which security_settings reads
+oauth            the OAuth settings
+tokens           gets and renews OAuth tokens
 errors           ClientError and its subclasses
 waits            what a client is waiting for
 admin            creates, alters and deletes topics, configs and groups
@@ -18,7 +20,7 @@ consumer         Consumer: a Reader that gets its partitions from a group
 assignors        range, round-robin, sticky and cooperative-sticky assignment
 
 Only Client and ClientError are imported here, because start-up time is import time.
-May import protocol, record, config, security, serde, state. Kafka: org.apache.kafka.clients.
+May import protocol, record, config, discovery, security, serde, state. Kafka: org.apache.kafka.clients.
 """
 
 from pykbroker.client.cluster import Client

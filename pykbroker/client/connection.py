@@ -203,7 +203,7 @@ class Connection:
         while True:
             response = self.ask(SaslAuthenticateRequest(message), timeout)
             if response.error_code:
-                raise LoginFailed(f"{failed}: check name and password ({response.error_message})")
+                raise LoginFailed(f"{failed}: {security.explain_rejection(response.error_message)}")
             try:
                 message = steps.send(response.auth_bytes)
             except AuthenticationFailed as error:

@@ -59,6 +59,12 @@ class LoginFailed(ClientError):
     """The broker did not accept the SASL mechanism or the credentials."""
 
 
+class TokenUnavailable(LoginFailed):
+    """The OAuth token server is down or overloaded."""
+
+    is_retriable = True
+
+
 class DeliveryFailed(ClientError):
     """A batch of `records` records was not acknowledged. `line` is the line of the record that the broker rejected.
 

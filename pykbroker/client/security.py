@@ -1,85 +1,51 @@
-"""Reads a client's TLS and SASL settings, by their names in Java or librdkafka."""
+"""The TLS context and the SASL credentials that all connections of a client share."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from pykbroker.client.errors import InvalidSettings
+from pykbroker.client.security_settings import choice as choice
+from pykbroker.client.security_settings import login as login
+from pykbroker.client.security_settings import tls_context as tls_context
 
 if TYPE_CHECKING:
-    import ssl
-
+    from pykbroker.client.oauth import OAuth
     from pykbroker.security.sasl.client import Steps
 
 _PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
-_MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
+_MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
 
 
 class Security:
-    """The security of all connections of a client. `tls` or `mechanism` is None if TLS or SASL is not used."""
+    """The security of all connections of a client. `tls`, `mechanism` or `oauth` is None if it is not used."""
 
     def __init__(self, settings: Mapping[str, str]) -> None:
         """Raises InvalidSettings."""
         self.protocol = choice(settings, "security.protocol", _PROTOCOLS)
         self.mechanism = choice(settings, "sasl.mechanism", _MECHANISMS) if "SASL" in self.protocol else None
-        self.user, self._password = login(settings) if self.mechanism else ("", "")
+        self.oauth: OAuth | None = None
+        self.user = self._password = ""
+        if self.mechanism == "OAUTHBEARER":
+            from pykbroker.client.oauth import for_broker
+
+            self.oauth = for_broker(settings)
+            self.user = self.oauth.tokens.subject
+        elif self.mechanism:
+            self.user, self._password = login(settings)
         self.tls = tls_context(settings) if "SSL" in self.protocol else None
 
     def steps(self) -> "Steps":
-        """Starts the SASL exchange for one connection."""
-        from pykbroker.security.sasl.client import log_in
+        """Starts the SASL exchange for one connection. Raises LoginFailed if there is no OAuth token."""
+        from pykbroker.security.sasl.client import log_in, present_token
         from pykbroker.security.sasl.jaas import LoginModule
 
         assert self.mechanism is not None
+        if self.oauth:
+            return present_token(self.oauth.tokens.current(), self.oauth.extensions)
         return log_in(self.mechanism, LoginModule("", {"username": self.user, "password": self._password}))
 
-
-def choice(settings: Mapping[str, str], name: str, known: tuple[str, ...]) -> str:
-    """Returns the one of `known` that the setting names, in any case. The first is the default."""
-    given = settings.get(name, known[0]).strip()
-    for value in known:
-        if value.lower() == given.lower():
-            return value
-    raise InvalidSettings(f"{name}={given} is not supported: use one of {', '.join(known)}")
-
-
-def login(settings: Mapping[str, str]) -> tuple[str, str]:
-    """Returns the name and the password for SASL. Raises InvalidSettings."""
-    from pykbroker.security.sasl.jaas import parse_jaas
-
-    try:
-        modules = parse_jaas(settings["sasl.jaas.config"]) if "sasl.jaas.config" in settings else []
-    except ValueError as error:
-        raise InvalidSettings(f"sasl.jaas.config: {error}") from None
-    given = modules[0].options if modules else {name.removeprefix("sasl."): text for name, text in settings.items()}
-    if not (given.get("username") and given.get("password")):
-        raise InvalidSettings(
-            "SASL needs sasl.username and sasl.password, or a sasl.jaas.config with username and password"
-        )
-    return given["username"], given["password"]
-
-
-def tls_context(settings: Mapping[str, str]) -> "ssl.SSLContext":
-    """Builds the TLS context. Java key and trust stores are read with the broker's own code. Raises InvalidSettings."""
-    from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.config.errors import ConfigError
-    from pykbroker.config.listener_config import ListenerConfig
-    from pykbroker.security.tls.context import client_context
-
-    java = {name: text for name, text in settings.items() if name.startswith("ssl.")}
-    for theirs, ours in (("ssl.ca.location", "location"), ("ssl.ca.pem", "certificates")):
-        if theirs in settings:
-            java |= {"ssl.truststore.type": "PEM", f"ssl.truststore.{ours}": settings[theirs]}
-    identification = "ssl.endpoint.identification.algorithm"
-    if java.get(identification, "").lower() == "none" or java.get("ssl.check.hostname", "").lower() == "false":
-        java[identification] = ""
-    try:
-        context = client_context(ListenerConfig(BrokerConfig(java), "client"))
-        if certificate := settings.get("ssl.certificate.location"):
-            context.load_cert_chain(certificate, settings.get("ssl.key.location"), settings.get("ssl.key.password", ""))
-    except (ConfigError, ValueError) as error:
-        raise InvalidSettings(str(error)) from None
-    except OSError as error:
-        raise InvalidSettings(
-            f"check ssl.certificate.location, ssl.key.location and ssl.key.password: {error}"
-        ) from None
-    return context
+    def explain_rejection(self, message: str | None) -> str:
+        """Returns the advice for credentials that a broker has rejected with `message`."""
+        if self.oauth is None:
+            return f"check name and password ({message})"
+        reason = self.oauth.tokens.redact(message or "no reason given")
+        return f"it rejects the token ({reason}): check the token's audience, issuer and scope, and the SASL extensions"

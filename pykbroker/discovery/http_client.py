@@ -7,9 +7,9 @@ import json
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
+from http.client import HTTPConnection, HTTPException, HTTPMessage, HTTPResponse, HTTPSConnection, IncompleteRead
 from ssl import SSLContext
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 from pykbroker.config.redaction import redact_text
@@ -24,6 +24,17 @@ class RequestFailed(Exception):
 
 class InvalidResponse(Exception):
     """The response is not HTTP, or is too large."""
+
+
+class Response(NamedTuple):
+    status: int
+    headers: HTTPMessage
+    body: bytes
+
+
+def describe_failure(error: Exception) -> str:
+    """Returns why a connection has failed, without Python's error number."""
+    return str(getattr(error, "verify_message", None) or getattr(error, "strerror", None) or error)
 
 
 class Connection:
@@ -58,8 +69,8 @@ class Connection:
 
     def exchange(
         self, method: str, target: str, payload: bytes | None, headers: Mapping[str, str], max_bytes: int
-    ) -> tuple[int, bytes]:
-        """Returns the status and the body. Raises OSError, InvalidResponse, or UnicodeError for an invalid name."""
+    ) -> Response:
+        """Returns the whole response. Raises OSError, InvalidResponse, or UnicodeError for an invalid name."""
         if method != "GET":
             # Use a new connection, because only a GET can be repeated if the old connection turns out to be stale.
             self.close()
@@ -68,12 +79,15 @@ class Connection:
             self._open()
             deadline = time.monotonic() + self._response_timeout
             with self.send(method, target, payload, headers) as response:
-                return response.status, self._read(response, deadline, max_bytes)
+                return Response(response.status, response.headers, self._read(response, deadline, max_bytes))
         except (OSError, UnicodeError) as error:
             self.close()
             if is_reused and not isinstance(error, TimeoutError):
                 return self.exchange(method, target, payload, headers, max_bytes)
             raise
+        except IncompleteRead:
+            self.close()
+            raise ConnectionResetError("the connection was closed during the response") from None
         except (HTTPException, ValueError):
             self.close()
             raise InvalidResponse("invalid HTTP") from None
@@ -92,6 +106,8 @@ class Connection:
             if len(data) > max_bytes:
                 self.close()
                 raise InvalidResponse(f"more than {max_bytes >> 20} MiB")
+        if response.length:  # read1() does not report that the body is shorter than its Content-Length
+            raise IncompleteRead(b"", response.length)
         return bytes(data)
 
 

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 _USUAL_PORT = 9092
 _BOOTSTRAP = "bootstrap.servers"
+# The key under which the settings keep the addresses of a framework's file, if --bootstrap has taken their place.
+_REPLACED = "replaced bootstrap servers"
 _SYNONYMS = {
     "metadata.broker.list": _BOOTSTRAP,
     "brokers": _BOOTSTRAP,
@@ -37,6 +39,8 @@ _USED = (
     "schema.registry.url",
     "basic.auth.user.info",
     *(f"sasl.{name}" for name in ("mechanism", "username", "password", "jaas.config")),
+    *(f"sasl.oauthbearer.{name}" for name in ("token.endpoint.url", "scope", "extensions")),
+    *(f"sasl.oauthbearer.{form}client.{name}" for form in ("", "client.credentials.") for name in ("id", "secret")),
     *(f"ssl.{name}.location" for name in ("ca", "certificate", "key")),
     *(f"ssl.{store}.{name}" for store in ("keystore", "truststore") for name in ("type", "location", "password")),
     *(f"ssl.{name}" for name in ("key.password", "keystore.key", "keystore.certificate.chain", "ca.pem")),
@@ -97,9 +101,10 @@ def read_for(role: str, path: str | None, bootstrap: str | None) -> dict[str, st
             scoped.append((name, setting, value))
     candidates = [scopes[scope] for scope in config_scopes.for_role(scopes, role) if _BOOTSTRAP in scopes[scope]]
     clusters = sorted({own[_BOOTSTRAP] for own in candidates or scopes.values() if _BOOTSTRAP in own})
+    replaced = {}
     if clusters and _BOOTSTRAP not in common:
         if bootstrap is not None:
-            common[_BOOTSTRAP] = bootstrap
+            common[_BOOTSTRAP], replaced = bootstrap, {_REPLACED: ",".join(clusters)}
         elif len(clusters) > 1:
             raise SeveralClusters(
                 f"{path} names several clusters: choose one of {' and '.join(clusters)} with --bootstrap"
@@ -117,7 +122,12 @@ def read_for(role: str, path: str | None, bootstrap: str | None) -> dict[str, st
             remark(f"Warning: {path}: {name} is ignored. {advice}")
         elif meant in (_BOOTSTRAP, config_scopes.REGISTRY_URL) and settings.get(meant, value) != value:
             remark(f"Warning: {path}: {name} is ignored, because another entry takes precedence.")
-    return settings
+    return settings | replaced
+
+
+def servers_in_file(settings: dict[str, str]) -> str | None:
+    """Returns the bootstrap servers that the file names, whether or not --bootstrap replaces them."""
+    return settings.get(_REPLACED) or settings.get(_BOOTSTRAP)
 
 
 def read_for_registry(path: str | None, bootstrap: str | None, registry: str | None) -> dict[str, str]:

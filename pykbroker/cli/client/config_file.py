@@ -14,7 +14,10 @@ from pykbroker.config.properties import parse_properties
 # The whitespace to trim. Java, librdkafka and the shell all keep other spaces, such as U+00A0, in the value.
 BLANKS = " \t\f\v\r\n"
 _VARIABLE = re.compile(r"(?:(?:export|set)[ \t]+|\$env:|(?=[A-Z0-9_]+[ \t]*=))(\w+)[ \t]*=(.*)")
-_LIBRDKAFKA = re.compile(r"(sasl\.(?:username|password)|ssl\.(?:ca|certificate|key)\.location)[ \t]*=(.*)")
+_LIBRDKAFKA = re.compile(
+    r"(sasl\.(?:username|password|oauthbearer\.client\.secret)|(?:ssl\.(?:ca|certificate|key)|https\.ca)\.location)"
+    r"[ \t]*=(.*)"
+)
 # Java has this setting too, so it is parsed by librdkafka's rules only if the file has ssl.key.location.
 _KEY_PASSWORD = re.compile(r"(ssl\.key\.password)[ \t]*=(.*)")
 _QUOTED = re.compile(r"""(?:'([^']*)'|"((?:[^"\\]|\\.)*)")(?:[ \t]+#.*)?""")

@@ -20,7 +20,7 @@ _SCOPE = "|".join(
     )
 )
 _REGISTRY = r"(?:schema\.registry|basic\.auth|bearer\.auth)\..+"
-_BROKER = r"bootstrap\.servers|brokers|security\.protocol|(?:sasl|ssl)\..+"
+_BROKER = r"bootstrap\.servers|brokers|security\.protocol|(?:sasl|ssl|https\.ca)\..+"
 _SCOPED = re.compile(rf"({_SCOPE})\.({_REGISTRY}|{_BROKER})")
 _ROLE_WORDS = {"producer": ("producer", "producers", "outgoing"), "consumer": ("consumer", "consumers", "incoming")}
 

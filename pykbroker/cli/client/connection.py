@@ -16,6 +16,7 @@ from pykbroker.ids import COMMANDS_CLIENT_ID
 from pykbroker.protocol.error_codes import ErrorCode
 
 _MIN_STALL_TIMEOUT = 30
+_SECURITY_PREFIXES = ("security.", "sasl.", "ssl.", "https.")
 
 
 class Kafka(Client):
@@ -25,7 +26,7 @@ class Kafka(Client):
         self.config = config
         # The seconds that a request, or reading or writing, may stall. This is long enough for a leader failover.
         self.stall_timeout = max(timeout, _MIN_STALL_TIMEOUT)
-        settings = {name: text for name, text in config.items() if name.startswith(("security.", "sasl.", "ssl."))}
+        settings = {name: text for name, text in config.items() if name.startswith(_SECURITY_PREFIXES)}
         settings |= {
             "client.id": config.get("client.id", COMMANDS_CLIENT_ID),
             "default.api.timeout.ms": milliseconds(timeout),
@@ -68,9 +69,9 @@ def connected(options: Namespace, role: str = "admin") -> Iterator[Kafka]:
 def _is_outage(error: BaseException | None) -> bool:
     """Returns whether a broker or the controller that is down could have caused the error."""
     if isinstance(error, errors.DeliveryFailed):
-        return error.cause.is_retriable
+        return _is_outage(error.cause)
     if isinstance(error, errors.ClientError):
-        return error.is_retriable
+        return error.is_retriable and not isinstance(error, errors.TokenUnavailable)
     return isinstance(error, Failure) and _is_outage(error.__cause__ or error.__context__)
 
 

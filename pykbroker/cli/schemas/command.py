@@ -14,6 +14,7 @@ from pykbroker.cli.client.screen import Failure, UsageError, confirm, missing, r
 from pykbroker.cli.output import as_json, is_coloured
 from pykbroker.cli.schemas import checking, location
 from pykbroker.cli.schemas.rest import Client
+from pykbroker.cli.schemas.retries import MAX_WAIT_SECONDS
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
 from pykbroker.registry.transfer import files, registration
@@ -28,7 +29,7 @@ _MAX_SEARCHES = 100  # for similar subjects, because each search reads all subje
 
 def run(options: Namespace) -> None:
     verbs = {"list": _list, "show": _show, "register": _register, "check": _check, "diff": _diff, "delete": _delete}
-    with closing(_client(options)) as client:
+    with closing(_client(options, MAX_WAIT_SECONDS)) as client:
         try:
             verbs[options.verb](client, options)
         except (RegistryError, files.FileError) as error:
@@ -37,13 +38,16 @@ def run(options: Namespace) -> None:
 
 def subject_names(options: Namespace) -> list[str]:
     """Returns the subjects, for tab completion. Raises Failure or OSError."""
-    with closing(_client(options)) as client:
+    with closing(_client(options, max_wait=0)) as client:
         return _subjects(client)
 
 
-def _client(options: Namespace) -> Client:
+def _client(options: Namespace, max_wait: float) -> Client:
     settings = client_config.read_for_registry(options.config, options.bootstrap, options.registry)
-    return Client(location.find(options, settings), options.timeout)
+    registry = location.find(options, settings)
+    return Client(
+        registry, options.timeout, max_wait=max_wait, retries_500=False, is_named=options.registry is not None
+    )
 
 
 def _subjects(client: Client, *, deleted: bool = False) -> list[str]:
@@ -233,6 +237,7 @@ def _delete(client: Client, options: Namespace) -> None:
     count = words.count(sum(map(len, chosen.values())), "version")
     what = f"{f'version {options.version}' if options.version else count} of {words.names(chosen)}"
     question = f"Permanently delete {what}? Their records become unreadable." if options.permanent else None
+    client.name_registry()
     confirm(options, question or f"Delete {what}?")
     for subject, numbers in chosen.items():
         path = path_of("subjects", subject, *(("versions", options.version) if options.version else ()))

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 MAX_WARNINGS = 5
 DOUBT_DELAY = 2.0  # seconds of reading before it is reported that no record has a field
+_MAX_RETRY_WAIT_SECONDS = 1.0  # no records are printed during the wait
 RETRY_DELAY = 30.0  # seconds to wait before the next request, after the registry could not be read
 
 
@@ -132,7 +133,7 @@ class Decoder:
         if self._source is None:
             from pykbroker.cli.schemas.sources import Source
 
-            self._source = Source(self._kafka, self._options, self._options.timeout)
+            self._source = Source(self._kafka, self._options, self._options.timeout, _MAX_RETRY_WAIT_SECONDS)
         return self._source
 
 

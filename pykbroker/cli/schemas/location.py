@@ -3,17 +3,24 @@
 import re
 from argparse import Namespace
 from base64 import b64encode
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import quote, unquote
 
 from pykbroker.cli import why
 from pykbroker.cli.client import client_config
 from pykbroker.cli.client.screen import Failure, UsageError, remark
+from pykbroker.client.errors import InvalidSettings
 from pykbroker.discovery.http_client import RequestFailed
+
+if TYPE_CHECKING:
+    from pykbroker.cli.client.connection import Kafka
+    from pykbroker.client.tokens import Tokens
 
 _PREFIX = "schema.registry."
 _ADDRESS = re.compile(r"(\[[0-9a-fA-F:.]+\]|[\w.-]+)(?::([0-9]{1,5}))?(/[^?#\s]*)?")
 _ELSEWHERE = "for any other registry, give --registry URL"
+_TOKEN_SOURCE, _POOL = "bearer.auth.credentials.source", "bearer.auth.identity.pool.id"
+_HEADERS = {"bearer.auth.logical.cluster": "target-sr-cluster", _POOL: "Confluent-Identity-Pool-Id"}
 
 
 class NoRegistry(Failure):
@@ -21,7 +28,10 @@ class NoRegistry(Failure):
 
 
 class Location(NamedTuple):
-    """A registry's address. `authorization` is the value of the Authorization header. `tls` has the ssl.* settings."""
+    """A registry's address. `authorization` is the value of the Authorization header. `tls` has the ssl.* settings.
+
+    `tokens` replaces `authorization` with OAuth. `file` is the --config file, if the address comes from there.
+    """
 
     scheme: str
     host: str
@@ -29,14 +39,20 @@ class Location(NamedTuple):
     path: str
     authorization: str | None = None
     tls: tuple[tuple[str, str], ...] = ()
+    tokens: "Tokens | None" = None
+    headers: tuple[tuple[str, str], ...] = ()
+    file: str | None = None
 
     def __repr__(self) -> str:
         """Returns the URL, without the credentials."""
         return f"{self.scheme}://{self.host}{f':{self.port}' if self.port else ''}{self.path}"
 
 
-def find(options: Namespace, settings: dict[str, str]) -> Location:
-    """Returns the registry of a command. `settings` come from --config. Raises NoRegistry or UsageError."""
+def find(options: Namespace, settings: dict[str, str], kafka: "Kafka | None" = None) -> Location:
+    """Returns the registry of a command. `settings` come from --config. Raises NoRegistry or UsageError.
+
+    A command that writes records to `kafka` and their schemas to a registry must not do so in different environments.
+    """
     own = settings | {name.removeprefix(_PREFIX): text for name, text in settings.items() if name.startswith(_PREFIX)}
     configured = settings.get(f"{_PREFIX}url")
     if options.registry is None and configured is None:
@@ -44,13 +60,59 @@ def find(options: Namespace, settings: dict[str, str]) -> Location:
         if options.config and options.bootstrap is None and "bootstrap.servers" not in settings:
             remark(f"Warning: {options.config} has no {_PREFIX}url. Using {local}; --registry selects another.")
         return local
+    if options.registry is None and kafka and getattr(options, "writes_schemas", False):
+        from pykbroker.cli.schemas.same_cluster import why_other_cluster
+
+        if reason := why_other_cluster(kafka, options.bootstrap, options.timeout):
+            return _instead_of_configured(options, settings, reason)
     location = _parse(configured or "", f"{_PREFIX}url") if options.registry is None else _parse(options.registry)
+    tls = [(name.removeprefix(_PREFIX), text) for name, text in settings.items() if name.startswith(f"{_PREFIX}ssl.")]
+    location = location._replace(tls=tuple(tls), file=options.config if options.registry is None else None)
     # The credentials in the --config file are for that file's registry, so they are not sent to another host.
     if location.authorization is None and (not configured or _parse(configured, f"{_PREFIX}url")[:3] == location[:3]):
         inherits = own.get("basic.auth.credentials.source", "").upper() == "SASL_INHERIT"
         location = location._replace(authorization=_authorization(own, uses_sasl=inherits))
-    tls = [(name.removeprefix(_PREFIX), text) for name, text in settings.items() if name.startswith(f"{_PREFIX}ssl.")]
-    return location._replace(tls=tuple(tls))
+        try:
+            return _with_bearer_settings(location, own, settings, kafka)
+        except InvalidSettings as error:
+            raise UsageError(str(error)) from None
+    return location
+
+
+def _instead_of_configured(options: Namespace, settings: dict[str, str], reason: str) -> Location:
+    """Returns the local broker's registry, without the credentials of the file's registry. Raises NoRegistry."""
+    remark(
+        f"The schema registry of {options.config} is not used, because {reason}. "
+        "Using the registry of the broker, if it has one; --registry selects another."
+    )
+    of_broker = {name: text for name, text in settings.items() if name.startswith(("security.", "sasl."))}
+    return _local(client_config.addresses(options.bootstrap, settings), of_broker)
+
+
+def _with_bearer_settings(
+    location: Location, own: dict[str, str], settings: dict[str, str], kafka: "Kafka | None"
+) -> Location:
+    """Adds the OAuth tokens and Confluent Cloud's headers. `own` has the registry's settings without their prefix."""
+    source = own.get(_TOKEN_SOURCE, "").upper()
+    if location.authorization is None and source not in ("", "STATIC_TOKEN"):
+        from pykbroker.client import oauth
+
+        if source == "OAUTHBEARER":
+            location = location._replace(tokens=oauth.for_registry(own, dict(location.tls)))
+        elif source == "SASL_OAUTHBEARER_INHERIT":
+            overrides = oauth.registry_overrides(own)
+            shared = kafka.security.oauth if kafka and not overrides else None
+            inherited = shared or oauth.for_broker(own | settings | overrides)
+            location = location._replace(tokens=inherited.tokens)
+            own = {_POOL: inherited.extensions.get("identityPoolId", "")} | own
+        else:  # only a warning, because the registry may need no credentials
+            remark(f"Warning: {_TOKEN_SOURCE}={source} is not supported: use OAUTHBEARER, or give bearer.auth.token.")
+    if not (location.tokens or (location.authorization or "").startswith("Bearer ")):
+        return location
+    for name in _HEADERS:
+        if not re.fullmatch(r"[ -~]*", own.get(name, "")):
+            raise UsageError(f"{name} must consist of ASCII letters, digits and punctuation")
+    return location._replace(headers=tuple((header, own[name]) for name, header in _HEADERS.items() if own.get(name)))
 
 
 def _local(addresses: list[str], settings: dict[str, str]) -> Location:
@@ -88,7 +150,8 @@ def _authorization(settings: dict[str, str], *, uses_sasl: bool) -> str | None:
         if not re.fullmatch(r"[!-~]+", token):
             raise UsageError("bearer.auth.token must be one word of ASCII letters, digits and punctuation")
         return f"Bearer {token}"
-    return _basic(":".join(client_config.login(settings))) if uses_sasl else None
+    has_password = uses_sasl and settings.get("sasl.mechanism", "").upper() != "OAUTHBEARER"
+    return _basic(":".join(client_config.login(settings))) if has_password else None
 
 
 def _basic(user_info: str) -> str:

@@ -1,21 +1,34 @@
-"""A blocking client of Confluent's REST API. It uses no proxy, follows no redirect, and limits each response."""
+"""A blocking client of Confluent's REST API. It uses no proxy, follows no redirect, and limits each response.
+
+It reads a list to its end, repeats a request whose failure is temporary, and names the registry before it changes it.
+"""
 
 import json
+import re
 import ssl
+import time
+from collections.abc import Callable
+from http.client import responses
 from typing import Any
-from urllib.parse import urlencode
+from urllib.parse import unquote, urlencode
 
 from pykbroker.cli.client import client_config
-from pykbroker.cli.client.screen import Failure
+from pykbroker.cli.client.screen import Failure, remark
+from pykbroker.cli.schemas import paging, retries
 from pykbroker.cli.schemas.location import Location
-from pykbroker.discovery.http_client import Connection, InvalidResponse
-from pykbroker.registry.errors import RegistryError
+from pykbroker.client.errors import LoginFailed
+from pykbroker.discovery.http_client import Connection, InvalidResponse, Response, describe_failure
+from pykbroker.registry.errors import Code, RegistryError
+from pykbroker.text import words
 
 MAX_RESPONSE_BYTES = 32 << 20
 RESPONSE_TIMEOUT = 30.0  # seconds; a registration may first have to create the topic _schemas
+_LONG_WAIT_SECONDS = 2.0
 _MAX_MESSAGE_LENGTH = 4000
 _CONTENT_TYPE = "application/vnd.schemaregistry.v1+json"
 _CREDENTIALS = "give --config with the broker's client file or with basic.auth.user.info=NAME:PASSWORD"
+_TOKEN_SETTINGS = "check the OAuth scope, bearer.auth.logical.cluster and bearer.auth.identity.pool.id in --config"
+_STILL_THERE = (Code.SUBJECT_NOT_SOFT_DELETED, Code.VERSION_NOT_SOFT_DELETED)
 
 
 class Denied(Failure):
@@ -23,15 +36,41 @@ class Denied(Failure):
 
 
 class Unreachable(Failure):
-    """No registry is known, or no connection can be made to a registry that has never responded to this client."""
+    """No registry is known, or the connection fails to a registry that has never responded to this client."""
+
+
+class _Temporary(Exception):
+    """An attempt has failed, and the next may succeed. `status` is None if the connection has failed."""
+
+    def __init__(self, message: str, status: int | None = None, requested_wait: float = 0) -> None:
+        super().__init__(message)
+        self.status, self.requested_wait = status, requested_wait
 
 
 class Client:
-    """One connection to a registry. The timeouts are in seconds. The constructor raises UsageError."""
+    """One connection to a registry. The times are in seconds. The constructor raises UsageError.
 
-    def __init__(self, location: Location, connect_timeout: float, response_timeout: float = RESPONSE_TIMEOUT) -> None:
+    The retries of a request wait for at most `max_wait` in all. Without `retries_500`, an internal error is final.
+    `is_named` means that the user knows which registry this is, so that it is not printed.
+    `on_cut_list` gets a message about each list that may be incomplete, and by default prints it as a warning.
+    """
+
+    def __init__(
+        self,
+        location: Location,
+        connect_timeout: float,
+        response_timeout: float = RESPONSE_TIMEOUT,
+        *,
+        max_wait: float = retries.MAX_WAIT_SECONDS,
+        retries_500: bool = True,
+        is_named: bool = False,
+        sleep: Callable[[float], object] | None = None,
+    ) -> None:
         self._location = location
-        self._has_responded = False
+        self._max_wait, self._retries_500, self._sleep = max_wait, retries_500, sleep or time.sleep
+        self._is_named = is_named
+        self._has_responded = self._has_given_up = False
+        self.on_cut_list: Callable[[str], object] = lambda message: remark(f"Warning: {message}.")
         tls = None
         if location.scheme == "https":
             tls = client_config.tls_context(dict(location.tls)) if location.tls else ssl.create_default_context()
@@ -41,25 +80,92 @@ class Client:
     def close(self) -> None:
         self._connection.close()
 
+    def name_registry(self) -> None:
+        """Prints which registry is used, unless that has been printed."""
+        if not self._is_named:
+            self._is_named = True
+            origin = f", which {self._location.file} names" if self._location.file else ""
+            remark(f"Using the schema registry at {self._location}{origin}.")
+
     def call(self, method: str, path: str, body: Any = None, /, **query: bool | str) -> Any:
         """Returns the JSON response. Raises RegistryError if a schema or subject is at fault, and otherwise Failure."""
+        if method != "GET":
+            if method != "POST" or re.fullmatch(r"/subjects/[^/]+/versions", path):  # other POSTs only look up
+                self.name_registry()
+            return self._request(method, path, json.dumps(body).encode() if body is not None else None, query)
+        is_apicurio = "/ccompat/" in self._location.path
+        result, may_be_cut = paging.read_all(self._get, path, query, hides_entries=is_apicurio)
+        if may_be_cut:
+            advice = ". In Apicurio, raise ccompat.max-subjects" if path == "/subjects" else ""
+            self.on_cut_list(
+                f"the list {unquote(path)} may be incomplete, because {self._location} returns {len(result):,} entries "
+                f"and no further page{advice}"
+            )
+        return result
+
+    def _get(self, path: str, query: dict[str, bool | str]) -> Any:
+        return self._request("GET", path, None, query)
+
+    def _request(self, method: str, path: str, payload: bytes | None, query: dict[str, bool | str]) -> Any:
         flags = urlencode({name: "true" if value is True else value for name, value in query.items() if value})
         target = self._location.path + path + (f"?{flags}" if flags else "")
-        payload = None if body is None else json.dumps(body).encode()
-        status, data = self._exchange(method, target, payload)
-        self._has_responded = True
-        return self._result(status, data)
+        # If the registry stays down, each further read must not take as long. A write may be a cleanup, so it may.
+        budget = retries.Retries(self._max_wait, 1 if self._has_given_up and method == "GET" else retries.MAX_RETRIES)
+        may_have_run = False
+        while True:
+            try:
+                response = self._attempt(method, target, payload)
+                break
+            except _Temporary as failure:
+                may_have_run |= failure.status != 429
+                # Every other write has the same result if it runs twice.
+                if may_have_run and method == "DELETE" and path.endswith(("/versions/latest", "/versions/-1")):
+                    raise Failure(str(failure)) from None
+                self._wait(budget, failure)
+        self._has_given_up = False
+        try:
+            return self._result(response)
+        except RegistryError as error:
+            if may_have_run and method == "DELETE" and error.status == 404 and error.code not in _STILL_THERE:
+                return None  # an earlier attempt has deleted it
+            raise
 
-    def _result(self, status: int, data: bytes) -> Any:
+    def _wait(self, budget: retries.Retries, failure: _Temporary) -> None:
+        """Waits for the next attempt. Raises Failure if there is none."""
+        was_long = budget.waited >= _LONG_WAIT_SECONDS
+        wait = budget.next_wait(failure.requested_wait, is_throttled=failure.status == 429)
+        if wait is None:
+            self._has_given_up = True
+            requested = f"; it asks for a wait of {failure.requested_wait:,.0f} s" if failure.requested_wait else ""
+            raise Failure(f"{failure} (after {words.count(budget.attempts, 'attempt')}{requested})") from None
+        if budget.waited >= _LONG_WAIT_SECONDS and (not was_long or failure.requested_wait >= _LONG_WAIT_SECONDS):
+            remark(f"Waiting {wait:.0f} s to retry: {failure}")
+        self._sleep(wait)
+
+    def _attempt(self, method: str, target: str, payload: bytes | None) -> Response:
+        response = self._exchange(method, target, payload)
+        if response.status == 401 and self._location.tokens:  # the token may have been revoked
+            self._location.tokens.discard()
+            response = self._exchange(method, target, payload)
+        self._has_responded = True
+        if retries.is_temporary(response.status) and (response.status != 500 or self._retries_500):
+            wait = retries.requested_wait(response.status, response.headers, time.time())
+            raise _Temporary(self._cause(response), response.status, wait)
+        return response
+
+    def _result(self, response: Response) -> Any:
+        status = response.status
+        if status == 401 and self._location.tokens:
+            raise Failure(f"{self._location} rejects the OAuth token: {_TOKEN_SETTINGS}")
         if status == 401:
             problem = "rejects the credentials" if self._location.authorization else "needs credentials"
             raise Failure(f"{self._location} {problem}: {_CREDENTIALS}")
-        if status == 403:
-            raise Denied(f"{self._location} responds with {_cause(status, data)}")
+        if status == 403 or status >= 500:
+            raise (Denied if status == 403 else Failure)(self._cause(response))
         if 300 <= status < 400:
             raise Failure(f"{self._location} redirects, which is not followed: give the final URL with --registry")
         try:
-            body = json.loads(data)
+            body = json.loads(response.body)
         except (ValueError, RecursionError):
             raise self._foreign(f"HTTP {status}, no JSON") from None
         if status < 300:
@@ -67,9 +173,22 @@ class Client:
         match body:
             case {"error_code": int(code), "message": str(message)} if status in (404, 409, 422) and code > 404:
                 raise RegistryError(code, message[:_MAX_MESSAGE_LENGTH])
-            case {"error_code": int(), "message": str(message)} if status != 404:
-                raise Failure(f"{self._location} responds with HTTP {status}: {message[:_MAX_MESSAGE_LENGTH]}")
+            case {"error_code": int(), "message": str()} if status != 404:
+                raise Failure(self._cause(response))
         raise self._foreign(f"HTTP {status}")
+
+    def _cause(self, response: Response) -> str:
+        """Describes an error response, which may come from a gateway and so may not be JSON."""
+        try:
+            body = json.loads(response.body)
+        except (ValueError, RecursionError):
+            body = None
+        message = body.get("message") if isinstance(body, dict) else None
+        if not isinstance(message, str):
+            message = responses.get(response.status, "no message")
+        if self._location.tokens:
+            message = self._location.tokens.redact(message)
+        return f"{self._location} responds with HTTP {response.status}: {message[:_MAX_MESSAGE_LENGTH]}"
 
     def _foreign(self, detail: str) -> Failure:
         return Failure(
@@ -77,30 +196,28 @@ class Client:
             "check the URL, which on pykbroker's HTTP port ends in /registry"
         )
 
-    def _exchange(self, method: str, target: str, payload: bytes | None) -> tuple[int, bytes]:
+    def _headers(self) -> dict[str, str]:
         headers = {"Accept": f"{_CONTENT_TYPE}, application/json", "Content-Type": _CONTENT_TYPE}
         if self._location.authorization:
             headers["Authorization"] = self._location.authorization
+        elif self._location.tokens:
+            try:
+                headers["Authorization"] = f"Bearer {self._location.tokens.current()}"
+            except LoginFailed as error:
+                raise Failure(f"cannot authenticate to {self._location}: {error}") from None
+        return headers | dict(self._location.headers)
+
+    def _exchange(self, method: str, target: str, payload: bytes | None) -> Response:
         try:
-            return self._connection.exchange(method, target, payload, headers, MAX_RESPONSE_BYTES)
+            return self._connection.exchange(method, target, payload, self._headers(), MAX_RESPONSE_BYTES)
         except (OSError, UnicodeError) as error:
-            cause = getattr(error, "verify_message", None) or getattr(error, "strerror", None) or error
-            advice = "check the URL, and that the registry runs"
-            if isinstance(error, ssl.SSLError):
-                advice = "check the URL, and schema.registry.ssl.ca.location in --config"
-            failure = Failure if self._has_responded else Unreachable
-            raise failure(f"cannot reach the registry at {self._location} ({cause}): {advice}") from None
+            problem = f"cannot reach the registry at {self._location} ({describe_failure(error)})"
+            if self._has_responded:
+                # A timeout is not retried, because it has already taken long.
+                raise (Failure if isinstance(error, TimeoutError) else _Temporary)(problem) from None
+            advice = "schema.registry.ssl.ca.location in --config"
+            if not isinstance(error, ssl.SSLError):
+                advice = "that the registry runs"
+            raise Unreachable(f"{problem}: check the URL, and {advice}") from None
         except InvalidResponse as error:
             raise self._foreign(str(error)) from None
-
-
-def _cause(status: int, data: bytes) -> str:
-    """Returns the status of a response, with its message if it has one."""
-    try:
-        body = json.loads(data)
-    except (ValueError, RecursionError):
-        body = None
-    match body:
-        case {"message": str(message)}:
-            return f"HTTP {status}: {message[:_MAX_MESSAGE_LENGTH]}"
-    return f"HTTP {status}"

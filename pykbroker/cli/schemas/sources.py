@@ -1,6 +1,7 @@
 """Gets schemas for produce and consume: from a registry's REST API, or else by replaying `_schemas` through Kafka."""
 
 from argparse import Namespace
+from collections.abc import Callable
 from contextlib import closing, suppress
 from functools import partial
 from typing import Any
@@ -12,6 +13,7 @@ from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas import location
 from pykbroker.cli.schemas.rest import Client, Unreachable
+from pykbroker.cli.schemas.retries import MAX_WAIT_SECONDS
 from pykbroker.client import ClientError
 from pykbroker.client.offsets import END, START, Offsets, list_offsets
 from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
@@ -24,27 +26,38 @@ from pykbroker.serde.schema_cache import Place, SchemaCache, StoredSchema
 
 
 class Source:
-    """A registry, which is read-only without a URL. Raises Failure if the registry cannot be read."""
+    """A registry, which is read-only without a URL. Raises Failure if the registry cannot be read.
 
-    def __init__(self, kafka: Kafka, options: Namespace, response_timeout: float) -> None:
+    The retries of a request wait for at most `max_wait` seconds in all.
+    """
+
+    def __init__(
+        self, kafka: Kafka, options: Namespace, response_timeout: float, max_wait: float = MAX_WAIT_SECONDS
+    ) -> None:
         self._kafka = kafka
         self._client: Client | None = None
         self._state = State()
         self._replayed: Offsets = {}
         with suppress(location.NoRegistry):  # without a registry URL, the topic _schemas is read instead
-            self._client = Client(location.find(options, kafka.config), options.timeout, response_timeout)
+            registry = location.find(options, kafka.config, kafka)
+            self._client = Client(registry, options.timeout, response_timeout, max_wait=max_wait)
         self._caches: dict[str, SchemaCache] = {}
 
     @property
     def has_url(self) -> bool:
         return self._client is not None
 
+    def report_cut_lists(self, report: Callable[[str], object]) -> None:
+        """Passes the message about a list that may be incomplete to `report`, instead of printing a warning."""
+        if self._client is not None:
+            self._client.on_cut_list = report
+
     def close(self) -> None:
         if self._client is not None:
             self._client.close()
 
     def get(self, path: str, **query: bool | str) -> Any:
-        """Returns the response to a GET. Raises RegistryError for an unknown schema or subject."""
+        """Returns all pages of the response to a GET. Raises RegistryError for an unknown schema or subject."""
         if self._client is not None:
             return self._client.call("GET", path, **query)
         if not self._replayed:  # an empty registry would return empty lists

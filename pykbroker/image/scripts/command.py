@@ -222,13 +222,15 @@ def connect(options: Namespace, settings: Mapping[str, str] | None = None) -> Cl
 def _jaas_credentials() -> dict[str, str]:
     """Returns the user of the section KafkaClient in the JAAS file that KAFKA_OPTS names, if there is one."""
     from pykbroker.config.sources import java_options
-    from pykbroker.security.sasl.jaas import parse_jaas_file
+    from pykbroker.security.sasl.jaas import as_jaas, parse_jaas_file
 
     path = java_options.location(java_options.system_properties(), java_options.JAAS_FILE)
     try:
         modules = parse_jaas_file(read_text(path)).get("KafkaClient") if path else None
     except ValueError as error:
         raise Failure(f"{path}: {error}") from None
+    if modules and modules[0].kind == "OAuthBearerLoginModule":
+        return {"sasl.jaas.config": as_jaas("PLAIN", modules[0].options)}  # the client reads only the options
     return {f"sasl.{name}": value for name, value in modules[0].options.items()} if modules else {}
 
 

@@ -4,7 +4,7 @@ import base64
 import hashlib
 import hmac
 import re
-from collections.abc import Generator
+from collections.abc import Generator, Mapping
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from pykbroker.clock import SystemClock
@@ -45,9 +45,16 @@ def _oauthbearer(module: "LoginModule") -> Steps:
         raise AuthenticationFailed(
             f"the JAAS setting of OAUTHBEARER does not describe a valid token: {error}"
         ) from None
-    rejection = yield f"n,,\x01auth=Bearer {token}\x01\x01".encode()
+    yield from present_token(token, {})
+
+
+def present_token(token: str, extensions: Mapping[str, str]) -> Steps:
+    """Returns the client's OAUTHBEARER exchange (RFC 7628). Raises AuthenticationFailed."""
+    fields = "".join(f"{name}={text}\x01" for name, text in {"auth": f"Bearer {token}", **extensions}.items())
+    rejection = yield f"n,,\x01{fields}\x01".encode()
     if rejection:
-        yield b"\x01"
+        yield b"\x01"  # the server reports the failure after this acknowledgement
+        raise AuthenticationFailed("the server rejected the token")
 
 
 def _scram(mechanism: Mechanism, user: str, password: str) -> Steps:

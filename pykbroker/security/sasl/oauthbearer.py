@@ -17,7 +17,8 @@ from pykbroker.security.sasl.conversation import Identity, Refused
 _MAX_MESSAGE_BYTES: Final = 64 * 1024
 _NAME: Final = r"(?:[^=,\0\x80-\uffff]|=2C|=3D){1,1000}"
 _FIRST: Final = re.compile(rf"n,(?:a=({_NAME}))?,\x01((?:[A-Za-z]+=[\x21-\x7E \t\r\n]+\x01){{0,100}})\x01")
-_BEARER: Final = re.compile(r"(?i:bearer) +([-_~+/.a-zA-Z0-9]+=*)")
+TOKEN: Final = r"[-_~+/.a-zA-Z0-9]+=*"  # RFC 6750
+_BEARER: Final = re.compile(rf"(?i:bearer) +({TOKEN})")
 _AUTH: Final = "auth"
 # The message with which a client acknowledges the server's error response.
 _UNDERSTOOD: Final = b"\x01"
@@ -147,6 +148,11 @@ def unsecured_token(options: Mapping[str, str], now: int) -> str:
     if options.get("unsecuredLoginPrincipalClaimName", "sub") not in claims:
         raise ValueError('unsecuredLoginStringClaim_sub="NAME" is missing')
     return f"{_encoded({'alg': 'none'})}.{_encoded(claims)}."
+
+
+def expiry(token: str) -> int | None:
+    """Returns the exp claim of a JWT in epoch milliseconds, without validating the token. Raises BadToken."""
+    return _time(_decoded(token.partition(".")[2].partition(".")[0]), "exp")
 
 
 def _encoded(part: Mapping[str, Any]) -> str:

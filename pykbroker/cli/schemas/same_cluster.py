@@ -1,0 +1,43 @@
+"""Finds out whether --bootstrap names the cluster of the --config file, perhaps by another broker or host name."""
+
+from collections.abc import Iterable
+
+from pykbroker.cli.client import client_config
+from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.screen import UsageError
+from pykbroker.client import ClientError
+from pykbroker.protocol.messages.metadata import MetadataResponse
+from pykbroker.text.addresses import host_and_port
+
+
+def why_other_cluster(kafka: Kafka, bootstrap: str | None, timeout: float) -> str | None:
+    """Returns why `kafka` does not count as the file's cluster. Returns None if it is, or if the file names none."""
+    written = client_config.servers_in_file(kafka.config)
+    if bootstrap is None or not written:
+        return None
+    advertised = [host_and_port(*address) for address in kafka.listed.values()]
+    try:
+        servers = client_config.addresses(written, {})
+        if _normalized(servers) & _normalized([*client_config.addresses(bootstrap, {}), *advertised]):
+            return None
+        with Kafka(servers, kafka.config, timeout) as other:
+            other.security = kafka.security  # shares the OAuth token
+            other.request_timeout = timeout
+            theirs = other.fetch_metadata(None)
+    except (UsageError, ClientError):
+        return f"{bootstrap} may not be its cluster, which cannot be reached at {written}"
+    return None if is_same(kafka.metadata(), theirs) else f"{bootstrap} is not its cluster ({written})"
+
+
+def is_same(first: MetadataResponse, second: MetadataResponse) -> bool:
+    """Returns whether two responses come from one cluster. The id is not enough, because images have a default id."""
+
+    def marks(response: MetadataResponse) -> set[object]:
+        brokers = [(broker.host, broker.port) for broker in response.brokers]
+        return {*brokers, *((topic.name, topic.topic_id) for topic in response.topics)}
+
+    return first.cluster_id == second.cluster_id and not marks(first).isdisjoint(marks(second))
+
+
+def _normalized(addresses: Iterable[str]) -> set[str]:
+    return {address.lower() for address in addresses}

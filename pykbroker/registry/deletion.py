@@ -30,7 +30,7 @@ def delete_subject(call: Call, name: str) -> Decision:
     if live:
         raise RegistryError(Code.SUBJECT_NOT_SOFT_DELETED, f"Subject '{subject}' {_SOFT_FIRST}")
     tombstones = [record for version in reversed(versions) for record in state.tombstones(version.key)]
-    return Decision(numbers, tombstones + settings.removal(state, subject))
+    return Decision(numbers, state.retirement(versions) + tombstones + settings.removal(state, subject))
 
 
 def delete_version(call: Call, name: str, version_text: str) -> Decision:
@@ -52,7 +52,7 @@ def delete_version(call: Call, name: str, version_text: str) -> Decision:
         raise RegistryError(Code.VERSION_NOT_SOFT_DELETED, f"{what} {_SOFT_FIRST}")
     is_only = len(state.versions(subject, deleted=True)) == 1
     records = state.tombstones(version.key) + (settings.removal(state, subject) if is_only else [])
-    return Decision(version.version, records)
+    return Decision(version.version, state.retirement([version]) + records)
 
 
 def delete_context(call: Call, name: str) -> Decision:

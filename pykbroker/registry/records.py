@@ -1,7 +1,7 @@
 """The records of the topic `_schemas`, byte for byte as Confluent's registry writes them.
 
 Compaction compares the bytes of keys, so the order of their members must not change. Confluent's registry does not
-start if it finds an unknown `keytype`, so there are no records of our own.
+start if it finds an unknown `keytype`, so our only own record is a NOOP with a value, which other registries ignore.
 """
 
 import json
@@ -19,6 +19,8 @@ CLEAR_SUBJECT: Final = "CLEAR_SUBJECT"
 CONFIG: Final = "CONFIG"
 MODE: Final = "MODE"
 CONTEXT: Final = "CONTEXT"
+# The space keeps it apart from other NOOPs in a compaction. Karapace would react to another order of the members.
+DELETED_IDS_KEY: Final = b'{"keytype":"NOOP", "magic":0}'
 _TENANT: Final = "default"
 _USUAL_KEY: Final = re.compile(
     rb'{"keytype":"SCHEMA","subject":"([ !#-\[\]-~]*)","version":([1-9][0-9]{0,8}),"magic":1}'
@@ -79,6 +81,19 @@ def subject_record(kind: str, subject: str | None, members: Json) -> RegistryRec
 
 def context_record(context: str) -> RegistryRecord:
     return _record(Key(CONTEXT, context), {"tenant": _TENANT, "context": context})
+
+
+def deleted_ids_record(ids: dict[str, int]) -> RegistryRecord:
+    """Returns the record with the highest permanently deleted id of each context, which compaction would erase."""
+    return RegistryRecord(DELETED_IDS_KEY, _to_bytes(compact_json({"maxDeletedIds": ids})))
+
+
+def read_deleted_ids(data: bytes | None) -> dict[str, int]:
+    """Raises ValueError."""
+    ids = (read_value(data) or {}).get("maxDeletedIds", {})
+    if not isinstance(ids, dict) or not all(is_number(number, 0) for number in ids.values()):
+        raise ValueError("the value has no valid ids")
+    return ids
 
 
 def read_key(data: bytes) -> Key | None:

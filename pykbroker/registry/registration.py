@@ -37,7 +37,9 @@ def register(call: Call, name: str) -> Decision:
     version = _with_id(candidate, Version(subject, number, request.id, content))
     context = version.context
     is_known = context == subjects.DEFAULT_CONTEXT or context in state.contexts
-    records = [*([] if is_known else [context_record(context)]), schema_record(version)]
+    replaced = state.find(subject, number, deleted=True)
+    records = state.retirement([replaced] if replaced and replaced.id != version.id else [])
+    records += [*([] if is_known else [context_record(context)]), schema_record(version)]
     for old in candidate.with_text(subject):
         if old.is_deleted and old.id == version.id and old.version < number and not any(state.referrers(old)):
             records += state.tombstones(old.key)

@@ -227,6 +227,8 @@ class Registry:
                     False,
                     None,
                 )
+            if len(tail.records) < tail.position.offset - self._position.offset:
+                self._state.has_gaps = True
             if tail.records:
                 await self._replay(tail.records, tail.position)
             self._position, self._view = tail.position, view._replace(tail=tail._replace(records=[]))

@@ -117,9 +117,12 @@ def delete_config(call: Call, name: str = "") -> Decision:
 
 
 def get_mode(call: Call, name: str = "") -> Decision:
-    scope = _scope(call, name)
+    """With `fetchMaxId`, which only this registry knows here, also returns the ids that an import must not reuse."""
+    scope, state = _scope(call, name), call.state
     if scope in (None, _ALL_CONTEXTS) or call.flag("defaultToGlobal"):
-        return Decision({"mode": mode_for(call.state, scope)}, is_mode=True)
+        context = subjects.context_of(scope or "")
+        ids = {"maxId": state.max_ids.get(context, 0), "maxDeletedId": state.max_deleted_id(context)}
+        return Decision({"mode": mode_for(state, scope), **(ids if call.flag("fetchMaxId") else {})}, is_mode=True)
     if scope not in call.state.modes:
         raise RegistryError(Code.NO_MODE, f"Subject '{scope}' does not have subject-level mode configured")
     return Decision({"mode": call.state.modes[scope]}, is_mode=True)
@@ -143,7 +146,8 @@ def put_mode(call: Call, name: str = "") -> Decision:
             if not subjects.is_in_scope(referrer.subject, scope):
                 message = f"Cannot import: subject '{referrer.subject}' refers to a deleted version. Delete it first"
                 raise RegistryError(Code.REFERENCED, message)
-        records = [record for version in reversed(versions) for record in state.tombstones(version.key)]
+        records = state.retirement(versions)
+        records += [record for version in reversed(versions) for record in state.tombstones(version.key)]
         records.append(subject_record(CLEAR_SUBJECT, scope, {}))
     return Decision({"mode": mode}, [*records, subject_record(MODE, scope, {"mode": mode})])
 

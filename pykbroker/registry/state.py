@@ -4,7 +4,7 @@ Several threads may read a State concurrently, but none while replay() runs.
 """
 
 from bisect import bisect_left, insort
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import NamedTuple, TypeVar
 
@@ -53,6 +53,8 @@ class State:
         self.modes: dict[str | None, str] = {}
         self.contexts: set[str] = set()  # except the default one
         self.max_ids: dict[str, int] = {}  # by context
+        self.has_gaps = False  # compaction has removed records, perhaps those of permanently deleted ids
+        self._max_deleted_ids: dict[str, int] = {}  # by context
         self.parser = Parser(partial(self.find, deleted=True))
         self._subjects: dict[str, _Subject] = {}
         self._by_id: dict[tuple[str, int], Places] = {}
@@ -66,6 +68,7 @@ class State:
         other = State(self.default_level)
         other.configs, other.modes = dict(self.configs), dict(self.modes)
         other.contexts, other.max_ids = set(self.contexts), dict(self.max_ids)
+        other.has_gaps, other._max_deleted_ids = self.has_gaps, dict(self._max_deleted_ids)
         other.parser = self.parser.copy(partial(other.find, deleted=True))
         other._subjects = {
             name: _Subject(dict(own.versions), own.spellings.copy()) for name, own in self._subjects.items()
@@ -78,6 +81,9 @@ class State:
 
     def replay(self, key_bytes: bytes, value_bytes: bytes | None, timestamp: int) -> None:
         """Applies a record. Raises ValueError, and changes nothing, if the record is invalid."""
+        if key_bytes == records.DELETED_IDS_KEY:
+            for context, schema_id in records.read_deleted_ids(value_bytes).items():
+                self._note_deleted(context, schema_id)
         if (key := records.read_key(key_bytes)) is None:
             return
         value = records.read_value(value_bytes)
@@ -96,6 +102,22 @@ class State:
     def tombstones(self, key: Key) -> list[RegistryRecord]:
         """Returns a tombstone for each spelling of the key. Otherwise compaction would bring an old value back."""
         return [RegistryRecord(data, None) for data in (*sorted(self._other_spellings.get(key, ())), key.encode())]
+
+    def max_deleted_id(self, context: str) -> int:
+        """Returns the highest id that may have belonged to a permanently deleted schema, or 0."""
+        return (self.max_ids if self.has_gaps else self._max_deleted_ids).get(context, 0)
+
+    def retirement(self, versions: Sequence[Version]) -> list[RegistryRecord]:
+        """Returns the record that must precede the removal of these versions, so that their ids are not reused."""
+        leaving, ids = {version.key for version in versions}, dict(self._max_deleted_ids)
+        for version in versions:
+            if all(holder.key in leaving for holder in self.holders(version.context, version.id)):
+                ids[version.context] = max(ids.get(version.context, 0), version.id)
+        return [] if ids == self._max_deleted_ids else [records.deleted_ids_record(ids)]
+
+    def _note_deleted(self, context: str, schema_id: int) -> None:
+        for highest in self.max_ids, self._max_deleted_ids:
+            highest[context] = max(highest.get(context, 0), schema_id)
 
     def _replay_subject(self, key: Key, value: Json) -> None:
         if key.kind == records.CONFIG:
@@ -154,6 +176,8 @@ class State:
             del self._subjects[version.subject]
         context, place = version.context, (version.subject, version.version)
         _unindex(self._by_id, (context, version.id), place)
+        if (context, version.id) not in self._by_id:
+            self._note_deleted(context, version.id)
         _unindex(self._by_content, (context, version.content), place)
         if self._by_guid is not None:
             for guid in version.content.guids():

@@ -11,6 +11,7 @@ class SavedSchema(NamedTuple):
     """A version of a subject. `references` are (name, subject, version), and `contract` has its metadata and rules.
 
     `compatibility` is the subject's level. `used_by` has KEY and VALUE if the saved keys and values have this schema.
+    `is_earlier` marks a version that no record has, and that is saved only to complete the history of a subject.
     """
 
     subject: str
@@ -24,6 +25,7 @@ class SavedSchema(NamedTuple):
     is_deleted: bool = False
     compatibility: str | None = None
     used_by: tuple[str, ...] = ()
+    is_earlier: bool = False
 
     @property
     def place(self) -> Place:
@@ -41,6 +43,7 @@ class SavedSchema(NamedTuple):
             "deleted": self.is_deleted,
             "compatibility": self.compatibility,
             "used_by": list(self.used_by),
+            "earlier": self.is_earlier,
         }
         present = {name: value for name, value in optional.items() if value}
         return {"subject": self.subject, "version": self.version, "id": self.id, **present, **self.request()}
@@ -63,6 +66,7 @@ class SavedSchema(NamedTuple):
             _field(fields, "deleted", bool, False),
             _field(fields, "compatibility", str, "") or None,
             tuple(role for role in (KEY, VALUE) if role in _field(fields, "used_by", list, [])),
+            _field(fields, "earlier", bool, False),
         )
 
 

@@ -36,6 +36,7 @@ def test_records_have_confluents_format():
         '{"keytype":"CONFIG","magic":0} {"compatibilityLevel":"FULL"}',
         '{"keytype":"CONFIG","subject":"ü","magic":0} {"subject":"ü","compatibilityLevel":"NONE"}',
         '{"keytype":"CONFIG","subject":"ü","magic":0} None',
+        '{"keytype":"NOOP", "magic":0} {"maxDeletedIds":{".":1}}',
         '{"keytype":"SCHEMA","subject":"ü","version":1,"magic":1} None',
         '{"keytype":"CLEAR_SUBJECT","subject":"ü","magic":0} {"subject":"ü"}',
         '{"keytype":"MODE","subject":"ü","magic":0} {"subject":"ü","mode":"IMPORT"}',

@@ -12,7 +12,7 @@ from pykbroker.registry.transfer.calls import in_memory
 from pykbroker.registry.transfer.export import export_subjects, export_used
 from pykbroker.registry.transfer.folder import INDEX_NAME, folder_files
 from pykbroker.registry.transfer.frames import Rewriter, Uses
-from pykbroker.registry.transfer.restore import restore, warn_of_renaming
+from pykbroker.registry.transfer.restore import NotRestored, restore, warn_of_renaming
 from pykbroker.serde.decoding import decode
 from pykbroker.serde.framing import VALUE_HEADER, framed
 from pykbroker.serde.record import NewRecord
@@ -46,12 +46,12 @@ class Registry:
         return decode(new.value, new.headers or (), schema).value
 
 
-def move(source, target, *records):
+def move(source, target, *records, **options):
     """Returns the loaded records, and all warnings as one text."""
     uses, warnings = Uses(), []
     uses.add(records)
     schemas = [SavedSchema.from_json(own.to_json()) for own in export_used(source.call, "t", uses, warnings.append)]
-    rewriter = Rewriter(schemas, restore(target.call, schemas, warnings.append, "t"))
+    rewriter = Rewriter(schemas, restore(target.call, schemas, warnings.append, "t", **options))
     loaded = list(map(rewriter.rewrite, records))
     rewriter.report(warnings.append)
     return loaded, "\n".join(warnings)
@@ -120,9 +120,9 @@ def test_softly_deleted_versions_stay_deleted_and_readable_on_both_sides():
 def test_a_read_only_registry_is_not_written():
     target = Registry()
     target.call("PUT", "/mode", {"mode": "READONLY"})
-    loaded, warnings = move(Registry({"t-value": ORDER}), target, FIRST)
-    assert (loaded, target.everything(), target.state.modes) == ([FIRST], [], {None: "READONLY"})
-    assert "read-only" in warnings
+    with pytest.raises(NotRestored, match=r"schemas of t-value: .*read-only"):
+        move(Registry({"t-value": ORDER}), target, FIRST)
+    assert (target.everything(), target.state.modes) == ([], {None: "READONLY"})
 
 
 def test_a_user_who_may_not_change_modes_gets_new_ids():

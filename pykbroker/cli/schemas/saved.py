@@ -1,17 +1,28 @@
-"""The registry of `save` and `load`, which continue with a warning if it fails."""
+"""The registry of `save` and `load`, which may be unknown or unreachable."""
 
+import re
 from argparse import Namespace
+from http import HTTPStatus
 from typing import Any
 
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure
-from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT
+from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT, Denied, Unreachable
 from pykbroker.cli.schemas.sources import Source
 from pykbroker.registry.errors import Code, RegistryError
+from pykbroker.registry.transfer.calls import NoRegistry
+
+# The codes for a Failure that names an HTTP status. A 404 without a registry's own code means an unknown path.
+_CODES: dict[str, int] = {
+    "400": Code.BAD_REQUEST,
+    "413": Code.BODY_TOO_LARGE,
+    "422": Code.UNPROCESSABLE,
+    **dict.fromkeys(("404", "405", "501"), HTTPStatus.NOT_IMPLEMENTED),
+}
 
 
 class OptionalRegistry:
-    """Connects at the first call, and raises every failure as a RegistryError."""
+    """Connects at the first call, and raises every failure as a RegistryError, which is NoRegistry if there is none."""
 
     def __init__(self, kafka: Kafka, options: Namespace) -> None:
         self._kafka, self._options = kafka, options
@@ -21,8 +32,13 @@ class OptionalRegistry:
         try:
             self._source = self._source or Source(self._kafka, self._options, RESPONSE_TIMEOUT)
             return self._source.call(method, path, body, **query)
+        except Denied as denial:
+            raise RegistryError(Code.FORBIDDEN, str(denial)) from None
         except (Failure, OSError) as error:
-            raise RegistryError(Code.STORE_FAILED, str(error)) from None
+            if isinstance(error, Unreachable) or self._source is None or not self._source.has_url:
+                raise NoRegistry(Code.STORE_FAILED, str(error)) from None
+            status = re.search(r"HTTP (\d{3})", str(error))
+            raise RegistryError(_CODES.get(status[1] if status else "", Code.STORE_FAILED), str(error)) from None
 
     def close(self) -> None:
         if self._source is not None:

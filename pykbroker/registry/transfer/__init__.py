@@ -5,8 +5,9 @@ responses     reads its responses
 files         reads schema files, resolves their imports, and orders them
 registration  registers such files
 export        reads schemas with their ids, versions and references
-restore       registers them with those ids where it can
-references    orders and parses exported schemas
+restore       registers them with those ids where that is safe
+target        decides which ids may be chosen in a registry, and changes and resets its modes
+references    orders, parses and compares exported schemas
 folder        exported schemas as readable files
 frames        finds the ids in records, and rewrites them
 """

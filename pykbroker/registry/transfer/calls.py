@@ -14,6 +14,14 @@ from pykbroker.registry.state import State
 Warn = Callable[[str], object]
 
 
+class NoRegistry(RegistryError):
+    """No registry is known, or it cannot be reached and has never responded."""
+
+
+class NotRestored(ValueError):
+    """The registry responds, but has not taken schemas that records need. The caller must write no record."""
+
+
 class Call(Protocol):
     """Makes a REST call, and returns its JSON response. Raises RegistryError."""
 
@@ -33,6 +41,13 @@ def find(call: Call, method: str, path: str, body: Any = None, /, **query: bool 
 def is_outage(error: RegistryError) -> bool:
     """Returns whether further calls would fail too, perhaps each after a timeout."""
     return error.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+
+
+def is_rejection(error: RegistryError) -> bool:
+    """Returns whether the registry has definitely not made this call, while it may make others."""
+    if error.status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS):
+        return False
+    return error.status == HTTPStatus.NOT_IMPLEMENTED or not is_outage(error)
 
 
 def in_memory(state: State, observe: Callable[[Decision], None] = lambda _: None) -> Call:

@@ -7,11 +7,13 @@ from pykbroker.registry.errors import RegistryError
 from pykbroker.registry.rest import path_of
 from pykbroker.registry.transfer.calls import Call, Warn, find, is_outage
 from pykbroker.registry.transfer.frames import Use, Uses
-from pykbroker.registry.transfer.references import fits, in_order, parser_of, targets
+from pykbroker.registry.transfer.references import can_check, fits, in_order, parser_of, targets
 from pykbroker.registry.transfer.responses import expect, expect_list, saved_schema
 from pykbroker.serde.framing import SchemaKey
 from pykbroker.serde.saved_schema import KEY, VALUE, Place, SavedSchema
 from pykbroker.text import words
+
+_MAX_EARLIER_CHARACTERS = 2_000_000  # of all earlier versions, so that the file can still be uploaded
 
 
 def export_subjects(call: Call, names: Iterable[str], warn: Warn | None = None) -> list[SavedSchema]:
@@ -36,7 +38,10 @@ def export_subjects(call: Call, names: Iterable[str], warn: Warn | None = None) 
 
 
 def export_used(call: Call, topic: str, uses: Uses, warn: Warn) -> list[SavedSchema]:
-    """Returns the schemas of a topic's records. If the registry fails, warns and returns those that it has read."""
+    """Returns the schemas of a topic's records, and the earlier versions of their subjects.
+
+    If the registry fails, warns and returns those that it has read.
+    """
     export, problem = _Export(call), None
     for use in sorted(uses.samples, key=lambda use: not use.is_likely):
         try:
@@ -45,6 +50,8 @@ def export_used(call: Call, topic: str, uses: Uses, warn: Warn) -> list[SavedSch
             problem = f"Reading the registry failed: {error}"
             if is_outage(error):
                 break
+    else:
+        export.add_earlier_versions(warn)
     schemas = export.result()
     uses.warn_of_missing(schemas, problem or "The registry has no schemas that fit these records", warn)
     return schemas
@@ -74,11 +81,14 @@ class _Export:
         self._parser = parser_of(self._read)
         self._live: dict[str, list[int]] = {}
         self._roles: dict[Place, set[str]] = {}  # has each exported version
+        self._earlier: set[Place] = set()
         self.levels: dict[str, str | None] = {}
 
     def result(self) -> list[SavedSchema]:
         return in_order(
-            self._read[place]._replace(used_by=tuple(sorted(roles)), compatibility=self.levels.get(place[0]))
+            self._read[place]._replace(
+                used_by=tuple(sorted(roles)), compatibility=self.levels.get(place[0]), is_earlier=place in self._earlier
+            )
             for place, roles in self._roles.items()
         )
 
@@ -86,6 +96,32 @@ class _Export:
         for needed in self._fetch(place):
             self._roles.setdefault(needed, set())
         self._roles[place].update(roles)
+
+    def add_earlier_versions(self, warn: Warn) -> None:
+        """Exports the live versions that precede a used or referenced one, so that none of them becomes the latest."""
+        needed, room = set(self._roles), _MAX_EARLIER_CHARACTERS
+        places = [place for used, roles in self._roles.items() if roles for place in self._fetch(used)]
+        done: dict[str, int] = {}  # the highest version whose predecessors are exported, by subject
+        problems: dict[str, str] = {}
+        for subject, version in places:  # the list grows
+            numbers = [number for number in self._live[subject] if done.get(subject, 0) < number < version]
+            done[subject] = max(version, done.get(subject, 0))
+            try:
+                for number in sorted(numbers, reverse=True):
+                    if room < 0:
+                        problems[subject] = f"they have more than {_MAX_EARLIER_CHARACTERS:,} characters"
+                        break
+                    added = [place for place in self._fetch((subject, number)) if place not in self._roles]
+                    self.add((subject, number))
+                    room -= sum(len(self._read[place].text) for place in added)
+                    places += added
+            except RegistryError as error:
+                problems[subject] = str(error)
+                if is_outage(error):
+                    break
+        self._earlier = set(self._roles) - needed
+        if problems:
+            warn(f"the file lacks earlier versions of {words.names(problems)}: {next(iter(problems.values()))}")
 
     def add_if_used(self, topic: str, use: Use, samples: set[bytes]) -> None:
         """Exports the schema if the data may have it, but marks it as used only if nothing contradicts that."""
@@ -99,7 +135,9 @@ class _Export:
             return
         self._fetch(place)
         fitting = [fits(self._parser, place, sample) for sample in samples]
-        if all(fitting) and relation == 0:
+        # Some broken records must not hide the others. Rewriter checks each record again.
+        is_usual = 2 * sum(fitting) >= len(fitting) or not can_check(self._parser, self._read[place])
+        if relation == 0 and (all(fitting) or (use.is_likely and is_usual)):
             self.add(place, use.role)
         elif any(fitting):
             self.add(place)

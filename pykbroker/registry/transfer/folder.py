@@ -28,7 +28,7 @@ def folder_files(schemas: Iterable[SavedSchema]) -> dict[str, str]:
         name = next(name for name in names if name.lower() not in taken)
         taken.add(name.lower())
         files[name] = _indented(schema.text)
-        fields = schema._replace(used_by=()).to_json()
+        fields = schema._replace(used_by=(), is_earlier=False).to_json()
         del fields["schema"]
         index.append({"file": name, **fields})
     return files | {INDEX_NAME: json.dumps({"format": _FORMAT, "schemas": index}, indent=2) + "\n"}

@@ -63,7 +63,7 @@ class Uses:
 
     def warn_of_missing(self, schemas: Iterable[SavedSchema], reason: str, warn: Callable[[str], object]) -> None:
         """Warns if a likely id is not among `schemas`."""
-        known = {key for schema in schemas for key in (schema.id, schema.guid)}
+        known = {key for schema in schemas if not schema.is_earlier for key in (schema.id, schema.guid)}
         if missing := {str(use.key) for use in self.samples if use.is_likely and use.key not in known}:
             warn(
                 f"the records seem to have schema ids ({words.names(missing)}) whose schemas are not in the file. "
@@ -75,6 +75,7 @@ class Rewriter:
     """Gives records the ids that their schemas have now. `restored` is the result of restore()."""
 
     def __init__(self, schemas: Sequence[SavedSchema], restored: Mapping[Place, SavedSchema]) -> None:
+        schemas = [schema for schema in schemas if not schema.is_earlier]
         self._schemas = {schema.place: schema for schema in schemas}
         self._changes: dict[tuple[str, SchemaKey | None], tuple[SavedSchema, SchemaKey | None]] = {}
         for role in KEY, VALUE:
@@ -97,7 +98,7 @@ class Rewriter:
                 self._unknown.add_payload(use, b"")
             elif new == use.key:
                 continue
-            elif use.is_in_header or (use.role in schema.used_by and self._fits(schema, frame)):
+            elif use.is_in_header or (use.role in schema.used_by and self._fits(schema, use, frame)):
                 self._rewritten[use.role, use.key, new] += 1
                 is_key = use.role == KEY
                 data, headers = with_schema_key(getattr(record, use.role), record.headers or (), new, is_key=is_key)
@@ -109,11 +110,13 @@ class Rewriter:
                 self._doubted[use.role, use.key] += 1
         return record
 
-    def _fits(self, schema: SavedSchema, frame: Frame) -> bool:
-        from pykbroker.registry.transfer.references import fits, parser_of
+    def _fits(self, schema: SavedSchema, use: Use, frame: Frame) -> bool:
+        from pykbroker.registry.transfer.references import can_check, fits, parser_of
 
         self._parser = self._parser or parser_of(self._schemas)
-        return fits(self._parser, schema.place, frame.payload)
+        return fits(self._parser, schema.place, frame.payload) or (
+            use.is_likely and not can_check(self._parser, schema)
+        )
 
     def report(self, warn: Callable[[str], object]) -> None:
         """Says what was rewritten, and which records may be misread."""

@@ -8,7 +8,7 @@ from pykbroker.registry.rest import path_of
 from pykbroker.registry.transfer.calls import Call
 from pykbroker.registry.transfer.files import Entry, FileError
 from pykbroker.registry.transfer.responses import Version, rejection
-from pykbroker.registry.transfer.restore import Restorer
+from pykbroker.registry.transfer.restore import NotRestored, Restorer
 from pykbroker.schemas.base import JSON
 from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.serde.schema_cache import Reference
@@ -61,6 +61,8 @@ def _restore(restorer: Restorer, entry: Entry, saved: SavedSchema, warn: Callabl
         is_new = restorer.add(saved)
     except RegistryError as error:
         raise FileError(entry.path, rejection(error)) from None
+    except NotRestored as error:
+        raise FileError(entry.path, error) from None
     now = restorer.restored[saved.place]
     if now.id != saved.id:
         warn(f"{entry.path} has the id {now.id} in this registry, instead of {saved.id}")

@@ -1,4 +1,4 @@
-"""Registers exported schemas in another registry, with their ids and versions where it can.
+"""Registers exported schemas in another registry, with their ids and versions where that is safe.
 
 To choose an id, it sets the mode IMPORT for one subject during one request. It never changes the registry's own mode.
 
@@ -7,24 +7,22 @@ An existing subject keeps its latest version, so a schema that it lacks goes to 
 
 import hashlib
 import json
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from typing import Any
+from collections.abc import Iterable, Sequence
+from contextlib import nullcontext
+from http import HTTPStatus
 
 from pykbroker.registry import subjects
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
-from pykbroker.registry.settings import IMPORT, READWRITE
-from pykbroker.registry.transfer.calls import Call, Warn, find, is_outage
+from pykbroker.registry.transfer.calls import Call, NoRegistry, NotRestored, Warn, find, is_rejection
 from pykbroker.registry.transfer.export import level_of
-from pykbroker.registry.transfer.references import in_order, targets
+from pykbroker.registry.transfer.references import are_equal, in_order, is_compatible, targets, with_references
 from pykbroker.registry.transfer.responses import expect, expect_list, rejection, saved_schema
+from pykbroker.registry.transfer.target import Target
 from pykbroker.serde.saved_schema import Place, SavedSchema
 from pykbroker.text import words
 
-
-class NotRestored(ValueError):
-    """The registry responds, but has not taken schemas that records need. The caller must write no record."""
+__all__ = ["NotRestored", "Restorer", "restore", "topic_of", "warn_of_renaming"]
 
 
 def restore(
@@ -32,21 +30,71 @@ def restore(
 ) -> dict[Place, SavedSchema]:
     """Registers the schemas of records that go to `topic`. Returns what each has become, by its former place.
 
-    A schema that cannot be registered causes a warning, and is not in the result.
+    Raises NotRestored if the registry does not take a schema that records need. There is only a warning, and the schema
+    is not in the result, if there is no registry, or if the schema is invalid and its id means nothing else there.
+    With `keep_ids`, it keeps each id that no other schema has now, even one that the registry may have issued before.
     """
-    restorer, ordered = Restorer(call, schemas, warn, topic), in_order(schemas)
-    for position, schema in enumerate(ordered):
+    restorer = Restorer(call, schemas, warn, topic, keep_ids=keep_ids)
+    ordered = in_order(schemas)
+    needed = with_references([schema.place for schema in ordered if schema.used_by], ordered)
+    try:
+        restorer.check(schema for schema in ordered if schema.place in needed)
+        _add_all(restorer, restorer.without_needless(ordered), needed, warn)
+    except RegistryError as error:
+        lost = [schema for schema in ordered if not schema.is_earlier and schema.place not in restorer.restored]
+        if not isinstance(error, NoRegistry) and (missing := [own for own in lost if own.place in needed]):
+            raise NotRestored(f"{_cannot_register(missing)}: {rejection(error)}") from None
+        if lost:
+            _warn_of_kept_ids(lost, error, warn)
+    return restorer.restored
+
+
+def _add_all(restorer: "Restorer", schemas: Sequence[SavedSchema], needed: set[Place], warn: Warn) -> None:
+    invalid: list[tuple[SavedSchema, RegistryError]] = []
+    skipped: dict[str, RegistryError] = {}
+    is_failing = False  # further calls might each wait for a timeout
+    for schema in schemas:
+        if is_failing and schema.place not in needed:
+            skipped.setdefault(schema.subject, next(reversed(skipped.values())))
+            continue
         try:
             restorer.add(schema)
+        except NoRegistry:
+            raise
         except RegistryError as error:
-            lost = ordered[position:] if is_outage(error) else [schema]
-            warn(
-                f"cannot register the schemas of {words.names(own.subject for own in lost)}, so the records keep ids "
-                f"({words.names(str(own.id) for own in lost)}) that consumers may misread: {rejection(error)}"
+            if schema.place not in needed:
+                skipped[schema.subject], is_failing = error, not is_rejection(error)
+            elif not (is_rejection(error) and restorer.reuse(schema)):
+                if not _is_invalid(error):
+                    raise
+                invalid.append((schema, error))
+    for schema, cause in invalid:  # last, because another schema of this load can get the id
+        if restorer.is_misread(schema):
+            raise NotRestored(
+                f"{_cannot_register([schema])}, and the id {schema.id} belongs to another schema in this registry: "
+                f"{rejection(cause)}"
             )
-            if is_outage(error):
-                break
-    return restorer.restored
+        _warn_of_kept_ids([schema], cause, warn)
+    if skipped:
+        cause = next(iter(skipped.values()))
+        warn(f"cannot register versions of {words.names(skipped)} that no record needs: {rejection(cause)}")
+
+
+def _is_invalid(error: RegistryError) -> bool:
+    """Returns whether the registry finds fault with the schema itself."""
+    statuses = HTTPStatus.BAD_REQUEST, Code.BODY_TOO_LARGE, Code.UNPROCESSABLE
+    return error.status in statuses and error.code != Code.NOT_PERMITTED
+
+
+def _cannot_register(schemas: Iterable[SavedSchema]) -> str:
+    return f"cannot register the schemas of {words.names({schema.subject for schema in schemas})}"
+
+
+def _warn_of_kept_ids(schemas: Sequence[SavedSchema], error: RegistryError, warn: Warn) -> None:
+    warn(
+        f"{_cannot_register(schemas)}, so the records keep ids "
+        f"({words.names(str(schema.id) for schema in schemas)}) that consumers may misread: {rejection(error)}"
+    )
 
 
 def topic_of(subject: str) -> str:
@@ -66,44 +114,160 @@ def warn_of_renaming(schemas: Sequence[SavedSchema], former: str, topic: str, wa
 
 
 class Restorer:
-    """Registers schemas one by one, each after its references.
+    """Registers schemas one by one, each after its references. The methods raise RegistryError.
 
     With a `topic`, the schemas come with records, and an existing subject keeps its latest version. Without one, they
     are the declared history of their subjects, and are appended to a subject that has the start of that history.
     """
 
-    def __init__(self, call: Call, schemas: Sequence[SavedSchema], warn: Warn, topic: str | None = None) -> None:
+    def __init__(
+        self,
+        call: Call,
+        schemas: Sequence[SavedSchema],
+        warn: Warn,
+        topic: str | None = None,
+        *,
+        keep_ids: bool = False,
+    ) -> None:
         self._call, self._warn, self._topic = call, warn, topic
+        self._target = Target(call, warn, keep_ids=keep_ids)
         self._max_id = max((schema.id for schema in schemas), default=0)
         self._new_ids: dict[tuple[str, int], int] = {}  # by context and former id
-        self._created: set[Place] = set()
-        self._known: set[Place] = set()  # the places of the values of `restored`
+        self._created: dict[str, set[int]] = {}  # the versions that it has registered, by subject
+        self._known: dict[Place, SavedSchema] = {}  # the values of `restored`, by their own places
         self._checked: set[str] = set()
+        self._first_versions = {schema.subject: schema.version for schema in reversed(in_order(schemas))}
+        self._referenced = {target for schema in schemas for target in targets(schema)}
         self.restored: dict[Place, SavedSchema] = {}
 
+    def check(self, schemas: Iterable[SavedSchema]) -> None:
+        """Raises RegistryError if a mode would prevent add() for one of the schemas. Writes nothing."""
+        for schema in schemas:
+            self._check_mode(schema.subject)
+            try:
+                if all(target in self.restored for target in targets(schema)):
+                    wanted, existing = self._locate(schema)
+                else:
+                    wanted, existing = (schema if self._has_room(schema) else _moved(schema)), None
+                if existing is None:
+                    self._target.check_writable(wanted.subject)
+                else:
+                    self._remember(schema, existing)
+            except RegistryError as error:
+                if not (_is_invalid(error) or (is_rejection(error) and self.reuse(schema))):
+                    raise
+
+    def without_needless(self, schemas: Sequence[SavedSchema]) -> list[SavedSchema]:
+        """Leaves out the earlier versions of subjects that the registry has, and what only those versions reference."""
+        histories: dict[str, list[SavedSchema]] = {}
+        for schema in schemas:
+            histories.setdefault(schema.subject, []).append(schema)
+        places, seen = {schema.place for schema in schemas if not schema.is_earlier}, set[str]()
+        while names := {subject for subject, _ in places} - seen:
+            seen |= names
+            for history in map(histories.__getitem__, sorted(names)):
+                if len(history) > 1 and self._takes_history(history, schemas):
+                    places |= with_references([schema.place for schema in history], schemas)
+        return [schema for schema in schemas if schema.place in places]
+
+    def _takes_history(self, history: Sequence[SavedSchema], schemas: Sequence[SavedSchema]) -> bool:
+        subject = history[0].subject
+        if not any(schema.is_earlier for schema in history) or self._target.versions(subject):
+            return False
+        if all(schema.place in self.restored for schema in history if not schema.is_earlier):
+            return False  # the registry has the needed versions in another way
+        if self._target.may_choose_ids(subject):
+            with self._target.importing(subject) as is_importing:
+                if is_importing:
+                    return True
+        # An earlier version must not make the registry reject a needed one as incompatible.
+        if is_compatible(history, schemas, self._level(subject)):
+            return True
+        with self._target.unchecked(subject) as is_unchecked:
+            if not is_unchecked:
+                self._warn(
+                    f"the earlier versions of {words.name(subject)} are not registered, because they do not meet its "
+                    "compatibility level, which this user cannot change"
+                )
+            return is_unchecked
+
+    def _level(self, subject: str) -> str | None:
+        try:
+            return level_of(self._call, subject)
+        except RegistryError as error:
+            if not is_rejection(error):
+                raise
+            return None
+
     def add(self, schema: SavedSchema) -> bool:
-        """Registers the schema if the registry lacks it, and returns whether it did. Raises RegistryError."""
-        wanted = self._with_new_references(schema)
-        self._check_mode(wanted.subject)
-        existing = self._existing(wanted)
-        if existing is None and not self._has_room(wanted):
-            digest = hashlib.sha256(json.dumps(wanted.request(), sort_keys=True).encode()).hexdigest()
-            wanted = wanted._replace(subject=f"{schema.subject}-loaded-{digest[:8]}", version=1)
-            existing = self._existing(wanted)
-        result = self.restored[schema.place] = existing or self._register(wanted)
-        self._known.add(result.place)
+        """Registers the schema if the registry lacks it, and returns whether it did. Can also raise NotRestored."""
+        self._check_mode(schema.subject)
+        existing = self.restored.get(schema.place) if self._topic else None
+        wanted, existing = (schema, existing) if existing else self._locate(schema)
+        if existing is None and wanted.subject != schema.subject and self._topic and schema.is_earlier:
+            raise RegistryError(Code.NOT_PERMITTED, f"{words.name(schema.subject)} keeps its latest version")
+        try:
+            result = self._remember(schema, existing or self._register(wanted))
+        except RegistryError as error:
+            if error.status != HTTPStatus.CONFLICT or not self._topic or schema.is_earlier:
+                raise
+            wanted = _moved(wanted)  # it is incompatible with another saved version
+            result = self._remember(schema, self._existing(wanted) or self._register(wanted))
         if existing is None and wanted.subject != schema.subject:
             self._warn(
                 f"{words.name(schema.subject)} keeps its latest version, so its saved version {schema.version} was "
                 f"registered as {words.name(wanted.subject)}"
             )
         for subject in self._readers(schema):
-            if (holder := self._holder(result.id, subject)) and holder.get("schema") != result.text:
+            if (holder := self._target.holder(result.id, subject)) and not self._is_held(holder, result):
                 self._warn(
                     f"consumers of {self._topic} must use the context of {words.name(result.subject)}, because the id "
                     f"{result.id} is another schema elsewhere"
                 )
         return existing is None
+
+    def reuse(self, schema: SavedSchema) -> bool:
+        """Looks for the schema in the topic's subjects and in those that have its id. Returns whether it is there."""
+        context = subjects.context_of(schema.subject)
+        try:
+            wanted = self._with_new_references(schema)
+            path = path_of("schemas", "ids", schema.id, "versions")
+            entries = expect_list(find(self._call, "GET", path, subject=f":{context}:", deleted=True) or [], dict)
+            for subject in [*(expect(entry.get("subject"), str) for entry in entries), *self._readers(schema)]:
+                if existing := self._existing(wanted._replace(subject=subjects.within(context, subject))):
+                    self._remember(schema, existing)
+                    self._warn(
+                        f"{words.name(schema.subject)} cannot be registered, so the records use the same schema in "
+                        f"{words.name(existing.subject)}"
+                    )
+                    return True
+        except RegistryError as error:
+            if not is_rejection(error):
+                raise
+        return False
+
+    def is_misread(self, schema: SavedSchema) -> bool:
+        """Returns whether consumers may get another schema for the id of one that is not registered."""
+        holders = [self._target.holder(schema.id, subject) for subject in self._readers(schema)]
+        if any(holders):
+            return not all(self._is_held(holder, schema) for holder in holders if holder)
+        return bool(holders) and schema.id <= self._highest_ids(schema)[1]
+
+    def _check_mode(self, subject: str) -> None:
+        if subject not in self._checked:
+            self._checked.add(subject)
+            self._target.warn_if_importing(subject)
+
+    def _remember(self, schema: SavedSchema, result: SavedSchema) -> SavedSchema:
+        self.restored[schema.place] = self._known[result.place] = result
+        return result
+
+    def _locate(self, schema: SavedSchema) -> tuple[SavedSchema, SavedSchema | None]:
+        """Returns the schema as it is to be registered, and the version that already has it."""
+        wanted = self._with_new_references(schema)
+        if (existing := self._existing(wanted)) or self._has_room(wanted):
+            return wanted, existing
+        return _moved(wanted), self._existing(_moved(wanted))
 
     def _readers(self, schema: SavedSchema) -> list[str]:
         """Returns the subjects with which deserializers will look up the id."""
@@ -121,93 +285,113 @@ class Restorer:
         path = path_of("subjects", schema.subject)
         if response := find(self._call, "GET", f"{path}/versions/{schema.version}", deleted=True):
             same = saved_schema(response)
-            if (same.subject, same.request()) == (schema.subject, schema.request()):
+            if same.subject == schema.subject and are_equal(same, schema, self._known):
                 return same
         if response := find(self._call, "POST", path, schema.request(), deleted=True):
             same = saved_schema(response)
             # The registry also searches other contexts. A saved history can have one schema in two versions.
-            if same.subject == schema.subject and same.place not in self._created:
+            if same.subject == schema.subject and same.version not in self._created.get(same.subject, ()):
                 return same
         return None
 
-    def _versions(self, subject: str, **query: bool) -> list[int]:
-        return expect_list(find(self._call, "GET", path_of("subjects", subject, "versions"), **query) or [], int)
-
     def _has_room(self, schema: SavedSchema) -> bool:
         """Returns whether the schema may become a version of its own subject."""
-        own = self._created if self._topic else self._known
-        return all((schema.subject, number) in own for number in self._versions(schema.subject))
+        numbers = self._target.versions(schema.subject)
+        if self._topic:
+            return self._created.get(schema.subject, set()).issuperset(numbers)
+        return all((schema.subject, number) in self._known for number in numbers)
 
     def _register(self, schema: SavedSchema) -> SavedSchema:
-        path, taken = path_of("subjects", schema.subject), self._versions(schema.subject, deleted=True)
-        if not taken and schema.compatibility and schema.compatibility != level_of(self._call, schema.subject):
-            self._call("PUT", path_of("config", schema.subject), {"compatibility": schema.compatibility})
-        number = schema.version if schema.version > 0 and schema.version not in taken else max(taken, default=0) + 1
-        place = {"id": self._usable_id(schema), "version": number}
-        with self._importing(schema.subject) as is_importing:
-            self._call("POST", f"{path}/versions", schema.request() | (place if is_importing else {}))
+        subject = schema.subject
+        self._target.check_writable(subject)
+        path, taken = path_of("subjects", subject), self._target.versions(subject, deleted=True)
+        if not taken and schema.compatibility and schema.compatibility != level_of(self._call, subject):
+            self._call("PUT", path_of("config", subject), {"compatibility": schema.compatibility})
+        created = self._created.get(subject, set())
+        is_free = schema.version > max(created, default=0) and schema.version not in taken
+        number = schema.version if is_free else max(taken, default=0) + 1
+        chosen = self._with_usable_id(schema) if self._target.may_choose_ids(subject) else None
+        with self._target.importing(subject) if chosen else nullcontext(False) as is_importing:
+            if chosen and is_importing:
+                self._call("POST", f"{path}/versions", chosen.request() | {"id": chosen.id, "version": number})
         # Before Confluent's release 8, the response to a registration has only the id.
         if is_importing:
             result = saved_schema(self._call("GET", f"{path}/versions/{number}"))
         else:
+            self._append(schema)
             result = saved_schema(self._call("POST", path, schema.request()))
-        self._created.add(result.place)
-        self._new_ids[subjects.context_of(schema.subject), schema.id] = result.id
-        if schema.is_deleted and is_importing:  # otherwise, no later schema could reference it
-            self._call("DELETE", f"{path}/versions/{result.version}")
-        elif any((schema.subject, old) not in self._created for old in taken) and result.version > max(taken):
-            self._warn(f"version {result.version} is now the latest version of {words.name(schema.subject)}")
+        self._created[subject] = created | {result.version}
+        self._new_ids[subjects.context_of(subject), schema.id] = result.id
+        # Only an import can reference a deleted version.
+        if schema.is_deleted and (is_importing or not (schema.place in self._referenced or result.version in taken)):
+            self._delete(result)
+        elif not created.issuperset(taken) and result.version > max(taken):
+            self._warn(f"version {result.version} is now the latest version of {words.name(subject)}")
+        elif self._topic and not taken and schema.used_by and 1 < schema.version == self._first_versions[subject]:
+            self._warn(
+                f"the file has no version of {words.name(subject)} before {schema.version}. If an earlier version is "
+                "registered now, it becomes the latest"
+            )
         return result
 
-    def _holder(self, schema_id: int, subject: str) -> dict[str, Any]:
-        response = find(self._call, "GET", path_of("schemas", "ids", schema_id), subject=subject, fetchMaxId=True)
-        return dict(expect(response or {}, dict))
+    def _delete(self, schema: SavedSchema) -> None:
+        try:
+            self._call("DELETE", path_of("subjects", schema.subject, "versions", schema.version))
+        except RegistryError as error:
+            if not is_rejection(error):
+                raise
+            self._warn(f"version {schema.version} of {words.name(schema.subject)} is not deleted here: {error}")
 
-    def _usable_id(self, schema: SavedSchema) -> int:
-        """Returns the schema's id unless another schema has it. A new id is above those that are still to be kept."""
+    def _append(self, schema: SavedSchema) -> None:
+        """Registers the schema with an id that the registry assigns."""
+        path = path_of("subjects", schema.subject, "versions")
+        try:
+            self._call("POST", path, schema.request())
+        except RegistryError as error:
+            if error.status != HTTPStatus.CONFLICT:
+                raise
+            # The subject has only saved versions, which their source has accepted under another compatibility level.
+            with self._target.unchecked(schema.subject) as is_unchecked:
+                if not is_unchecked:
+                    raise
+                self._call("POST", path, schema.request())
+
+    def _is_held(self, holder: dict[str, object], schema: SavedSchema) -> bool:
+        """Returns whether the result of Target.holder() is this schema."""
+        return are_equal(_held(holder, schema), schema, self._known)
+
+    def _highest_ids(self, schema: SavedSchema) -> tuple[int, int]:
+        """Works like Target.highest_ids(), for all contexts in which the id is looked up. Unknown values are 0."""
+        contexts = {subjects.context_of(subject) for subject in (schema.subject, *self._readers(schema))}
+        pairs = [self._target.highest_ids(context) or (0, 0) for context in contexts]
+        return max(issued for issued, _ in pairs), max(deleted for _, deleted in pairs)
+
+    def _with_usable_id(self, schema: SavedSchema) -> SavedSchema | None:
+        """Returns the schema with an id that has never meant another, or None if the registry must assign one.
+
+        A new id is above those that are still to be kept.
+        """
         context = subjects.context_of(schema.subject)
         number = self._new_ids.get((context, schema.id), schema.id)
-        place = {"subject": schema.subject, "version": schema.version, "id": schema.id}
+        max_id, max_deleted_id = self._highest_ids(schema)
         while True:
-            holders = [self._holder(number, subject) for subject in (f":{context}:", *self._readers(schema))]
-            others = [own for own in holders if own and saved_schema(own | place).request() != schema.request()]
-            if not others:
-                return number
-            number = self._max_id = max(self._max_id, *(expect(own.get("maxId") or 0, int) for own in others)) + 1
+            responses = (self._target.holder(number, subject) for subject in (f":{context}:", *self._readers(schema)))
+            holders = [holder for holder in responses if holder]
+            if holders and all(self._is_held(holder, schema) for holder in holders):
+                return schema._replace(id=number, text=_held(holders[0], schema).text)  # an id has only one spelling
+            if not holders and (number > max_deleted_id or not max_deleted_id):
+                return schema._replace(id=number)
+            if not self._target.may_invent_ids(schema.subject):
+                return None
+            highest = (expect(holder.get("maxId") or 0, int) for holder in holders)
+            number = self._max_id = max(self._max_id, max_id, *highest) + 1
 
-    def _mode(self, subject: str, **query: bool) -> str | None:
-        """Returns the subject's mode, or None if it has none or the user may not read it."""
-        try:
-            return str(expect(self._call("GET", path_of("mode", subject), **query), dict).get("mode"))
-        except RegistryError:
-            return None
 
-    def _check_mode(self, subject: str) -> None:
-        if subject not in self._checked and self._mode(subject) == IMPORT:
-            self._warn(
-                f"{words.name(subject)} is in the mode IMPORT, so producers cannot register new schemas. If an "
-                f"interrupted load has left it so, send DELETE {path_of('mode', subject)} to the registry"
-            )
-        self._checked.add(subject)
+def _held(holder: dict[str, object], schema: SavedSchema) -> SavedSchema:
+    return saved_schema(holder | {"subject": schema.subject, "version": schema.version, "id": schema.id})
 
-    @contextmanager
-    def _importing(self, subject: str) -> Iterator[bool]:
-        """Yields whether ids can be chosen in the block. A read-only subject stays read-only."""
-        path, mode = path_of("mode", subject), self._mode(subject, defaultToGlobal=True)
-        if mode != READWRITE:
-            yield mode == IMPORT
-            return
-        own = self._mode(subject)
-        try:
-            # Without `force`, the registry would permanently delete the subject's softly deleted versions.
-            self._call("PUT", path, {"mode": IMPORT}, force=True)
-        except RegistryError:  # many users may register schemas, but not change modes
-            yield False
-            return
-        try:
-            yield True
-        finally:
-            if own is None:
-                self._call("DELETE", path)
-            else:
-                self._call("PUT", path, {"mode": own})
+
+def _moved(schema: SavedSchema) -> SavedSchema:
+    """Returns the schema in a subject of its own."""
+    digest = hashlib.sha256(json.dumps(schema.request(), sort_keys=True).encode()).hexdigest()
+    return schema._replace(subject=f"{schema.subject}-loaded-{digest[:8]}", version=1)

@@ -144,7 +144,7 @@ class Mismatch(NamedTuple):
     is_close: bool
 
     @property
-    def count(self) -> int:
+    def faults(self) -> int:
         return len(self.missing) + len(self.extra) + len(self.mistyped)
 
     def __str__(self) -> str:
@@ -162,7 +162,7 @@ def mismatch_of(fields: Fields) -> Mismatch | None:
     if "timestampType" in message:
         forms.append(UI_API._replace(allowed=UI_API.required | message.keys() - {"topic"}))
     mismatches = filter(None, (_compared(message, form) for form in forms))
-    return min(mismatches, key=lambda each: (not _has_cause(each), not each.is_close, each.count), default=None)
+    return min(mismatches, key=lambda each: (not _has_cause(each), not each.is_close, each.faults), default=None)
 
 
 def _has_cause(mismatch: Mismatch) -> bool:
@@ -176,7 +176,7 @@ def _compared(fields: Fields, form: Format) -> Mismatch | None:
     numbers = {name.lower() for name, value in fields.items() if _is_number(value)}
     # An application's rows often have a topic, a key and a value, or else a partition and an offset, but rarely both.
     is_record = numbers >= {"partition", "offset"} and not _VALUE_NAMES.isdisjoint(map(str.lower, fields))
-    if (is_record and (0 < mismatch.count < shared or _has_cause(mismatch))) or (mismatch.count == 1 and shared >= 5):
+    if (is_record and (0 < mismatch.faults < shared or _has_cause(mismatch))) or (mismatch.faults == 1 and shared >= 5):
         return mismatch._replace(is_close=True)
     return mismatch if not extra and 0 < len(mismatch.missing) < len(form.required) / 2 else None
 

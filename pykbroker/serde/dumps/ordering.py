@@ -40,7 +40,7 @@ class OrderedRecords:
     def _by_offset(self, envelopes: Iterable[Envelope]) -> Iterator[Entry]:
         for number, (offset, record, doubts) in enumerate(envelopes):
             data: bytes | tuple[int, int]
-            data = packed = marshal.dumps(record[:3])
+            data = packed = marshal.dumps((record.value, record.key, list(record.headers or ())))
             if len(packed) > _MAX_INLINE_BYTES:
                 data = self._large.size, self._large.size + len(packed)
                 self._large.append(packed)

@@ -46,11 +46,13 @@ def start_step(
     options: "Namespace", project: "Project | None", config: "Callable[[], BrokerConfig]", *, is_shared: bool = False
 ) -> "Callable[[Cluster], Awaitable[None]] | None":
     """Checks the project, --topic and --schemas. Returns the step that applies them, or None. Raises ConfigError."""
-    if not (options.topics or options.schemas or (project and (project.topics or project.schemas))):
+    warn, topics = logging.getLogger("pykbroker.project").warning, dict(options.topics or ())
+    if not (topics or options.schemas or (project and (project.topics or project.schemas))):
+        for notice in project.notices if project else ():
+            warn(notice)
         return None
     from pykbroker.admin.project import prepare
 
-    warn, topics = logging.getLogger("pykbroker.project").warning, dict(options.topics)
     checked_against = config() if project or topics else None
     state = prepare(project, topics, warn, schemas=options.schemas, config=checked_against, origin="--topic")
     return partial(_apply, state, is_shared=is_shared)

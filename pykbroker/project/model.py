@@ -16,7 +16,7 @@ class ProjectError(ConfigError):
 class RecordsFile(NamedTuple):
     """A topic's records, with the options of `produce` and `load`. keys.py describes them.
 
-    records.py applies all options except `compression` and `no_schemas`, which are for its caller."""
+    records.py applies the options of `produce`, except `compression`. The others are for its caller."""
 
     path: Path
     topic: str  # a dump may have several topics, or name none
@@ -47,6 +47,8 @@ class RecordsFile(NamedTuple):
     column: tuple[str, ...] = ()
     now: bool = False
     no_schemas: bool = False
+    keep_ids: bool = False
+    by_key: bool = False
 
 
 class DeclaredTopic(NamedTuple):
@@ -65,6 +67,7 @@ class Project(NamedTuple):
     settings: dict[str, str]
     topics: dict[str, DeclaredTopic]
     service: Service | None = None
+    notices: tuple[str, ...] = ()  # about values that may be misread; each starts with the path
 
     def as_settings(self) -> list[Setting]:
         """Returns the settings and the Kafka version, with this file as their source."""

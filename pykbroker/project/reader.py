@@ -16,6 +16,7 @@ from pykbroker.project.document import Float, Mistake, Place, Table, spelled
 from pykbroker.project.keys import PROJECT_KEYS, RECORDS_KEYS, ROW_KEYS, SERVICE_KEYS, TOPIC_KEYS, Key
 from pykbroker.project.model import DeclaredTopic, Project, RecordsFile
 from pykbroker.project.model import ProjectError as ProjectError
+from pykbroker.project.notices import notices_in
 from pykbroker.project.service import Service
 from pykbroker.text.near_names import closest
 
@@ -76,7 +77,8 @@ def _project(path: Path) -> Project:
     _check_topic_names(tables)
     topics = {name: _topic(table, ("topics", name), broker) for name, table in tables.items()}
     service = _service(values["service"]) if "service" in values else None
-    return Project(path, version, values.get("schemas"), settings, topics, service)
+    notices = tuple(escaped(f"{path}: {notice}") for notice in notices_in(content))
+    return Project(path, version, values.get("schemas"), settings, topics, service, notices)
 
 
 def _service(values: Table) -> Service:

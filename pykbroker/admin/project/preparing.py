@@ -41,6 +41,8 @@ def prepare(
     folder = None if schemas is None else SchemaFolder("--schemas", Path(schemas))
     wanted = {}
     if project is not None:
+        for notice in project.notices:
+            warn_once(notice)
         if folder is None and project.schemas is not None:
             folder = SchemaFolder("schemas", project.schemas)
         for name, own in project.topics.items():

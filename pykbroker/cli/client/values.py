@@ -67,7 +67,12 @@ def field_filter(text: str) -> str:
 
 def header(text: str) -> tuple[str, bytes]:
     """Parses a record header. Keeps spaces around its name and value, because they are part of the record."""
+    from pykbroker.cli.client.screen import warn
+    from pykbroker.text.joined_lists import likely_pairs
+
     key, value = _pair(text)
+    if likely_pairs(text):
+        warn(f"{text!r:.80} is read as one header. For several, repeat -H")
     return key, os.fsencode(value)
 
 
@@ -81,10 +86,13 @@ def separator(text: str) -> bytes:
 
 def config(text: str) -> tuple[str, str]:
     """Parses NAME=VALUE of a topic config. Converts units such as 1d for *.ms, and 10MB or 1GiB for *.bytes."""
-    from pykbroker.config.sources.units import without_unit
+    from pykbroker.cli.client.screen import warn
+    from pykbroker.config.sources.units import unit_notice, without_unit
 
     key, value = _pair(name(text))
     key, value = key.strip().lower(), value.strip()
+    if notice := unit_notice(key, value):
+        warn(f"{key}: {notice}")
     return key, without_unit(key, value)
 
 

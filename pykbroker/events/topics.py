@@ -1,6 +1,8 @@
-"""Events for topics that are deleted, get more partitions, or are auto-created."""
+"""Events for topics that are deleted, get more partitions, are auto-created, or lose records."""
 
 from typing import NamedTuple
+
+from pykbroker.ids import TopicPartition
 
 MAX_TOPICS = 500  # topic names per event
 
@@ -13,6 +15,16 @@ class PartitionsAdded(NamedTuple):
     """`names`: the topics that have more partitions than before."""
 
     names: tuple[str, ...]
+
+
+class ArrivedExpired(NamedTuple):
+    """Retention deleted records before the offset `end`. They were at least `age_ms` old when they were written."""
+
+    partition: TopicPartition
+    records: int
+    end: int
+    age_ms: int
+    retention_ms: int
 
 
 class TopicsAutoCreated(NamedTuple):

@@ -59,6 +59,8 @@ class LocalLog:
         self.segments = segments
         self.active = segments[-1]
         self.log_end_offset = log_end_offset
+        # The records below this offset may have been written under another retention.ms.
+        self.same_retention_from = log_end_offset
         # All offsets below the recovery point are synced to disk.
         self.recovery_point = recovery_point
         self.last_flushed = clock.monotonic()
@@ -106,6 +108,8 @@ class LocalLog:
         return max(bisect_right(self._bases, offset) - 1, 0)
 
     def update_config(self, config: LogConfig) -> None:
+        if (config.retention_ms, config.cleanup_policy) != (self.config.retention_ms, self.config.cleanup_policy):
+            self.same_retention_from = self.log_end_offset
         self.config = config
         for segment in self.segments:
             segment.config = config

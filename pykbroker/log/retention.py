@@ -4,8 +4,11 @@ from collections.abc import Iterable
 from itertools import takewhile
 from typing import NamedTuple
 
+from pykbroker.events.topics import ArrivedExpired
 from pykbroker.log.local_log import LocalLog
 from pykbroker.log.segment import LogSegment
+
+_MAX_ORDINARY_DELAY_MS = 60_000  # a producer's batching and retries may exceed a tiny retention.ms
 
 
 class Removed(NamedTuple):
@@ -44,6 +47,24 @@ def deletable_segments(log: LocalLog, log_start_offset: int, high_watermark: int
     by_time = _expired(log, committed, now_ms)
     by_size = _surplus(committed, log.config.retention_bytes, log.size)
     return max(by_start, by_time, by_size, key=len)
+
+
+def arrived_expired(log: LocalLog, segments: Iterable[LogSegment], first: int) -> list[ArrivedExpired]:
+    """Returns an event for each segment that had expired before its last write. Counts from the offset `first`.
+
+    It compares timestamps with the file's modification time, so appending has nothing to record."""
+    retention_ms, events = log.config.retention_ms, []
+    for segment in segments if retention_ms >= 0 else ():
+        newest, end = segment.max_timestamp, log.last_offset_of(segment) + 1
+        if newest is not None and newest >= 0 and end > first:
+            try:
+                age_ms = segment.last_modified_ms() - newest
+            except OSError:
+                continue  # a diagnosis must not stop retention, and the deletion reports a failing disk
+            if age_ms > max(retention_ms, _MAX_ORDINARY_DELAY_MS):
+                count = end - max(first, segment.base_offset)
+                events.append(ArrivedExpired(log.topic_partition, count, end, age_ms, retention_ms))
+    return events
 
 
 def _expired(log: LocalLog, segments: Iterable[LogSegment], now_ms: int) -> list[LogSegment]:

@@ -11,6 +11,7 @@ from typing import Final
 
 from pykbroker.clock import Clock, clients_wall_ms
 from pykbroker.errors import KafkaError
+from pykbroker.events.journal import note
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.log import time_search
 from pykbroker.log.cleaner.state import CleaningState
@@ -25,7 +26,7 @@ from pykbroker.log.log_config import LogConfig
 from pykbroker.log.producer.rebuild import catch_up
 from pykbroker.log.producer.state import ProducerStateManager
 from pykbroker.log.records.plain_batch import stamp_own, stamp_plain
-from pykbroker.log.retention import Removed, deletable_segments, removed_range
+from pykbroker.log.retention import Removed, arrived_expired, deletable_segments, removed_range
 from pykbroker.log.segment import LogSegment
 from pykbroker.log.slow_disk import LARGE, WriteAhead
 from pykbroker.log.time_search import TimestampOffset
@@ -354,7 +355,11 @@ class UnifiedLog(LocalLog):
         except HeldForNow:
             return 0  # Another program locks a file that is needed to find a segment's age. Retry at the next check.
         start = self.log_start_offset
+        events = arrived_expired(self, to_delete, max(start, self.same_retention_from))
         count = self.remove_segments(to_delete, now_ms)
+        for event in events:
+            if event.end <= self.log_start_offset:
+                note(event)
         if self.log_start_offset > start:
             self.removed_by_retention = removed_range(self, self.removed_by_retention, start, self.log_start_offset)
         return count

@@ -4,6 +4,8 @@ Retention deletes whole segments. A record's age is the time since it arrived, p
 Compaction is due after segment.ms or max.compaction.lag.ms.
 """
 
+from contextvars import copy_context
+
 import trio
 
 from pykbroker.admin.data_loss import reporting_loss
@@ -12,6 +14,7 @@ from pykbroker.admin.local.node import Node
 from pykbroker.admin.operation import operation
 from pykbroker.admin.timing.members import Members
 from pykbroker.admin.timing.peers import postpone_peer_timeouts
+from pykbroker.events.journal import JOURNAL
 from pykbroker.log.housekeeping_loop import Housekeeping
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.text import words
@@ -68,9 +71,11 @@ def _check_now(node: Node) -> None:
         return
     broker.groups.runtime.write_all(lambda shard: shard.check_now())
     broker.transactions.runtime.write_all(lambda shard: shard.check_now())
+    context = copy_context()
+    context.run(JOURNAL.set, broker.why.journal)  # this task is not the broker's, but retention records events
     for log in broker.logs.all():
         try:
-            _age(log, broker.clock.wall_ms())
+            context.run(_age, log, broker.clock.wall_ms())
         except OSError as error:
             log.on_io_error(error)
     broker.cleaner.reconfigure()

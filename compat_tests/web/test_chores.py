@@ -57,6 +57,10 @@ def test_a_compacted_topic_is_grown_emptied_and_configured(page, broker):
     configs = broker.get("topics/describe", name="stock")["topic"]["configs"]
     own = {config["name"]: config["value"] for config in configs if config["is_own"]}
     assert own == {"retention.ms": "5000", "segment.ms": "70000"}
+    page.reload()
+    press(page, "Edit configs")
+    submit(page, "Save", configs="segment.ms=70000\nretention.ms=1M")
+    expect(page.get_by_role("dialog", name="Changed 1 config")).to_contain_text("M means minutes")
 
 
 def test_schemas_are_registered_and_deleted(page, broker):

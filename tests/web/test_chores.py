@@ -7,7 +7,8 @@ import pytest
 from pykbroker.testing import KafkaBroker
 from pykbroker.web.api.records.finding import find_records
 from pykbroker.web.api.schemas import list_subjects, register_version
-from pykbroker.web.api.topics.changing import configure_topic, grow_topic, remove_records
+from pykbroker.web.api.topics.changing import add_topic, configure_topic, grow_topic, remove_records
+from pykbroker.web.api.topics.checking import check_configs
 from tests.schemas.avro.builders import logical, record
 
 SALE = record("Sale", cents="int", state={"type": "enum", "name": "State", "symbols": ["OPEN", "PAID"]})
@@ -26,6 +27,37 @@ def test_an_emptied_compacted_topic_stays_empty_after_a_restart(kafka):
     assert topic.offsets == {0: (1, 1), 1: (0, 0)}
     assert topic.settings == {"cleanup.policy": "compact", "segment.ms": "60000"}
     assert len(kafka.records("other")) == 1
+
+
+def test_configs_may_have_units(kafka):
+    kafka._call(add_topic, "t", None, None, {"retention.bytes": "1GiB", "segment.ms": "1h"})
+    kafka._call(configure_topic, "t", {"retention.ms": "1d", "segment.ms": None})
+    assert kafka.describe_topic("t").settings == {"retention.bytes": "1073741824", "retention.ms": "86400000"}
+    [warning] = kafka._call(check_configs, {"retention.ms": "1M", "segment.ms": "1m"}).warnings
+    assert warning.startswith("retention.ms: '1M' is read as 60,000 ms")
+
+
+def test_only_a_change_that_keeps_less_is_called_deleting(kafka):
+    time, size, policy = "retention.ms", "retention.bytes", "cleanup.policy"
+    cases = [
+        ({}, {time: "1d"}, [time]),
+        ({}, {time: "7d", size: "-1"}, []),
+        ({}, {time: "30d", "segment.ms": "1h"}, []),
+        ({}, {time: "-1", size: "1GB"}, [size]),
+        ({time: "-1"}, {time: "520w"}, [time]),
+        ({time: "30d"}, {time: None}, [time]),
+        ({time: "1d", size: "1GB"}, {time: None, size: None}, []),
+        ({size: "1GB"}, {size: "0", time: "0"}, [time, size]),
+        ({}, {policy: "compact"}, [policy]),
+        ({policy: "compact"}, {policy: None}, [policy]),
+        ({policy: "compact"}, {time: "1s"}, []),
+        ({policy: "compact", time: "-1"}, {policy: "compact, delete"}, []),
+        ({policy: "compact,delete"}, {policy: "delete"}, []),
+    ]
+    for number, (configs, changes, deleting) in enumerate(cases):
+        kafka._call(add_topic, f"t{number}", None, None, configs)
+        assert kafka._call(check_configs, changes, f"t{number}").deleting == deleting, (configs, changes)
+    assert kafka.describe_topic("t0").settings == {}
 
 
 def test_emptying_reaches_the_followers_and_needs_all_leaders():

@@ -3,10 +3,12 @@
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.records.emptying import empty_topic
 from pykbroker.admin.topics import BROKER_DEFAULT, add_partitions, alter_configs, delete_topic, ensure_topic
+from pykbroker.config.sources.units import without_unit
 from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_internal
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.records.producing import existing_target
+from pykbroker.web.api.topics.checking import without_units
 
 
 @endpoint("POST", "/api/topics/create")
@@ -17,9 +19,10 @@ async def add_topic(
     replicas: int | None = None,
     configs: dict[str, str] | None = None,
 ) -> None:
-    """Creates a topic. A null argument takes the broker's default."""
+    """Creates a topic. A null argument takes the broker's default. Configs may have units, such as 1d and 10MB."""
     partitions, replicas = (BROKER_DEFAULT if number is None else number for number in (partitions, replicas))
-    await ensure_topic(cluster, name.strip(), partitions, replicas, configs or {}, may_exist=False)
+    plain = {key: without_unit(key, text) for key, text in (configs or {}).items()}
+    await ensure_topic(cluster, name.strip(), partitions, replicas, plain, may_exist=False)
     await cluster.part(Flow).picture(fresh=True)
 
 
@@ -44,9 +47,12 @@ async def remove_records(cluster: Cluster, name: str) -> None:
 
 @endpoint("POST", "/api/topics/configure")
 async def configure_topic(cluster: Cluster, name: str, configs: dict[str, str | None]) -> None:
-    """Sets the given configs of a topic, and keeps the others. Null restores a default. Rejects internal topics."""
+    """Sets the given configs of a topic, and keeps the others. Null restores a default. Rejects internal topics.
+
+    Configs may have units, such as 1d and 10MB.
+    """
     await existing_target(cluster, name)
-    await alter_configs(cluster, name, configs)
+    await alter_configs(cluster, name, without_units(configs))
 
 
 @endpoint("POST", "/api/topics/add_partitions")

@@ -8,7 +8,6 @@ import { configsOf, numberOf } from "../../lib/typed.js";
 import { Notices } from "./notices.js";
 
 const MAX_SAVE_BYTES = 200e6;
-const DELETING_CONFIGS = ["cleanup.policy", "retention.ms", "retention.bytes"];
 
 export const some = (names, link, most = 5) =>
   names.length > 0 && [commas(names.slice(0, most).map(link)), names.length > most && " and more"];
@@ -22,7 +21,10 @@ export function createTopic(view) {
     field("Configs", area("configs", 3), "One a line, such as cleanup.policy=compact"),
   ], "Create", async ({ name, partitions, replicas, configs }) => {
     const sizes = { partitions: numberOf(partitions), replicas: numberOf(replicas) };
-    await post("topics/create", { name, ...sizes, configs: configsOf(configs) });
+    const wanted = { name, configs: configsOf(configs) };
+    const { warnings } = await post("topics/check_configs", { configs: wanted.configs });
+    await post("topics/create", { ...wanted, ...sizes });
+    if (warnings.length) report(`Created ${name.trim()}`, warnings);
     location.hash = href("topic", { name: name.trim() });
     view.refresh();
   });
@@ -52,23 +54,24 @@ export function emptyTopic({ name, records, cleanup_policy, loss_warning }, find
 
 export function editConfigs(view, { name, configs, loss_warning }) {
   const lines = configs.filter((config) => config.is_own).map((config) => `${config.name}=${config.value}\n`).join("");
-  const hint = "One a line, such as retention.ms=3600000. Remove a line to restore the default.";
+  const hint = "One a line, such as retention.ms=1d. Remove a line to restore the default.";
   const confirmation = h("div", { role: "status" });
   const content = [field("Configs", area("configs", 8, lines), hint), confirmation];
   dialog(`Configs of ${name}`, content, "Save", async (form) => {
     const [old, wanted] = [configsOf(lines), configsOf(form.configs)];
     // Only the edits are sent, so that another user's changes stay.
     const changed = Object.keys({ ...old, ...wanted }).filter((key) => old[key] !== wanted[key]);
-    const risky = changed.filter((key) => DELETING_CONFIGS.includes(key));
-    if (risky.length && !form.confirmed) {
+    const changes = Object.fromEntries(changed.map((key) => [key, wanted[key] ?? null]));
+    const { deleting, warnings } = await post("topics/check_configs", { name, configs: changes });
+    if (deleting.length && !form.confirmed) {
       show(confirmation,
-        warning(`Changing ${risky.join(" and ")} can delete existing records for good. `, loss_warning),
+        warnings.map((text) => warning(`${text}.`)),
+        warning(`Changing ${deleting.join(" and ")} can delete existing records for good. `, loss_warning),
         h("label", input("confirmed", { type: "checkbox" }), " Allow that"));
       throw new Error("Nothing is saved yet. Tick the box to confirm.");
     }
-    const changes = Object.fromEntries(changed.map((key) => [key, wanted[key] ?? null]));
     await post("topics/configure", { name, configs: changes });
-    toast(`Changed ${count(changed.length, "config")}.`);
+    report(`Changed ${count(changed.length, "config")}`, warnings);
     view.refresh();
   });
 }

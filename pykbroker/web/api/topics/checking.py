@@ -1,0 +1,55 @@
+"""Says what a change of topic configs would do, so that the page can ask before records are lost."""
+
+import math
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
+from pykbroker.config.sources.units import unit_notice, without_unit
+from pykbroker.config.topic_config import TopicConfig
+from pykbroker.config.validate import validate_topic_overrides
+from pykbroker.web.api.endpoint import endpoint
+
+
+class ConfigCheck(NamedTuple):
+    """`deleting`: the configs whose change can delete existing records. `warnings`: about ambiguous units."""
+
+    deleting: list[str]
+    warnings: list[str]
+
+
+@endpoint("POST", "/api/topics/check_configs")
+async def check_configs(cluster: Cluster, configs: dict[str, str | None], name: str = "") -> ConfigCheck:
+    """Checks config changes for the topic `name`, or the configs of a new topic. Changes nothing."""
+    warnings = [f"{key}: {notice}" for key, text in configs.items() if (notice := unit_notice(key, text or ""))]
+    return ConfigCheck(await cluster.brokers.call_any(deleting_changes, name, without_units(configs)), warnings)
+
+
+def without_units(configs: Mapping[str, str | None]) -> dict[str, str | None]:
+    return {key: text and without_unit(key, text) for key, text in configs.items()}
+
+
+@broker_call
+async def deleting_changes(local: LocalBroker, name: str, changes: dict[str, str | None]) -> list[str]:
+    """Returns the configs that would make the topic keep less. Raises KafkaError if the changes are invalid."""
+    broker = local.broker
+    if name not in broker.image.topics.by_name:
+        return []
+    merged = {**broker.image.configs.topic(name), **changes}
+    overrides = {key: text for key, text in merged.items() if text is not None}
+    validate_topic_overrides(overrides, broker.dynamic_config.current)
+    old, new = broker.dynamic_config.topic_config(name), TopicConfig.build(broker.dynamic_config.current, overrides)
+    before, after = _limits(old), _limits(new)
+    shrunk = [key for key in before if after[key] < before[key]]
+    gained = set(new.cleanup_policy) - set(old.cleanup_policy)
+    if "compact" in gained or (shrunk and "delete" in gained):
+        return ["cleanup.policy", *(key for key in shrunk if key in changes)]
+    return shrunk
+
+
+def _limits(config: TopicConfig) -> dict[str, float]:
+    limits = {"retention.ms": config.retention_ms, "retention.bytes": config.retention_bytes}
+    is_deleting = "delete" in config.cleanup_policy
+    return {key: limit if is_deleting and limit >= 0 else math.inf for key, limit in limits.items()}

@@ -18,8 +18,9 @@ from pykbroker.registry.rest import path_of
 from pykbroker.registry.state import State
 from pykbroker.registry.transfer import registration
 from pykbroker.registry.transfer.files import Entry, FileError
-from pykbroker.registry.transfer.responses import Version, expect, expect_list
+from pykbroker.registry.transfer.responses import expect, expect_list, saved_schema
 from pykbroker.schemas.base import Schema, SchemaError
+from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.text import words
 from pykbroker.text.near_names import closest
 
@@ -33,7 +34,7 @@ class Verdict(NamedTuple):
     """
 
     entry: Entry
-    registered: Version | None
+    registered: SavedSchema | None
     problems: list[str]
     is_new_subject: bool = False
     not_compared: str | None = None
@@ -159,8 +160,8 @@ def _stored(client: Client, own_subject: str, numbers: list[int]) -> State:
     waiting = [(own_subject, number) for number in numbers]
     seen = set(waiting)
     for schema_id, (subject, number) in enumerate(waiting, 1):
-        stored = Version.of(client.call("GET", path_of("subjects", subject, "versions", number), deleted=True))
-        content = Content(stored.type, stored.text, tuple(map(Reference._make, stored.references)))
+        stored = saved_schema(client.call("GET", path_of("subjects", subject, "versions", number), deleted=True))
+        content = Content(stored.schema_type, stored.text, tuple(map(Reference._make, stored.references)))
         key, value = records.schema_record(records.Version(subject, number, schema_id, content))
         state.replay(key, value, 0)
         context = subjects.context_of(subject)

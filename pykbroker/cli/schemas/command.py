@@ -18,8 +18,9 @@ from pykbroker.cli.schemas.retries import MAX_WAIT_SECONDS
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
 from pykbroker.registry.transfer import files, registration
-from pykbroker.registry.transfer.responses import Version, expect, expect_list, sentences
+from pykbroker.registry.transfer.responses import expect, expect_list, saved_schema, sentences
 from pykbroker.schemas.difference import ADDED, REMOVED, SAME, difference, lines_of
+from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.text import words
 from pykbroker.text.escaping import escape_text, one_line
 
@@ -70,8 +71,8 @@ def _versions(client: Client, subject: str, *, deleted: bool = False) -> list[in
     return sorted(numbers)
 
 
-def _version(client: Client, subject: str, number: int | str, *, deleted: bool = False) -> Version:
-    return Version.of(client.call("GET", path_of("subjects", subject, "versions", number), deleted=deleted))
+def _version(client: Client, subject: str, number: int | str, *, deleted: bool = False) -> SavedSchema:
+    return saved_schema(client.call("GET", path_of("subjects", subject, "versions", number), deleted=deleted))
 
 
 def _require(subject: str, number: int, numbers: list[int]) -> int:
@@ -85,8 +86,8 @@ def _listed(numbers: list[int]) -> str:
     return f"{numbers[0]} to {numbers[-1]}" if is_range else ", ".join(map(str, numbers))
 
 
-def _report(version: Version) -> dict[str, Any]:
-    return {"subject": version.subject, "version": version.version, "id": version.id, "type": version.type}
+def _report(version: SavedSchema) -> dict[str, Any]:
+    return {"subject": version.subject, "version": version.version, "id": version.id, "type": version.schema_type}
 
 
 def _list(client: Client, options: Namespace) -> None:
@@ -97,7 +98,13 @@ def _list(client: Client, options: Namespace) -> None:
         print(as_json([_report(version) | {"deleted": name not in living} for name, version in latest.items()]))
     elif latest:
         table(
-            [name, version.type, f"version {version.version}", f"id {version.id}", *["deleted"] * (name not in living)]
+            [
+                name,
+                version.schema_type,
+                f"version {version.version}",
+                f"id {version.id}",
+                *["deleted"] * (name not in living),
+            ]
             for name, version in latest.items()
         )
     else:
@@ -121,10 +128,10 @@ def _show(client: Client, options: Namespace) -> None:
             print(as_json(_report(version) | facts))
             continue
         others = f"versions: {_listed(numbers)}; compatibility: {level}"
-        remark(f"{words.name(subject)} version {number}: {version.type}, id {version.id} ({others})")
+        remark(f"{words.name(subject)} version {number}: {version.schema_type}, id {version.id} ({others})")
         for name, target, target_number in version.references:
             remark(f"imports {words.name(name)} from {words.name(target)} version {target_number}")
-        for line in lines_of(version.type, version.text):
+        for line in lines_of(version.schema_type, version.text):
             print(_harmless(line))
 
 
@@ -209,7 +216,7 @@ def _diff(client: Client, options: Namespace) -> None:
             return name, lines_of(entry.content.type, text), _import_lines(entry.content.references)
         number = numbers[-1] if name == "latest" else _require(subject, int(name), numbers)
         version = _version(client, subject, number, deleted=options.deleted)
-        return f"version {number}", lines_of(version.type, version.text), _import_lines(version.references)
+        return f"version {number}", lines_of(version.schema_type, version.text), _import_lines(version.references)
 
     (old, old_lines, old_imports), (new, new_lines, new_imports) = map(side, sides)
     # Compare the imports only if both sides list them, because a local file does not name their versions.

@@ -9,7 +9,7 @@ from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT
 from pykbroker.cli.schemas.sources import Source
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
-from pykbroker.registry.transfer.responses import Version, expect_list
+from pykbroker.registry.transfer.responses import expect_list, saved_schema
 from pykbroker.schemas.base import PROTOBUF, SchemaError
 from pykbroker.serde.schema_records import Encoder
 from pykbroker.text import words
@@ -24,7 +24,7 @@ def encoders(kafka: Kafka, options: Namespace) -> tuple[Encoder | None, Encoder 
 
 def _encoder(source: Source, subject: str, message: str | None) -> Encoder:
     try:
-        latest = Version.of(source.get(path_of("subjects", subject, "versions", "latest")))
+        latest = saved_schema(source.get(path_of("subjects", subject, "versions", "latest")))
         schema = source.schema((subject, latest.version), subject)
     except (RegistryError, SchemaError) as error:
         if isinstance(error, RegistryError) and error.code == Code.SUBJECT_NOT_FOUND:

@@ -7,7 +7,7 @@ from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
 from pykbroker.registry.transfer.calls import Call
 from pykbroker.registry.transfer.files import Entry, FileError
-from pykbroker.registry.transfer.responses import Version, rejection
+from pykbroker.registry.transfer.responses import rejection, saved_schema
 from pykbroker.registry.transfer.restore import NotRestored, Restorer
 from pykbroker.schemas.base import JSON
 from pykbroker.serde.saved_schema import SavedSchema
@@ -25,7 +25,7 @@ class IncompatibleFile(FileError):
 
 class Outcome(NamedTuple):
     entry: Entry
-    version: Version
+    version: SavedSchema
     is_new: bool
 
 
@@ -47,7 +47,7 @@ def register(call: Call, entries: list[Entry], warn: Callable[[str], None]) -> I
                     if error.code != Code.INCOMPATIBLE or not (known := _misread_encoding(call, entry, body, warn)):
                         raise
                 # Before Confluent's release 8, the response to a registration has only the id.
-                version = known or Version.of(call("POST", path_of("subjects", entry.subject), body))
+                version = known or saved_schema(call("POST", path_of("subjects", entry.subject), body))
         except RegistryError as error:
             if error.code == Code.INCOMPATIBLE:
                 raise IncompatibleFile(entry, error) from None
@@ -66,10 +66,10 @@ def _restore(restorer: Restorer, entry: Entry, saved: SavedSchema, warn: Callabl
     now = restorer.restored[saved.place]
     if now.id != saved.id:
         warn(f"{entry.path} has the id {now.id} in this registry, instead of {saved.id}")
-    return Outcome(entry, Version.of(now.to_json()), is_new)
+    return Outcome(entry, now, is_new)
 
 
-def misread_body(call: Call, entry: Entry, warn: Callable[[str], None]) -> Version | None:
+def misread_body(call: Call, entry: Entry, warn: Callable[[str], None]) -> SavedSchema | None:
     """Returns the version in which release 0.3.0 stored a REST body itself as a JSON Schema, if there is one.
 
     The real schema would be incompatible with that version, and `--schemas` could then no longer start.
@@ -90,7 +90,9 @@ def misread_body(call: Call, entry: Entry, warn: Callable[[str], None]) -> Versi
     return version
 
 
-def _misread_encoding(call: Call, entry: Entry, body: dict[str, Any], warn: Callable[[str], None]) -> Version | None:
+def _misread_encoding(
+    call: Call, entry: Entry, body: dict[str, Any], warn: Callable[[str], None]
+) -> SavedSchema | None:
     """Returns the version in which a release before 0.5 stored a file in Windows-1252 as Latin-1, if there is one."""
     as_latin_1 = {ord(sign): byte for byte in range(128, 160) for sign in bytes([byte]).decode("cp1252", "ignore")}
     text = entry.content.text.translate(as_latin_1)
@@ -110,10 +112,10 @@ def body_of(entry: Entry, versions: dict[str, int]) -> dict[str, Any]:
     )
 
 
-def look_up(call: Call, subject: str, body: dict[str, Any]) -> Version | None:
+def look_up(call: Call, subject: str, body: dict[str, Any]) -> SavedSchema | None:
     """Returns the subject's version that has this schema, or None. Raises RegistryError."""
     try:
-        return Version.of(call("POST", path_of("subjects", subject), body))
+        return saved_schema(call("POST", path_of("subjects", subject), body))
     except RegistryError as error:
         if error.code not in (Code.SUBJECT_NOT_FOUND, Code.SCHEMA_NOT_FOUND):
             raise

@@ -2,41 +2,12 @@
 
 import re
 from http import HTTPStatus
-from typing import Any, NamedTuple, Self
+from typing import Any
 
 from pykbroker.registry.errors import Code, RegistryError
-from pykbroker.schemas.base import AVRO
 from pykbroker.serde.saved_schema import SavedSchema
 
 _FOREIGN = "the response is not that of a schema registry: check the registry's URL"
-
-
-class Version(NamedTuple):
-    """A registered schema. A lookup by id has no subject and version. `references` are (name, subject, version)."""
-
-    subject: str
-    version: int
-    id: int
-    type: str
-    text: str
-    references: list[tuple[str, str, int]]
-
-    @classmethod
-    def of(cls, body: Any) -> Self:
-        """Reads a response. Raises RegistryError."""
-        fields = {name: value for name, value in expect(body, dict).items() if value is not None}
-        references = [
-            (expect(entry.get("name"), str), expect(entry.get("subject"), str), expect(entry.get("version"), int))
-            for entry in expect_list(fields.get("references", []), dict)
-        ]
-        return cls(
-            expect(fields.get("subject", ""), str),
-            expect(fields.get("version", 0), int),
-            expect(fields.get("id", 0), int),
-            expect(fields.get("schemaType", AVRO), str),
-            expect(fields.get("schema"), str),
-            references,
-        )
 
 
 def saved_schema(body: Any) -> SavedSchema:

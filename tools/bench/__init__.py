@@ -14,6 +14,7 @@ kit         the test kit: start, close, leaks, a broker per test
 page        the cost of an open dashboard to a saturated broker
 flood       a client's latency during another client's large requests
 commands    pykbroker's client commands compared with Kafka's tools
+dumps       time and peak memory of `load` and of a project's start, with dumps of 20 and 200 MB
 codecs      produce with and without a schema, and Avro decoding compared with fastavro
 loads       load generators: raw sockets for the broker's CPU, confluent-kafka for throughput
 consumers   real consumers that start together

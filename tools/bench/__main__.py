@@ -16,6 +16,7 @@ from tools.bench import (
     codecs,
     commands,
     compaction,
+    dumps,
     failover,
     flood,
     kit,
@@ -34,7 +35,7 @@ from tools.bench.processes import SETTINGS, Broker, Kafka, Pykbroker, compile_py
 Makers = dict[str, Callable[..., Broker]]  # each starts a new broker, optionally with `settings=`
 Starters = dict[str, Callable[[Path], Broker]]  # each starts a broker on a new or existing folder
 # Each of these prints its own table.
-ALONE = (kit.NAME, page.NAME, commands.NAME, flood.NAME, registry.NAME, shake.NAME, codecs.NAME)
+ALONE = (kit.NAME, page.NAME, commands.NAME, dumps.NAME, flood.NAME, registry.NAME, shake.NAME, codecs.NAME)
 ALL = (
     *suites.NAMES,
     compaction.NAME,
@@ -217,6 +218,14 @@ def commands_table(rounds: int, only: str | None) -> str:
     return report.table(noted.results, commands.TARGETS)
 
 
+def dumps_table(rounds: int) -> str:
+    print(dumps.NAME, flush=True)
+    noted = Rounds(["pykbroker"])
+    for number in range(1, rounds + 1):
+        noted.note("pykbroker", number, dumps.measure())
+    return report.table(noted.results, dumps.TARGETS)
+
+
 def flood_table(rounds: int, is_full: bool) -> str:
     """Measures pykbroker alone, with a fresh broker for each round."""
     print(flood.NAME, flush=True)
@@ -293,6 +302,8 @@ def main() -> int:
         print("\n" + page_table(arguments.rounds, arguments.connections))
     if commands.NAME in arguments.suites:
         print("\n" + commands_table(arguments.rounds, arguments.only))
+    if dumps.NAME in arguments.suites:
+        print("\n" + dumps_table(arguments.rounds))
     if flood.NAME in arguments.suites:
         print("\n" + flood_table(arguments.rounds, arguments.largest))
     if registry.NAME in arguments.suites:

@@ -19,7 +19,7 @@ Entry: TypeAlias = tuple[Any, ...]  # numbers by which it is sorted, and finally
 MAX_BUFFER_BYTES = 1 << 20
 MAX_RUN_BYTES = 4 << 20
 MAX_MERGED_RUNS = 128
-_BLOCK_BYTES = 32 << 10  # a merge holds one block of each run
+_BLOCK_BYTES = 8 << 10  # a merge holds one block of each run
 _ENTRY_BYTES = 256  # the memory of a tuple and its numbers
 
 

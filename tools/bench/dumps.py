@@ -1,0 +1,82 @@
+"""Measures the time and the peak memory of `pykbroker load` and of a project's start, with a small and a large dump.
+
+The memory must not grow with the dump, whatever the order of its records.
+"""
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from tools.bench.processes import ROOT, Pykbroker
+
+NAME = "dumps"
+Figures = dict[str, float]
+_MEGABYTES = (20, 200)
+_PARTITIONS = 6
+_LINE_BYTES = 400
+_STRIDE = 1_000_003  # a prime, so that its multiples reach each record once
+_GROWTH = "memory with 200 MB / with 20 MB"
+TARGETS = {f"{front}: {_GROWTH}": "≤ 1.2" for front in ("load", "project")}
+
+
+def measure() -> Figures:
+    figures = {}
+    for megabytes in _MEGABYTES:
+        with tempfile.TemporaryDirectory(prefix="pykbroker-bench-") as name:
+            dump = Path(name) / "orders.json"
+            _write_dump(dump, megabytes * 10**6 // _LINE_BYTES)
+            for front, run in (("load", _load), ("project", _start)):
+                seconds, memory = run(dump, dump.with_name(front))
+                figures[f"{front}: {megabytes} MB, s"] = seconds
+                figures[f"{front}: {megabytes} MB, peak memory, MB"] = memory
+    for front in ("load", "project"):
+        small, large = (figures[f"{front}: {megabytes} MB, peak memory, MB"] for megabytes in _MEGABYTES)
+        figures[f"{front}: {_GROWTH}"] = large / small
+    return figures
+
+
+def _write_dump(path: Path, count: int) -> None:
+    """Writes shuffled records in the format of kcat -J."""
+    start = int(time.time() * 1000) - count
+    with path.open("w") as file:
+        for index in range(count):
+            number = index * _STRIDE % count
+            offset, partition = divmod(number, _PARTITIONS)
+            fields = {"topic": "orders", "partition": partition, "offset": offset, "tstype": "create"}
+            fields |= {"ts": start + number, "broker": 1, "headers": ["source", "web"], "key": f"customer-{number}"}
+            room = _LINE_BYTES - len(json.dumps(fields | {"payload": ""})) - 1
+            file.write(json.dumps(fields | {"payload": os.urandom(room).hex()[:room]}) + "\n")
+
+
+def _load(dump: Path, folder: Path) -> tuple[float, float]:
+    """Returns the seconds and the peak memory of the command."""
+    broker = Pykbroker(folder)
+    try:
+        command = [sys.executable, "-m", "pykbroker", "load", str(dump), "--bootstrap-server", broker.bootstrap]
+        started, peak = time.perf_counter(), 0
+        with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.DEVNULL) as process:
+            # The command's own high-water mark is polled, because ru_maxrss includes the memory of its parent.
+            while process.poll() is None:
+                status = Path(f"/proc/{process.pid}/status").read_text().splitlines()
+                peak = next((int(line.split()[1]) for line in status if line.startswith("VmHWM:")), peak)
+                time.sleep(0.01)
+        if process.returncode:
+            raise RuntimeError(f"load has exited with {process.returncode}")
+        return time.perf_counter() - started, peak / 1024
+    finally:
+        broker.stop()
+
+
+def _start(dump: Path, folder: Path) -> tuple[float, float]:
+    """Returns the seconds until the broker is ready, and its peak memory."""
+    project = dump.with_name("pykbroker.toml")
+    project.write_text(f'[topics.orders]\nrecords = "{dump.name}"\n')
+    broker = Pykbroker(folder, "--project", str(project))
+    try:
+        return broker.ready_seconds, broker.peak_memory_mb()
+    finally:
+        broker.stop()

@@ -12,7 +12,7 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.groups import describe_groups
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
-from pykbroker.metadata.topic_names import is_internal
+from pykbroker.metadata.topic_names import is_hidden
 from pykbroker.state.groups import is_coordinator
 from pykbroker.state.model import Group
 from pykbroker.text import words
@@ -61,7 +61,7 @@ async def read_logs(local: LocalBroker) -> list[tuple[str, int, _Log]]:
         (topic, number, _Log(log.log_start_offset, log.size if "compact" in log.config.cleanup_policy else 0))
         for partition in local.broker.replicas
         for (topic, number), log in [(partition.topic_partition, partition.log)]
-        if partition.is_leader and not is_internal(topic)
+        if partition.is_leader and not is_hidden(topic)
     ]
 
 

@@ -9,7 +9,7 @@ from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records.remote_partitions import remote_offsets
 from pykbroker.errors import KafkaError
-from pykbroker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC, is_internal
+from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_hidden
 from pykbroker.pending import in_turns
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
@@ -216,7 +216,7 @@ async def topics(cluster: Cluster) -> list[str]:
 @broker_call
 async def topic_names(local: LocalBroker) -> list[str]:
     names = local.broker.image.topics.names()
-    return sorted(name for name in names if not is_internal(name) and name not in (SCHEMAS_TOPIC, PROJECT_TOPIC))
+    return sorted(name for name in names if not is_hidden(name) and name != SCHEMAS_TOPIC)
 
 
 @operation

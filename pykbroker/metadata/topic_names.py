@@ -22,6 +22,11 @@ def is_internal(name: str) -> bool:
     return name in INTERNAL_TOPICS
 
 
+def is_hidden(name: str) -> bool:
+    """Returns whether front ends leave the topic out unless the user names it. The protocol uses is_internal()."""
+    return name in INTERNAL_TOPICS or name == PROJECT_TOPIC
+
+
 def loss_warning(name: str) -> str | None:
     """Returns what else is damaged if the topic's records are deleted, for a front end to show before it does so."""
     if name != SCHEMAS_TOPIC:

@@ -14,7 +14,7 @@ from pykbroker.capture.entries import first_error
 from pykbroker.dispatch.session import Session
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
-from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_internal
+from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_hidden
 from pykbroker.network.file_region import read_region
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.project.service import Service
@@ -121,7 +121,7 @@ class Recorder(Part):
         return self._committed.get((group, partition), self._delivered.get(partition, default))
 
     async def _on_test_write(self, topic: str, _: int, batch: bytes) -> None:
-        if topic != SCHEMAS_TOPIC:
+        if topic != SCHEMAS_TOPIC and not is_hidden(topic):
             note_use(self.history.topics, topic)
             self.history.written_by_test.add(topic)
             self.history.test_records[topic] += sum(header.record_count for header in batch_headers(batch))
@@ -353,7 +353,7 @@ def topics_to_create(node: Node, request: Any) -> list[str]:
     if not (request.allow_auto_topic_creation and node.broker.config.auto_create_topics_enable):
         return []
     names = (topic.name for topic in request.topics or ())
-    return [name for name in names if name and name not in node.broker.image.topics and not is_internal(name)]
+    return [name for name in names if name and name not in node.broker.image.topics and not is_hidden(name)]
 
 
 def produced(exchange: LoggedExchange, request: Any) -> Iterator[tuple[TopicPartition, bytes]]:
@@ -384,7 +384,7 @@ def fetched(exchange: LoggedExchange, request: Any, response: Any) -> Iterator[t
         offsets |= {(topic_name(exchange, topic), row.partition): row.fetch_offset for row in topic.partitions}
     for topic in response.responses:
         name = topic_name(exchange, topic)
-        for row in topic.partitions if name and not is_internal(name) else ():
+        for row in topic.partitions if name and not is_hidden(name) else ():
             if not row.error_code and (offset := offsets.get((name, row.partition_index))) is not None:
                 yield TopicPartition(name, row.partition_index), offset, row
 

@@ -9,7 +9,7 @@ from heapq import nsmallest
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.metadata.topic_names import is_internal
+from pykbroker.metadata.topic_names import is_hidden
 from pykbroker.protocol.message_classes import error_of
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.picture import Picture, Rates
@@ -104,7 +104,7 @@ class _Choice:
         ranks = dict.fromkeys(missing, _rank(True, 0, True))
         quiet = _rank(False, 0, False)
         for name, candidate in topics.items():
-            if not is_internal(name):
+            if not is_hidden(name):
                 is_notable = candidate.rate or name in used or name in troubled
                 ranks[name] = _rank(name in troubled, candidate.rate, name in used) if is_notable else quiet
             yield

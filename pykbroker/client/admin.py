@@ -8,8 +8,9 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pykbroker.client.cluster import Client
-from pykbroker.client.errors import check_all
+from pykbroker.client.errors import BrokerError, check_all
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
+from pykbroker.protocol.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from pykbroker.protocol.messages.describe_configs import DescribeConfigsResult
@@ -35,8 +36,11 @@ def create_topic(
     *,
     assignment: Sequence[list[int]] = (),
     validate_only: bool = False,
-) -> None:
-    """Creates a topic, without waiting for its leaders. `assignment` has the broker ids of each partition."""
+) -> dict[str, str]:
+    """Creates a topic, without waiting for its leaders. Returns all its configs, if the broker shows them.
+
+    `assignment` has the broker ids of each partition.
+    """
     from pykbroker.protocol.messages import create_topics as messages
 
     topic = messages.CreatableTopic(
@@ -47,7 +51,9 @@ def create_topic(
         [messages.CreatableTopicConfig(*entry) for entry in configs.items()],
     )
     request = messages.CreateTopicsRequest([topic], client.broker_timeout_ms, validate_only)
-    check_all(client.send_to_controller(request, lambda response: response.topics[0].error_code).topics)
+    [result] = client.send_to_controller(request, lambda response: response.topics[0].error_code).topics
+    check_all([result])
+    return {entry.name: entry.value for entry in result.configs or () if entry.value is not None}
 
 
 def add_partitions(client: Client, topics: Mapping[str, NewPartitions], *, validate_only: bool = False) -> None:
@@ -106,6 +112,8 @@ def describe_configs(
 
     request = DescribeConfigsRequest([DescribeConfigsResource(kind, name, keys)], include_synonyms=with_synonyms)
     response = client.send_once(request, _broker_of(kind, name) if node_id is None else node_id)
+    if not response.results:
+        raise BrokerError(ErrorCode.UNSUPPORTED_VERSION, "the response to DescribeConfigs is empty")
     result: DescribeConfigsResult = response.results[0]
     return result
 

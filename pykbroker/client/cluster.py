@@ -6,7 +6,15 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Self, TypeVar
 
 from pykbroker.client.connection import Connection, Versions
-from pykbroker.client.errors import BrokerError, ClientError, ConnectionFailed, InvalidSettings, Unreachable, check
+from pykbroker.client.errors import (
+    BrokerError,
+    ClientError,
+    ConnectionFailed,
+    InvalidSettings,
+    NoResponse,
+    Unreachable,
+    check,
+)
 from pykbroker.client.security import Security, choice
 from pykbroker.client.waits import Waits
 from pykbroker.protocol.apis import API_TABLE
@@ -20,6 +28,7 @@ T = TypeVar("T")
 MAX_BACKOFF_SECONDS = 0.5
 _FIRST_BACKOFF_SECONDS = 0.01
 _MAX_FIND_COORDINATOR_VERSION = 3  # later versions only add batching
+_MAX_DROPS = 7  # attempts at an optional request, which take about 0.6 s
 _MAX_INT32 = 2**31 - 1
 _SPARE = ("", 0)  # the key of a second connection to some broker
 
@@ -56,6 +65,7 @@ class Client:
             raise InvalidSettings("bootstrap.servers is empty: give a broker's address, such as localhost:9092")
         self._connections: dict[tuple[str, int], Connection] = {}
         self._coordinators: dict[str, int] = {}
+        self._unanswered: set[str] = set()  # the `subject` of each optional request that gets no response
 
     def __enter__(self) -> Self:
         return self
@@ -131,6 +141,32 @@ class Client:
         finally:
             self.waits.end(key)
 
+    def retry_optional(self, attempt: Callable[[], T], subject: str, timeout: float | None = None) -> T:
+        """Works like retry(), for a request that a cluster need not support. `subject` names what is requested.
+
+        Raises BrokerError if the cluster runs but does not provide it, and ConnectionFailed if a broker is down.
+        Some services close the connection or stay silent instead of sending an error. They get no further request.
+        """
+        deadline, drops = time.monotonic() + (self.timeout if timeout is None else timeout), 0
+
+        def checked() -> T:
+            nonlocal drops
+            if subject not in self._unanswered:
+                try:
+                    return attempt()
+                except Unreachable:
+                    raise
+                except ConnectionFailed as failure:
+                    self.fetch_metadata([])  # raises if other requests fail too
+                    drops += 1
+                    is_late = drops > 1 and time.monotonic() + MAX_BACKOFF_SECONDS > deadline
+                    if not (is_late or drops == _MAX_DROPS or isinstance(failure, NoResponse)):
+                        raise
+                self._unanswered.add(subject)
+            raise BrokerError(ErrorCode.UNSUPPORTED_VERSION, f"the broker does not respond to requests for {subject}")
+
+        return self.retry(checked, timeout)
+
     def send(self, request: Message, node_id: int | None = None, *, max_version: int | None = None) -> Any:
         """Returns the response, whose error codes the caller checks. Retries if a connection fails."""
         return self.retry(lambda: self.send_once(request, node_id, max_version=max_version))
@@ -180,12 +216,12 @@ class Client:
 
     def send_to_all(self, request: Message) -> dict[int, Any]:
         """Returns the response of each running broker, by node id."""
+        return self.retry(lambda: self.send_to_all_once(request))
 
-        def attempt() -> dict[int, Any]:
-            node_ids = [broker.node_id for broker in self.fetch_metadata([]).brokers]
-            return {node_id: self.send_once(request, node_id) for node_id in node_ids if node_id not in self.skipped}
-
-        return self.retry(attempt)
+    def send_to_all_once(self, request: Message) -> dict[int, Any]:
+        """Like send_to_all(), but does not retry."""
+        node_ids = [broker.node_id for broker in self.fetch_metadata([]).brokers]
+        return {node_id: self.send_once(request, node_id) for node_id in node_ids if node_id not in self.skipped}
 
     def send_to_controller(
         self, request: Message, error_code: Callable[[Any], int], *, max_version: int | None = None

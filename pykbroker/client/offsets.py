@@ -14,6 +14,7 @@ Offsets: TypeAlias = dict[TopicPartition, int]
 
 START, END = -2, -1  # the ListOffsets timestamps for the earliest and latest offset
 ISOLATION_LEVELS = ("read_uncommitted", "read_committed")  # in the order of their numbers in the protocol
+_FIRST_VERSION_WITH_ISOLATION = 2  # of ListOffsets
 _LAST_SINGLE_GROUP_FETCH = 7  # versions of OffsetFetch
 _LAST_VERSION_WITH_NAMES = 9  # of OffsetFetch and OffsetCommit
 
@@ -55,25 +56,34 @@ def list_offsets(
     client: Client, partitions: Iterable[TopicPartition], timestamp: int, isolation: str = "read_uncommitted"
 ) -> Offsets:
     """Returns each partition's offset at START, END or a time in milliseconds. It is -1 if no record is that new."""
-    from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
-
-    wanted = dict.fromkeys(partitions, timestamp)
+    wanted = dict.fromkeys(partitions)
 
     def attempt() -> Offsets:
         offsets = {}
         for leader, own in by_leader(client, wanted).items():
-            topics = [
-                ListOffsetsTopic(name, [ListOffsetsPartition(number, timestamp=time) for number, time in entries])
-                for name, entries in by_topic(own)
-            ]
-            timeout_ms = int(client.request_timeout * 1000)
-            request = ListOffsetsRequest(-1, ISOLATION_LEVELS.index(isolation), topics, timeout_ms)
-            for partition, entry in entries_of(client.send_once(request, leader).topics):
+            for partition, entry in list_offsets_at(client, leader, own, timestamp, isolation):
                 check(entry.error_code)
                 offsets[partition] = entry.offset
         return dict(sorted(offsets.items()))
 
     return client.retry(attempt, purpose="the leaders of the partitions")
+
+
+def list_offsets_at(
+    client: Client, leader: int, partitions: Iterable[TopicPartition], timestamp: int, isolation: str
+) -> Iterator[tuple[TopicPartition, Any]]:
+    """Returns the entries of one leader's response, whose error codes the caller checks. Does not retry."""
+    from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
+
+    topics = [
+        ListOffsetsTopic(name, [ListOffsetsPartition(number, timestamp=timestamp) for number, _ in entries])
+        for name, entries in by_topic(dict.fromkeys(partitions))
+    ]
+    # Without the isolation level, END is the high watermark. A fetch still stops at an open transaction.
+    has_isolation = client.connection(leader).version(ApiKey.LIST_OFFSETS) >= _FIRST_VERSION_WITH_ISOLATION
+    level = ISOLATION_LEVELS.index(isolation) if has_isolation else 0
+    request = ListOffsetsRequest(-1, level, topics, int(client.request_timeout * 1000))
+    return entries_of(client.send_once(request, leader).topics)
 
 
 def entries_of(topics: Iterable[Any]) -> Iterator[tuple[TopicPartition, Any]]:

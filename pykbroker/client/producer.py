@@ -26,7 +26,8 @@ class Producer:
     """An idempotent producer with bounded memory. A thread sends the batches. All methods raise ClientError.
 
     It reads acks, enable.idempotence, compression.type, batch.size, linger.ms and delivery.timeout.ms from the
-    client's settings. The broker auto-creates a missing topic if it allows that.
+    client's settings. The broker auto-creates a missing topic if it allows that. If the broker has no producer ids and
+    enable.idempotence is not set, the producer is not idempotent, and keeps the order by sending one batch at a time.
 
     The first record that cannot be delivered ends its partition, and send() and flush() then raise DeliveryFailed.
     With `on_error`, the thread passes each failed batch's error to that function and continues.
@@ -63,6 +64,11 @@ class Producer:
         self._is_closed = False
         self._thread = threading.Thread(target=self._run, name="producer", daemon=True)
         self._thread.start()
+
+    @property
+    def may_have_duplicates(self) -> bool:
+        """Returns whether a batch that may have been written was retried without idempotence."""
+        return self._sender.may_have_duplicates
 
     def send(self, record: NewRecord) -> None:
         """Adds a record to its partition's batch. Waits while too much is buffered."""

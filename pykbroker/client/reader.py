@@ -27,6 +27,7 @@ _FETCH_BYTES = 8 << 20
 _PARTITION_BYTES = 1 << 20
 _BACKOFF_SECONDS = 0.1
 _OVERDUE_SECONDS = 1.0
+_WAIT_GROWTH, _MIN_GROWN_WAIT_MS = 4, 100
 _NO_END = 2**63
 
 
@@ -38,11 +39,18 @@ class Jump(NamedTuple):
     new: int
 
 
+def _raise(_partition: TopicPartition, error: ClientError) -> None:
+    raise error
+
+
 class Reader:
     """Reads the partitions of assign(), and follows their leaders. All methods raise ClientError.
 
     `positions` has the offset after the last record that poll() has returned, and after any markers that follow it.
     A topic that is deleted and created again is read from its start.
+
+    A broker with tiered storage returns nothing if its remote read takes longer than the fetch may wait. So the wait
+    grows while a partition that has records returns none. Local reads do not get slower, because they do not wait.
     """
 
     def __init__(
@@ -55,15 +63,19 @@ class Reader:
         ends: Mapping[TopicPartition, int] | None = None,
         on_jump: Callable[[Jump], None] = lambda _: None,
         on_change: OnChange = lambda *_: None,
+        on_error: Callable[[TopicPartition, ClientError], None] = _raise,
+        on_damage: Callable[[TopicPartition, ClientError], None] = _raise,
     ) -> None:
         """`reset` is auto.offset.reset. With `ends`, each partition is read only up to that offset.
 
         `reset_out_of_range` replaces `reset` for an offset that the log does not have.
-        poll() calls `on_jump` and `on_change`, and passes their exceptions on.
+        poll() calls the callbacks, and passes their exceptions on. If `on_error` returns from a broker's error that is
+        not retriable, the partition is fetched again. If `on_damage` returns, the unreadable batch is skipped.
         """
         self._reset_out_of_range = reset_out_of_range or reset
         self._on_jump, self._on_change = on_jump, on_change
-        self._watch = TopicWatch(client, self._follow)
+        self._on_error, self._on_damage = on_error, on_damage
+        self._watch = TopicWatch(client, self._follow, self._fail_topic)
         self._names: dict[Uuid, str] = {}  # of the topics that were fetched by id
         self._epochs: dict[TopicPartition, dict[int, int]] = {}  # the first offset read of each leader epoch
         self._blocked: set[TopicPartition] = set()  # by an open transaction
@@ -72,6 +84,8 @@ class Reader:
         self._fetcher = client.clone()  # a waiting fetch would hold up other requests on its connection
         self._isolation, self._reset, self._ends = isolation, reset, ends
         self._max_wait_ms = client.number("fetch.max.wait.ms", 500 if ends is None else 20)
+        self._grown_wait_ms: dict[int, int] = {}  # by leader
+        self._readable_ends: Offsets = {}  # as of each partition's latest response
         self._leaders: dict[TopicPartition, int] = {}  # the partition that was served longest ago is first
         self._retry_at = 0.0
         self._fetches: dict[Connection, tuple[int, list[TopicPartition]]] = {}  # the leader and its partitions
@@ -82,6 +96,20 @@ class Reader:
     def unfinished(self) -> list[TopicPartition]:
         """Returns the assigned partitions that have not reached their end."""
         return [partition for partition, offset in self.positions.items() if offset < self._end(partition)]
+
+    def last_error(self, partition: TopicPartition) -> ClientError | None:
+        """Returns the error of the partition's latest fetch, if it has one."""
+        return self._failing.get(partition)
+
+    def is_withheld(self, partition: TopicPartition) -> bool:
+        """Returns whether the leader responds, and has records after the position."""
+        return partition not in self._failing and self.positions[partition] < self._readable_ends.get(partition, 0)
+
+    def skip_to_end(self, partition: TopicPartition) -> None:
+        """Stops reading the partition. The reader must have `ends`."""
+        self.positions[partition] = self._end(partition)
+        self._fetched.pop(partition, None)
+        self._failing.pop(partition, None)
 
     def watch(self, topics: Iterable[str]) -> None:
         """Reports the changes of these topics from now on, also while none of their partitions is assigned."""
@@ -113,11 +141,7 @@ class Reader:
             self._note_wait()
         records: list[Record] = []
         for partition, fetched in list(self._fetched.items()):
-            try:
-                records += islice(fetched, limit - len(records))
-            except KafkaError as error:
-                place = f"offset {self.positions[partition]} of {partition}"
-                raise ClientError(f"the records at {place} cannot be read: {error.message}") from None
+            records += islice(fetched, limit - len(records))
             if len(records) == limit:
                 self.positions[partition] = records[-1].offset + 1
                 break
@@ -143,6 +167,11 @@ class Reader:
                 if partition.partition >= layout.partitions:
                     del self.positions[partition]
         self._on_change(topic, change, layout)
+
+    def _fail_topic(self, topic: str, error: BrokerError) -> None:
+        # A member of a group may have no partition of the topic.
+        for partition in [key for key in self.positions if key.topic == topic] or [TopicPartition(topic, 0)]:
+            self._on_error(partition, error)
 
     def _jump(self, partition: TopicPartition, offset: int) -> None:
         old, self.positions[partition] = self.positions[partition], offset
@@ -196,11 +225,23 @@ class Reader:
                 # A fetch by name could continue in a recreated topic, at the former topic's offset.
                 has_ids = all(self._watch.layouts[topic].id != ZERO_UUID for topic, _ in positions)
                 version = connection.version(ApiKey.FETCH, fetch.LAST_VERSION_WITH_NAMES + has_ids)
-                timeout = self._client.request_timeout + self._max_wait_ms / 1000
-                connection.send(self._request(positions, version), version, timeout)
+                if not any(map(self._has_backlog, positions)):
+                    self._grown_wait_ms.pop(leader, None)
+                wait_ms = self._grown_wait_ms.get(leader, self._max_wait_ms)
+                timeout = self._client.request_timeout + wait_ms / 1000
+                connection.send(self._request(positions, version, wait_ms), version, timeout)
                 self._fetches[connection] = leader, list(positions)
             except ClientError as error:
                 self._retry_later(error, list(positions))
+
+    def _has_backlog(self, partition: TopicPartition) -> bool:
+        end = self._readable_ends.get(partition, 0) if self._ends is None else self._end(partition)
+        return self.positions[partition] < end
+
+    def _grow_wait(self, leader: int) -> None:
+        """Stays below the client's timeout, after which a caller may give up on a read that makes no progress."""
+        grown = max(self._grown_wait_ms.get(leader, self._max_wait_ms) * _WAIT_GROWTH, _MIN_GROWN_WAIT_MS)
+        self._grown_wait_ms[leader] = max(self._max_wait_ms, min(grown, self._client.broker_timeout_ms))
 
     def _find_leaders(self) -> None:
         self._retry_at = time.monotonic() + _BACKOFF_SECONDS
@@ -221,8 +262,8 @@ class Reader:
         self._failing |= dict.fromkeys(set(self.unfinished) - self._leaders.keys())
         self._fetcher.brokers = dict(self._client.brokers)
 
-    def _request(self, positions: Offsets, version: int) -> FetchRequest:
-        limits = {"max_wait_ms": self._max_wait_ms, "min_bytes": 1, "max_bytes": _FETCH_BYTES}
+    def _request(self, positions: Offsets, version: int, wait_ms: int) -> FetchRequest:
+        limits = {"max_wait_ms": wait_ms, "min_bytes": 1, "max_bytes": _FETCH_BYTES}
         level = ISOLATION_LEVELS.index(self._isolation)
         request = fetch.request(positions, _PARTITION_BYTES, isolation_level=level, **limits)
         if version >= fetch.FIRST_VERSION_WITH_EPOCHS:
@@ -234,7 +275,7 @@ class Reader:
         return request
 
     def _receive(self, connection: Connection) -> None:
-        _, partitions = self._fetches.pop(connection)
+        leader, partitions = self._fetches.pop(connection)
         try:
             response = connection.receive()
         except ConnectionFailed as error:
@@ -242,13 +283,14 @@ class Reader:
             return
         if response.error_code:
             self._retry_later(BrokerError(response.error_code), partitions)
-        out_of_range = []
+        out_of_range, is_starved = [], False
         for topic in response.responses:
             for entry in topic.partitions:
                 partition = TopicPartition(topic.topic or self._names[topic.topic_id], entry.partition_index)
                 self._failing.pop(partition, None)
                 is_open = self._isolation == "read_committed" and 0 <= entry.last_stable_offset < entry.high_watermark
                 self._note_transaction(partition, is_blocked=is_open and not entry.records)
+                self._readable_ends[partition] = entry.last_stable_offset if is_open else entry.high_watermark
                 if entry.error_code == ErrorCode.OFFSET_OUT_OF_RANGE:
                     out_of_range.append(partition)
                 elif entry.error_code:
@@ -259,7 +301,17 @@ class Reader:
                     self._fetched[partition] = self._records(partition, entry)
                     if partition in self._leaders:  # move it to the end, so that a full response starves no partition
                         self._leaders[partition] = self._leaders.pop(partition)
-        for partition, offset in self._reset_offsets(self._client, out_of_range, self._reset_out_of_range).items():
+                else:
+                    is_starved |= self._has_backlog(partition)
+        if is_starved:
+            self._grow_wait(leader)
+        try:
+            resets = self._reset_offsets(self._client, out_of_range, self._reset_out_of_range)
+        except (BrokerError, ConnectionFailed) as error:
+            for partition in out_of_range:
+                self._on_error(partition, error)
+            return
+        for partition, offset in resets.items():
             self._jump(partition, offset)
 
     def _last_common_offset(self, partition: TopicPartition, diverging: EpochEndOffset) -> int:
@@ -268,40 +320,50 @@ class Reader:
         return min(self.positions[partition], diverging.end_offset, *lost)
 
     def _retry_later(self, error: ClientError, partitions: list[TopicPartition]) -> None:
-        if not error.is_retriable:
+        if not (error.is_retriable or (partitions and isinstance(error, BrokerError))):
             raise error
         for partition in partitions:
             self._leaders.pop(partition, None)
             self._failing[partition] = error
+            if not error.is_retriable:
+                self._on_error(partition, error)
 
     def _records(self, partition: TopicPartition, entry: Any) -> Iterator[Record]:
-        """Yields the visible records of a response, and advances the position after each batch. Raises KafkaError."""
+        """Yields the visible records of a response, and advances the position after each batch."""
         topic, number = partition
         data, end = entry.records, self._end(partition)
         epochs = self._epochs.setdefault(partition, {})
         aborted = _AbortedTransactions(entry.aborted_transactions or ())
-        for at, _ in iterate_frames(data):
-            start = next_offset = self.positions[partition]
-            is_visible = True
-            if data[at + MAGIC_OFFSET] == CURRENT_MAGIC:
-                header = parse_header(data, at)
-                if not crc_is_valid(data, at, header):
-                    raise CorruptBatch("the checksum of the batch is wrong")
-                next_offset = header.next_offset
-                epochs.setdefault(header.partition_leader_epoch, start)
-                if header.is_control:
-                    aborted.end(header, [record.key for record in iterate_records(data, at)])
-                is_visible = not (header.is_control or aborted.contains(header))
-            if is_visible:
-                batch = iterate_records(data, at, max_decompressed=MAX_RECORD_BYTES)
-                offset = -1
-                for offset, timestamp, key, value, headers, _ in batch:
-                    if start <= offset < end:
-                        yield Record(topic, number, offset, key, value, headers, timestamp)
-                next_offset = max(next_offset, offset + 1)
-            self.positions[partition] = max(start, min(next_offset, end))
-            if next_offset >= end:
-                return
+        next_offset = 0
+        try:
+            for at, _ in iterate_frames(data):
+                start = next_offset = self.positions[partition]
+                is_visible = True
+                if data[at + MAGIC_OFFSET] == CURRENT_MAGIC:
+                    header = parse_header(data, at)
+                    next_offset = header.next_offset
+                    if not crc_is_valid(data, at, header):
+                        raise CorruptBatch("the checksum of the batch is wrong")
+                    epochs.setdefault(header.partition_leader_epoch, start)
+                    if header.is_control:
+                        aborted.end(header, [record.key for record in iterate_records(data, at)])
+                    is_visible = not (header.is_control or aborted.contains(header))
+                if is_visible:
+                    batch = iterate_records(data, at, max_decompressed=MAX_RECORD_BYTES)
+                    offset = -1
+                    for offset, timestamp, key, value, headers, _ in batch:
+                        if start <= offset < end:
+                            yield Record(topic, number, offset, key, value, headers, timestamp)
+                    next_offset = max(next_offset, offset + 1)
+                self.positions[partition] = max(start, min(next_offset, end))
+                if next_offset >= end:
+                    return
+        except KafkaError as error:
+            start = self.positions[partition]
+            message = f"the records at offset {start} of {partition} cannot be read: {error.message}"
+            self._on_damage(partition, ClientError(message))
+            # The next response lists the aborted transactions again, so a damaged marker does not mislead the reader.
+            self.positions[partition] = min(max(start + 1, next_offset), end)
 
 
 class _AbortedTransactions:

@@ -20,11 +20,17 @@ from pykbroker.record.compression import CODEC_NAMES
 TOO_LARGE = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
 _SEQUENCE_LOST = (ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.UNKNOWN_PRODUCER_ID)
 _WRITTEN = (ErrorCode.NONE, ErrorCode.DUPLICATE_SEQUENCE_NUMBER)
+_PERHAPS_WRITTEN = (
+    ErrorCode.REQUEST_TIMED_OUT,
+    ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
+    ErrorCode.NETWORK_EXCEPTION,
+)
 _ACKS = {"all": -1, "-1": -1, "1": 1, "0": 0}
 _PRODUCE_VERSION = 12  # the last version that identifies topics by name
 _REQUEST_BYTES = 1 << 20  # a request takes no further batch after this size
 _BACKOFF_SECONDS = 0.1
 _OVERDUE_SECONDS = 0.5
+_ID_SECONDS = 2.0  # for which InitProducerId is retried before batches can expire
 _AVOID_SECONDS = 5.0  # for which records without a key avoid a leader that was unreachable
 
 
@@ -50,6 +56,8 @@ class Sender:
         self._acks = _ACKS[client.choice("acks", tuple(_ACKS))]
         self._codec = CODEC_NAMES[client.choice("compression.type", tuple(CODEC_NAMES))]
         self._is_idempotent = client.choice("enable.idempotence", ("true", "false")) == "true" and self._acks == -1
+        self._requires_idempotence = "enable.idempotence" in client.settings
+        self.may_have_duplicates = False  # a batch without a producer id may have been written before it was retried
         self._delivery_timeout = client.number("delivery.timeout.ms", 120_000) / 1000
         self._producer_id = -1
         self._queues: dict[int, PartitionQueue] = defaultdict(PartitionQueue)
@@ -160,13 +168,26 @@ class Sender:
         """Gets the producer id and the leaders."""
         try:
             if self._needs_producer_id:
-                response = self._client.send_once(InitProducerIdRequest(None, 2**31 - 1))
-                check(response.error_code)
-                self._producer_id = response.producer_id
+                self._init_producer_id()
             self._find_leaders()
         except ClientError as error:
             self._fail_unsent(partitions, error)
         self._retry_at = time.monotonic() + _BACKOFF_SECONDS
+
+    def _init_producer_id(self) -> None:
+        """Continues without idempotence if the broker lacks it, unless the settings require it."""
+        request = InitProducerIdRequest(None, 2**31 - 1)
+        try:
+            response = self._client.retry_optional(
+                lambda: self._client.send_once(request), "a producer id", _ID_SECONDS
+            )
+            check(response.error_code)
+            self._producer_id = response.producer_id
+        except BrokerError as error:
+            is_denied = error.code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+            if error.is_retriable or is_denied or self._requires_idempotence:
+                raise
+            self._is_idempotent = False
 
     def _send(self, leader: int, partitions: list[int]) -> bool:
         try:
@@ -237,6 +258,7 @@ class Sender:
             self._queues[partition].restart_sequence()
             self._retry_later(partition, error)
         elif error.is_retriable:
+            self.may_have_duplicates |= not self._is_idempotent and error.code in _PERHAPS_WRITTEN
             self._retry_later(partition, error)
         elif entry.record_errors:
             first = entry.record_errors[0]
@@ -246,6 +268,7 @@ class Sender:
             self._give_up(partition, error, batch.lines[0] if error.code in TOO_LARGE else None)
 
     def _lose(self, connection: Connection, error: ConnectionFailed) -> None:
+        self.may_have_duplicates |= not self._is_idempotent
         for partitions in self._requests.pop(connection):
             for partition in partitions:
                 self._queues[partition].fail_attempt()

@@ -6,7 +6,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from pykbroker.client.cluster import Client
-from pykbroker.client.errors import check
+from pykbroker.client.errors import BrokerError
 from pykbroker.ids import ZERO_UUID, Uuid
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.protocol.messages.metadata import MetadataResponseTopic
@@ -37,10 +37,18 @@ class Layout(NamedTuple):
 OnChange = Callable[[str, Change, Layout], None]
 
 
+def _raise(_topic: str, error: BrokerError) -> None:
+    raise error
+
+
 class TopicWatch:
     """`layouts` has the last known layout of each topic. A missing topic keeps its layout, without leaders."""
 
-    def __init__(self, client: Client, on_change: OnChange) -> None:
+    def __init__(
+        self, client: Client, on_change: OnChange, on_error: Callable[[str, BrokerError], None] = _raise
+    ) -> None:
+        """`on_error` gets a topic's error that is not retriable."""
+        self._on_error = on_error
         self.layouts: dict[str, Layout] = {}
         self.max_age = client.number("metadata.max.age.ms", MAX_AGE_MS) / 1000
         self._client, self._on_change = client, on_change
@@ -60,9 +68,9 @@ class TopicWatch:
         finally:
             self._due_at = time.monotonic() + self.max_age
         for topic in response.topics:
-            if topic.error_code not in RETRIABLE:
-                check(topic.error_code)
             name = topic.name or ""
+            if topic.error_code and topic.error_code not in RETRIABLE:
+                self._on_error(name, BrokerError(topic.error_code))
             if topic.partitions and topic.topic_id not in self._former_ids:
                 self._update(name, Layout.of(topic))
             elif name in self.layouts:

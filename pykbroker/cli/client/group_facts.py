@@ -44,32 +44,34 @@ def is_active(group: Group) -> bool:
 
 
 def listed(kafka: Client) -> dict[str, Listed]:
-    def attempt() -> dict[str, Listed]:
-        groups: dict[str, Listed] = {}
-        for node_id, response in kafka.send_to_all(ListGroupsRequest()).items():
-            check(response.error_code)
-            groups |= {entry.group_id: Listed(_listed_group(entry), node_id) for entry in response.groups}
-        return dict(sorted(groups.items()))
+    return kafka.retry(lambda: _listed_once(kafka))
 
-    return kafka.retry(attempt)
+
+def _listed_once(kafka: Client) -> dict[str, Listed]:
+    groups: dict[str, Listed] = {}
+    for node_id, response in kafka.send_to_all_once(ListGroupsRequest()).items():
+        check(response.error_code)
+        groups |= {entry.group_id: Listed(_listed_group(entry), node_id) for entry in response.groups}
+    return dict(sorted(groups.items()))
 
 
 def find(kafka: Client, names: list[str] | None = None) -> dict[str, Group]:
     """Returns the existing groups among `names`, or all groups that the user may see if `names` is None."""
+    return kafka.retry(lambda: find_once(kafka, names))
 
-    def attempt() -> dict[str, Group]:
-        by_coordinator = defaultdict(list)
-        for name, (group, coordinator) in listed(kafka).items():
-            if names is None or name in names:
-                by_coordinator[coordinator].append(group)
-        described = [
-            group
-            for coordinator, groups in by_coordinator.items()
-            for group in (_described if names else _described_if_allowed)(kafka, coordinator, groups)
-        ]
-        return {group.name: group for group in sorted(described, key=lambda group: group.name)}
 
-    return kafka.retry(attempt)
+def find_once(kafka: Client, names: list[str] | None = None) -> dict[str, Group]:
+    """Like find(), but does not retry."""
+    by_coordinator = defaultdict(list)
+    for name, (group, coordinator) in _listed_once(kafka).items():
+        if names is None or name in names:
+            by_coordinator[coordinator].append(group)
+    described = [
+        group
+        for coordinator, groups in by_coordinator.items()
+        for group in (_described if names else _described_if_allowed)(kafka, coordinator, groups)
+    ]
+    return {group.name: group for group in sorted(described, key=lambda group: group.name)}
 
 
 def require(kafka: Client, names: list[str]) -> list[Group]:

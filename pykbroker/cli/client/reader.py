@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, remark
-from pykbroker.client import reader
+from pykbroker.client import ClientError, reader
 from pykbroker.client.consumer import MAX_POLL_RECORDS, POLL_SECONDS, Consumer
 from pykbroker.client.offsets import END, Offsets, list_offsets
 from pykbroker.client.topic_watch import Change, Layout
@@ -19,7 +19,7 @@ class Reader:
     """A consumer. Call assign() or subscribe() first. `reset` applies where the group has no committed offset.
 
     It prints a notice when records are lost or a topic changes. With `ends`, it raises Failure if a topic is deleted
-    or truncated, because the records up to `ends` no longer exist.
+    or truncated, because the records up to `ends` no longer exist. A subclass may continue after such problems.
     """
 
     def __init__(self, kafka: Kafka, ends: Offsets | None, isolation: str, reset: str = "earliest") -> None:
@@ -32,6 +32,8 @@ class Reader:
             ends=ends,
             on_jump=self._report_jump,
             on_change=self._follow,
+            on_error=self._fail,
+            on_damage=self._skip_batch,
         )
         self._reset = reset
         self._has_end = ends is not None
@@ -82,8 +84,8 @@ class Reader:
         waited = min(time.monotonic() - started_at, self._client.timeout / 2)
         self._stalled_seconds = 0 if self.passed else self._stalled_seconds + waited
         if self._has_end and self._stalled_seconds > self._client.timeout and self._reader.unfinished:
-            topic, number = min(self._reader.unfinished)
-            raise Failure(f"timed out reading partition {number} of {topic}: its broker or the topic is gone")
+            self._stalled_seconds = 0
+            self._time_out(self._reader.unfinished)
         return records
 
     def commit(self) -> None:
@@ -95,6 +97,21 @@ class Reader:
         self._reader.leave()
         self._reader.close()
         self._client.close()
+
+    def _time_out(self, partitions: list[TopicPartition]) -> None:
+        raise Failure(f"timed out reading {_place(min(partitions))}: {self._why_stalled(min(partitions))}")
+
+    def _why_stalled(self, partition: TopicPartition) -> str:
+        if self._reader.is_withheld(partition):
+            return "its broker returns no records. With tiered storage, raise --timeout or remote.fetch.max.wait.ms"
+        error = self._reader.last_error(partition)
+        return f"its broker or the topic is gone{f' ({error.code.name})' if error and error.code else ''}"
+
+    def _fail(self, partition: TopicPartition, error: ClientError) -> None:
+        raise error
+
+    def _skip_batch(self, partition: TopicPartition, error: ClientError) -> None:
+        raise error
 
     def _join(self) -> None:
         uncommitted = set()

@@ -1,15 +1,15 @@
 """Fills state.model.Topic from the responses of any Kafka. No request here creates a topic."""
 
-from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any, TypeVar
 
-from pykbroker.cli.client.connection import check, is_denial
+from pykbroker.cli.client.connection import check
 from pykbroker.cli.client.screen import Failure, missing, remark
 from pykbroker.client import Client, errors
 from pykbroker.client.offsets import END, START, Offsets, by_leader, entries_of, list_offsets
 from pykbroker.ids import TopicPartition
-from pykbroker.protocol.apis import ApiKey
-from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
+from pykbroker.metadata import topic_names
+from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.serde.position import Position
 from pykbroker.state import model
 from pykbroker.state.model import Partition, Topic
@@ -17,6 +17,9 @@ from pykbroker.text import words
 
 if TYPE_CHECKING:
     from pykbroker.protocol.enums import ConfigResourceType
+    from pykbroker.protocol.messages.metadata import MetadataResponseTopic
+
+T = TypeVar("T")
 
 
 def find(kafka: Client, names: Iterable[str] | None = None) -> dict[str, Topic]:
@@ -28,12 +31,29 @@ def find(kafka: Client, names: Iterable[str] | None = None) -> dict[str, Topic]:
             raise Failure(f"{words.name(name)} is not a valid topic name: use up to 249 of a-z A-Z 0-9 . _ -")
         if entry.error_code not in (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.LEADER_NOT_AVAILABLE):
             check(name, entry.error_code)
-            partitions = {
-                partition.partition_index: Partition(partition.leader_id, partition.replica_nodes, partition.isr_nodes)
-                for partition in entry.partitions
-            }
-            topics[name] = Topic(name, entry.is_internal, dict(sorted(partitions.items())))
+            topics[name] = topic_of(entry)
     return dict(sorted(topics.items()))
+
+
+def topic_of(entry: "MetadataResponseTopic") -> Topic:
+    partitions = {
+        partition.partition_index: Partition(partition.leader_id, partition.replica_nodes, partition.isr_nodes)
+        for partition in entry.partitions
+    }
+    return Topic(entry.name or "", entry.is_internal, dict(sorted(partitions.items())))
+
+
+def is_hidden(topic: Topic) -> bool:
+    """Returns whether commands leave the topic out unless the user names it."""
+    return topic.is_internal or topic_names.is_hidden(topic.name)
+
+
+def if_available(kafka: Client, attempt: Callable[[], T], subject: str) -> T | None:
+    """Returns the result of an optional request, or None if the broker does not support it or rejects it."""
+    try:
+        return kafka.retry_optional(attempt, subject)
+    except errors.BrokerError:
+        return None
 
 
 def require(kafka: Client, names: list[str]) -> list[Topic]:
@@ -121,11 +141,11 @@ def sizes(kafka: Client, topics: list[Topic]) -> dict[tuple[str, int], int]:
     """Returns the size in bytes of each partition's largest replica, where the broker reports it to this user."""
     from pykbroker.protocol.messages.describe_log_dirs import DescribableLogDirTopic, DescribeLogDirsRequest
 
-    if not topics or ApiKey.DESCRIBE_LOG_DIRS not in kafka.api_versions():
+    if not topics:
         return {}
     request = DescribeLogDirsRequest([DescribableLogDirTopic(topic.name, list(topic.partitions)) for topic in topics])
     largest: dict[tuple[str, int], int] = {}
-    for response in kafka.send_to_all(request).values():
+    for response in (if_available(kafka, lambda: kafka.send_to_all_once(request), "log directories") or {}).values():
         for folder in response.results:
             for partition, entry in entries_of(folder.topics):
                 largest[partition] = max(largest.get(partition, 0), entry.partition_size)
@@ -133,7 +153,7 @@ def sizes(kafka: Client, topics: list[Topic]) -> dict[tuple[str, int], int]:
 
 
 def configs(kafka: Client, name: str, *, with_defaults: bool = False) -> dict[str, str]:
-    """Returns the topic's config overrides, or all its configs `with_defaults`. Empty if ACLs hide them."""
+    """Returns the topic's config overrides, or all its configs `with_defaults`. Empty if they are not reported."""
     from pykbroker.protocol.enums import ConfigResourceType, ConfigSource
 
     return {
@@ -144,7 +164,7 @@ def configs(kafka: Client, name: str, *, with_defaults: bool = False) -> dict[st
 
 
 def broker_config(kafka: Client, name: str) -> str | None:
-    """Returns a config of the broker with the lowest id, or None if ACLs hide it."""
+    """Returns a config of the broker with the lowest id, or None if it is not reported."""
     from pykbroker.protocol.enums import ConfigResourceType
 
     broker = min(broker.node_id for broker in kafka.metadata([]).brokers)
@@ -153,16 +173,15 @@ def broker_config(kafka: Client, name: str) -> str | None:
 
 
 def _configs(kafka: Client, kind: "ConfigResourceType", name: str, keys: list[str] | None = None) -> list[Any]:
-    """Returns the entries of DescribeConfigs. There are none if the broker rejects the request."""
+    """Returns the entries of DescribeConfigs. There are none if the broker lacks or rejects the request."""
     from pykbroker.client.admin import describe_configs
 
     def attempt() -> list[Any]:
         result = describe_configs(kafka, kind, name, keys)
-        if result.error_code in RETRIABLE:
-            errors.check(result.error_code, result.error_message)
+        errors.check(result.error_code, result.error_message)
         return list(result.configs)
 
-    return kafka.retry(attempt)
+    return if_available(kafka, attempt, f"{kind.name.lower()} configs") or []
 
 
 def producers(kafka: Client, topic: Topic) -> dict[int, int] | None:
@@ -178,12 +197,7 @@ def producers(kafka: Client, topic: Topic) -> dict[int, int] | None:
                 timestamps += [(producer.producer_id, producer.last_timestamp) for producer in entry.active_producers]
         return dict(sorted(timestamps))
 
-    try:
-        return kafka.retry(attempt)
-    except errors.BrokerError as error:
-        if error.code == ErrorCode.UNSUPPORTED_VERSION or is_denial(error):
-            return None
-        raise
+    return if_available(kafka, attempt, "producers")
 
 
 def remark_on_open_transactions(kafka: Client, partitions: list[TopicPartition]) -> None:

@@ -20,6 +20,7 @@ from pykbroker.state.model import Partition, Topic
 from pykbroker.text import words
 
 Report = dict[str, Any]  # a topic as --json prints it
+_UNKNOWN = "unknown: not reported by the broker"
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
@@ -34,7 +35,7 @@ def run(kafka: Kafka, options: Namespace) -> None:
 
 def _list(kafka: Kafka, options: Namespace) -> None:
     reports = _reports(
-        kafka, [topic for topic in topic_facts.find(kafka).values() if options.all or not topic.is_internal]
+        kafka, [topic for topic in topic_facts.find(kafka).values() if options.all or not topic_facts.is_hidden(topic)]
     )
     if options.json:
         print(as_json(reports))
@@ -47,7 +48,8 @@ def _list(kafka: Kafka, options: Namespace) -> None:
 def _reports(kafka: Kafka, topics: list[Topic]) -> list[Report]:
     sizes = topic_facts.sizes(kafka, topics)
     readers = defaultdict(list)
-    for group in group_facts.find(kafka).values():
+    groups = topic_facts.if_available(kafka, lambda: group_facts.find_once(kafka), "groups")
+    for group in (groups or {}).values():
         for name in group.topics:
             readers[name].append(group.name)
     return [
@@ -55,7 +57,7 @@ def _reports(kafka: Kafka, topics: list[Topic]) -> list[Report]:
             "name": topic.name,
             "records": sum(offsets.end - offsets.start for offsets in topic.offsets.values()),
             "bytes": sum(sizes.get((topic.name, number), 0) for number in topic.partitions) if sizes else None,
-            "groups": readers[topic.name],
+            "groups": None if groups is None else readers[topic.name],
             "partitions": [
                 _partition_report(number, partition, sizes.get((topic.name, number)))
                 for number, partition in topic.partitions.items()
@@ -78,8 +80,14 @@ def _summary(report: Report) -> list[str]:
         words.count(len(report["partitions"]), "partition") + (f" ({offline} without a leader)" if offline else ""),
         words.count(report["records"], "record"),
         _size(report["bytes"]),
-        f"read by {words.names(report['groups'])}" if report["groups"] else "no group reads it",
+        _readers(report["groups"]),
     ]
+
+
+def _readers(groups: list[str] | None) -> str:
+    if groups is None:
+        return "its groups are unknown"
+    return f"read by {words.names(groups)}" if groups else "no group reads it"
 
 
 def _size(number: int | None) -> str:
@@ -91,7 +99,10 @@ def _describe(kafka: Kafka, options: Namespace) -> None:
     for topic, report in zip(topics, _reports(kafka, topics), strict=True):
         configs = _redacted(topic_facts.configs(kafka, topic.name))
         producers = topic_facts.producers(kafka, topic)
+        is_reported = bool(configs or topic_facts.configs(kafka, topic.name, with_defaults=True))
         if options.json:
+            if not is_reported:
+                remark(f"Warning: the configs of {topic.name} are unknown, because the broker does not report them.")
             print(as_json(report | {"configs": configs, "producers": producers}))
             continue
         print(f"{topic.name}: {', '.join(_summary(report)[1:4])}\n")
@@ -100,9 +111,8 @@ def _describe(kafka: Kafka, options: Namespace) -> None:
         print()
         rows = [["config", _config(name, value)] for name, value in configs.items()]
         if not rows:
-            is_reported = topic_facts.configs(kafka, topic.name, with_defaults=True)
-            rows = [["config", "the defaults" if is_reported else "not reported by the broker"]]
-        readers = ", ".join(map(words.name, report["groups"])) or "no group"
+            rows = [["config", "the defaults" if is_reported else _UNKNOWN]]
+        readers = _UNKNOWN if report["groups"] is None else ", ".join(map(words.name, report["groups"])) or "no group"
         table([*rows, ["written by", _writers(producers)], ["read by", readers]])
 
 
@@ -166,7 +176,7 @@ def _alter(kafka: Kafka, options: Namespace) -> None:
 
 
 def _warn_of_unknown(unset: list[str], known: Collection[str]) -> None:
-    """Warns because Kafka accepts the removal of any name. `known` is empty if ACLs hide the configs."""
+    """Warns because Kafka accepts the removal of any name. `known` is empty if the configs are unknown."""
     from pykbroker.text.near_names import closest
 
     for key in unset:

@@ -1,57 +1,82 @@
 """Reads the topics, the configs and the request versions of the source. All functions raise Failure or ClientError."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from fnmatch import fnmatchcase
+from functools import partial
 
 from pykbroker import __version__
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.clone.configs import Described
 from pykbroker.cli.client.clone.notes import Notes
-from pykbroker.cli.client.connection import describe, is_denial
+from pykbroker.cli.client.clone.retrying import ask_each, cause_of, kind_of
+from pykbroker.cli.client.connection import Kafka, describe
 from pykbroker.cli.client.screen import Failure
-from pykbroker.client import Client, admin, errors
+from pykbroker.client import Client, ClientError, admin, errors
 from pykbroker.metadata import topic_names
 from pykbroker.protocol.enums import ConfigResourceType, ConfigSource
-from pykbroker.protocol.error_codes import RETRIABLE
+from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsResult
+from pykbroker.protocol.messages.metadata import MetadataResponseTopic
 from pykbroker.state.model import Topic
 from pykbroker.text import words
 from pykbroker.text.near_names import most_similar
 
+Listed = dict[str, MetadataResponseTopic]
+
 _BATCH_TOPICS = 50  # each has an open file while its records are copied
 
 
-def api_versions(kafka: Client, notes: Notes) -> dict[int, ApiVersionsResponse]:
+def api_versions(kafka: Kafka, notes: Notes) -> dict[int, ApiVersionsResponse]:
     """Returns the response of each reachable broker, by node id."""
     if failure := topic_facts.skip_unreachable_brokers(kafka):
         notes.add("uncertain", describe(failure))
+    # From here on, giving up costs work, so requests wait as long as a broker may need to restart.
+    kafka.timeout = kafka.stall_timeout
     responses = kafka.send_to_all(ApiVersionsRequest("pykbroker", __version__))
     errors.check_all(responses.values())
     return responses
 
 
-def chosen_topics(kafka: Client, globs: list[str], notes: Notes) -> list[Topic]:
+def listed_topics(kafka: Client) -> Listed:
+    """Returns the metadata of all topics that the user may describe, also of those that have an error."""
+    return {entry.name or "": entry for entry in sorted(kafka.metadata().topics, key=lambda entry: entry.name or "")}
+
+
+def described(kafka: Client, names: Iterable[str]) -> Iterator[tuple[str, MetadataResponseTopic | ClientError]]:
+    """Yields the metadata or the error of each topic."""
+    for entry in kafka.metadata(names).topics:
+        yield entry.name or "", errors.BrokerError(entry.error_code) if entry.error_code else entry
+
+
+def chosen_topics(kafka: Client, listed: Listed, globs: list[str], notes: Notes) -> list[Topic]:
     """Returns the topics that match a glob, or all topics, without those that the clone cannot declare."""
-    visible = topic_facts.find(kafka)
     for glob in globs:
-        if not any(fnmatchcase(name, glob) for name in visible):
-            near = most_similar(glob, visible)
+        if not any(fnmatchcase(name, glob) for name in listed):
+            near = most_similar(glob, listed)
             advice = f"did you mean {words.name(near)}?" if near else "write a pattern in quotes, such as 'shop.*'"
             raise Failure(f"--topics {words.name(glob)} matches no topic that this user may describe; {advice}")
-    chosen: dict[str, Topic] = {}
-    for name, topic in visible.items():
+    wanted = {}
+    for name, entry in listed.items():
         if globs and not any(fnmatchcase(name, glob) for glob in globs):
             continue
-        unified = topic_names.unify_collision_characters(name)
-        if topic.is_internal or topic_names.is_internal(name) or name == topic_names.SCHEMAS_TOPIC:
-            notes.add("left out", "internal topics", name)
+        if topic_facts.is_hidden(topic_facts.topic_of(entry)) or name == topic_names.SCHEMAS_TOPIC:
+            notes.add("left out", "internal topics", name, by_design=True)
+        else:
+            wanted[name] = entry
+    failed = [name for name, entry in wanted.items() if entry.error_code]
+    recovered, failures = ask_each(kafka, failed, partial(described, kafka), kafka.timeout)
+    chosen: dict[str, Topic] = {}
+    for name, entry in (wanted | recovered).items():
+        topic, unified = topic_facts.topic_of(entry), topic_names.unify_collision_characters(name)
+        if error := failures.get(name):
+            notes.add(kind_of(error), f"topics ({cause_of(error)})", name)
         elif topic_names.why_invalid(name) or unified in chosen or not topic.partitions:
             notes.add("left out", "topics that Apache Kafka would not create", name)
         else:
             chosen[unified] = topic
             if (replicas := max(len(partition.replicas) for partition in topic.partitions.values())) > 1:
-                notes.add("left out", f"the replication factor {replicas}", name)
+                notes.add("left out", f"the replication factor {replicas}", name, by_design=True)
     return list(chosen.values())
 
 
@@ -61,38 +86,56 @@ def batches(topics: list[Topic]) -> Iterator[list[Topic]]:
 
 
 def broker_configs(kafka: Client, node_id: int, notes: Notes) -> dict[str, Described]:
-    described = _configs(kafka, ConfigResourceType.BROKER, [str(node_id)], notes)[str(node_id)]
-    authorizer = described.get("authorizer.class.name")
+    results, failures = _configs(kafka, ConfigResourceType.BROKER, [str(node_id)])
+    _note_unknown("broker", failures, notes)
+    configs = results.get(str(node_id), {})
+    authorizer = configs.get("authorizer.class.name")
     if authorizer is None or authorizer.value:
-        notes.add("uncertain", "the source does not list topics that this user may not describe")
-    return described
+        notes.add("uncertain", "the source does not list topics that this user may not describe", by_design=True)
+    return configs
 
 
 def topic_configs(kafka: Client, topics: list[Topic], notes: Notes) -> dict[str, dict[str, Described]]:
-    return _configs(kafka, ConfigResourceType.TOPIC, [topic.name for topic in topics], notes)
+    """Returns the configs of each topic that still exists. They are empty if they are unknown."""
+    results, failures = _configs(kafka, ConfigResourceType.TOPIC, [topic.name for topic in topics])
+    missing = [name for name, error in failures.items() if error.code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
+    for name, entry in described(kafka, missing) if missing else ():
+        if isinstance(entry, ClientError) and entry.code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+            notes.add("left out", "topics that were deleted during the clone", name)
+            del failures[name]
+    _note_unknown("topic", failures, notes)
+    return results | {name: {} for name in failures}
+
+
+def _note_unknown(owner: str, failures: dict[str, ClientError], notes: Notes) -> None:
+    for name, error in failures.items():
+        text = f"{owner} configs ({cause_of(error)}), which are unknown, so the clone has the defaults"
+        notes.add(kind_of(error), text, name)
 
 
 def _configs(
-    kafka: Client, kind: ConfigResourceType, names: list[str], notes: Notes
-) -> dict[str, dict[str, Described]]:
-    def attempt() -> list[DescribeConfigsResult]:
-        results = admin.describe_all_configs(kafka, kind, names)
-        errors.check_all(result for result in results if result.error_code in RETRIABLE)
-        return results
+    kafka: Client, kind: ConfigResourceType, names: list[str]
+) -> tuple[dict[str, dict[str, Described]], dict[str, ClientError]]:
+    def ask(pending: list[str]) -> list[tuple[str, dict[str, Described] | ClientError]]:
+        try:
+            request = partial(admin.describe_all_configs, kafka, kind, pending)
+            results = kafka.retry_optional(request, f"{kind.name.lower()} configs")
+        except (errors.BrokerError, errors.ConnectionFailed) as error:
+            kafka.fetch_metadata([])  # raises if the source is gone
+            return [(name, error) for name in pending]
+        return [(result.resource_name, outcome(result)) for result in results]
+
+    def outcome(result: DescribeConfigsResult) -> dict[str, Described] | ClientError:
+        if result.error_code or not result.configs:  # Kafka also lists the defaults
+            return errors.BrokerError(result.error_code or ErrorCode.UNSUPPORTED_VERSION)
+        return {
+            entry.name: Described(None if entry.is_sensitive else entry.value, is_own(entry.config_source))
+            for entry in sorted(result.configs, key=lambda entry: entry.name)
+        }
 
     def is_own(source: int) -> bool:
         if kind == ConfigResourceType.TOPIC:
             return source == ConfigSource.TOPIC_CONFIG
         return source != ConfigSource.DEFAULT_CONFIG
 
-    described = {}
-    for result in kafka.retry(attempt):
-        if result.error_code:
-            error = errors.BrokerError(result.error_code)
-            text = f"{kind.name.lower()} configs ({error.code.name})"
-            notes.add("not allowed" if is_denial(error) else "left out", text, result.resource_name)
-        described[result.resource_name] = {
-            entry.name: Described(None if entry.is_sensitive else entry.value, is_own(entry.config_source))
-            for entry in sorted(result.configs, key=lambda entry: entry.name)
-        }
-    return described
+    return ask_each(kafka, names, ask, kafka.timeout)

@@ -4,13 +4,14 @@ import os
 import shlex
 import sys
 from argparse import Namespace
-from contextlib import closing
+from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from pykbroker.admin.project import prepare
-from pykbroker.cli.client.clone import cluster, configs, records, release
+from pykbroker.cli.client.clone import cluster, configs, release
+from pykbroker.cli.client.clone.checking import Draft
 from pykbroker.cli.client.clone.notes import Notes
 from pykbroker.cli.client.clone.schemas import SchemaCopy
 from pykbroker.cli.client.clone.topics import TopicCopy
@@ -18,12 +19,12 @@ from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, UsageError, confirm, remark, result
 from pykbroker.cli.progress import Progress
 from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT
+from pykbroker.cli.schemas.retries import MAX_WAIT_SECONDS
 from pykbroker.cli.schemas.sources import Source
-from pykbroker.config.errors import ConfigError
+from pykbroker.ids import TopicPartition
+from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
 from pykbroker.project.location import FILE_NAME
 from pykbroker.project.model import Project
-from pykbroker.project.reader import read_project
-from pykbroker.project.writer import format_project
 from pykbroker.registry.errors import RegistryError
 from pykbroker.state.model import Topic
 from pykbroker.text import words
@@ -31,6 +32,7 @@ from pykbroker.text import words
 # The next clone replaces this folder as a whole, so it must not be one that a project has for its own files.
 _FOLDER = "cloned"
 _ENTRIES = (_FOLDER, FILE_NAME)
+_MAX_SHOWN = 5  # omissions in the message of --strict
 
 
 class _Summary(NamedTuple):
@@ -44,21 +46,32 @@ def run(kafka: Kafka, options: Namespace) -> None:
     target, notes = Path(options.directory), Notes()
     if target.exists() and not target.is_dir():
         raise UsageError(f"{target} is a file: give the folder that will hold {FILE_NAME}")
-    topics = cluster.chosen_topics(kafka, options.topics or [], notes)
+    listed = cluster.listed_topics(kafka)
+    topics = cluster.chosen_topics(kafka, listed, options.topics or [], notes)
     if existing := [name for name in _ENTRIES if os.path.lexists(target / name)]:
         confirm(options, f"Replace {words.listed([str(target / name) for name in existing])}?")
     try:
-        with closing(Source(kafka, options, RESPONSE_TIMEOUT)) as registry:
-            schemas = SchemaCopy(registry, notes, options.subjects or ())
+        with ExitStack() as stack:
+
+            def registry(response_timeout: float, max_wait: float) -> Source:
+                source = stack.enter_context(closing(Source(kafka, options, response_timeout, max_wait)))
+                source.report_cut_lists(partial(notes.add, "uncertain"))
+                return source
+
+            source = registry(RESPONSE_TIMEOUT, MAX_WAIT_SECONDS)
+            quick = partial(registry, options.timeout, 0) if source.has_url else None
+            schemas = SchemaCopy(source, notes, options.subjects or (), has_topic=SCHEMAS_TOPIC in listed, quick=quick)
             target.mkdir(parents=True, exist_ok=True)
             with TemporaryDirectory(prefix=".clone-", dir=target) as temporary:
                 draft = Path(temporary).resolve()
                 summary = _write(kafka, options, topics, schemas, draft, notes)
-                _check(draft, summary.kafka_version)
                 _move(draft, target, existing)
     except RegistryError as error:
         raise Failure(f"cannot read the schemas: {error}") from None
     _report(options, target / FILE_NAME, summary, notes)
+    if options.strict and (omissions := [note.line(is_complete=False) for note in notes.all() if note.is_omission]):
+        more = f"; and {len(omissions) - _MAX_SHOWN} more in {FILE_NAME}" if len(omissions) > _MAX_SHOWN else ""
+        raise Failure(f"the clone was written, but is incomplete (--strict). {'; '.join(omissions[:_MAX_SHOWN])}{more}")
 
 
 def _write(
@@ -75,40 +88,35 @@ def _write(
             schemas.add(subject)
             bar.add(1)
     folder = draft / _FOLDER / "schemas"
-    schema_count = schemas.write(folder)
-    project = Project(draft / FILE_NAME, version, folder if schema_count else None, settings, copy.declared)
-    comments = ["Written by `pykbroker clone`.", *(note.line(is_complete=True) for note in notes.all())]
-    project.path.write_bytes(format_project(project, comments).encode())
-    return _Summary(version, len(topics), schema_count, copy.record_count)
+    schemas.write(folder)
+    checked = Draft(Project(draft / FILE_NAME, version, folder, settings, copy.declared), schemas.written, notes)
+    checked.finish()
+    for warning in checked.warnings:
+        remark(f"Warning: {warning}")
+    records = sum(copy.record_counts[name] for name, topic in checked.topics.items() if topic.records)
+    return _Summary(version, len(checked.topics), len(checked.schemas), records)
 
 
 def _copy_topics(copy: TopicCopy, topics: list[Topic], count: int) -> None:
-    ranges = []
     with Progress(len(topics), sys.stderr, "topics") as bar:
         for batch in cluster.batches(topics):
             copy.declare(batch)
-            if count:
-                ends = records.readable_ends(copy.kafka, batch, copy.notes)
-                ranges.append((records.starts_of_last(copy.kafka, ends, count, lambda _: bar.add(0)), ends))
+            bar.add(len(batch))
+    if not count:
+        return
+    topics, ranges = [topic for topic in topics if topic.name in copy.declared], []
+    # One request covers all topics, so that partitions without a leader cost one timeout together.
+    firsts, all_ends = copy.source.ranges(topics)
+    with Progress(len(topics), sys.stderr, "topics") as bar:
+        for batch in cluster.batches(topics):
+            partitions = (TopicPartition(topic.name, number) for topic in batch for number in topic.partitions)
+            ends = {key: all_ends[key] for key in partitions if key in all_ends}
+            ranges.append((copy.source.starts_of_last(firsts, ends, count, lambda _: bar.add(0)), ends))
             bar.add(len(batch))
     total = sum(sum(ends.values()) - sum(starts.values()) for starts, ends in ranges)
     with Progress(total, sys.stderr, "records") as bar:
         for starts, ends in ranges:
             copy.add_records(starts, ends, bar.add)
-
-
-def _check(draft: Path, version: str) -> None:
-    """Reads the project as a start does."""
-
-    def relative(text: str) -> str:
-        return text.replace(f"{draft}{os.sep}", "")
-
-    try:
-        project = read_project(draft / FILE_NAME)
-        config = configs.local_broker(version, project.settings)
-        prepare(project, {}, lambda text: remark(f"Warning: {relative(text)}"), config=config)
-    except ConfigError as error:
-        raise Failure(f"nothing was written, because the clone would not start: {relative(str(error))}") from None
 
 
 def _move(draft: Path, target: Path, replaced: list[str]) -> None:

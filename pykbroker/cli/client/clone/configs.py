@@ -62,7 +62,7 @@ def broker_settings(described: Mapping[str, Described], version: str, notes: Not
             if value is not None and _differs(name, value, plain):
                 settings[name] = value
         elif is_own:
-            notes.add("left out", f"broker settings ({reason or 'hosts, security and tuning'})", name)
+            notes.add("left out", f"broker settings ({reason or 'hosts, security and tuning'})", name, by_design=True)
 
     def rejection(texts: dict[str, str]) -> str | None:
         try:
@@ -88,7 +88,7 @@ def topic_config(topic: str, described: Mapping[str, Described], broker: BrokerC
             if is_own or _differs(name, value, inherited):
                 config[name] = value
         elif is_own:
-            notes.add("left out", f"{name} ({reason or 'the source hides its value'})", topic)
+            notes.add("left out", f"{name} ({reason or 'the source hides its value'})", topic, by_design=bool(reason))
     accepted = accepted_settings(config, partial(_topic_rejection, broker), lambda _: None)
     for name in sorted(config.keys() - accepted.keys()):
         notes.add("left out", f"{name}={config[name]} (pykbroker rejects the value)", topic)
@@ -98,10 +98,11 @@ def topic_config(topic: str, described: Mapping[str, Described], broker: BrokerC
 def lifted_limits(topic: str, limits: Limits, extent: Extent, now_ms: int, notes: Notes) -> dict[str, str]:
     """Returns the overrides with which the topic accepts and keeps its records, however late the clone is started."""
     if not limits.keeps_timestamps:
-        notes.add("changed", "the records get the time at which they are loaded (LogAppendTime)", topic)
+        notes.add("changed", "the records get the time at which they are loaded (LogAppendTime)", topic, by_design=True)
     lifts = limits.lifts(extent, now_ms, is_lasting=True)
     for lift in lifts:
-        notes.add("changed", f"{lift.name} from {lift.former} to {lift.value}, to keep the cloned records", topic)
+        text = f"{lift.name} from {lift.former} to {lift.value}, to keep the cloned records"
+        notes.add("changed", text, topic, by_design=True)
     return as_configs(lifts)
 
 

@@ -1,82 +1,207 @@
-"""Reads the last committed records of each partition, without a group. All functions raise Failure or ClientError."""
+"""Reads the last committed records of each partition, without a group.
 
-from collections import deque
-from collections.abc import Callable, Iterator
+A partition that cannot be read gets a note. Failure or ClientError is raised only if the whole source fails.
+"""
+
+import time
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
+from functools import partial
 
+from pykbroker.cli.client.clone import cluster
 from pykbroker.cli.client.clone.notes import Notes
-from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.clone.retrying import ask_each, cause_of, is_temporary, kind_of, may_pass
+from pykbroker.cli.client.connection import Kafka, is_denial
 from pykbroker.cli.client.reader import Reader
-from pykbroker.client import fetch
-from pykbroker.client.offsets import END, START, Offsets, by_leader, list_offsets
+from pykbroker.client.consumer import MAX_POLL_RECORDS
+from pykbroker.client.errors import BrokerError, ClientError, ConnectionFailed
+from pykbroker.client.offsets import END, START, Offsets, list_offsets_at
+from pykbroker.client.reader import Jump
+from pykbroker.client.topic_watch import Change, Layout
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.serde.record import Record
 from pykbroker.state.model import Topic
 
 _ISOLATION = "read_committed"
+_DELETED = "the topic was deleted during the clone"
 _WINDOW_GROWTH = 4
+_SHORT_TIMEOUT = 2.0  # seconds; enough for a leader to move
+
+_Outcomes = Iterator[tuple[TopicPartition, int | ClientError]]
 
 
-def readable_ends(kafka: Kafka, topics: list[Topic], notes: Notes) -> Offsets:
-    """Returns the last stable offset of each partition that can be read, and adds a note about the others."""
-    partitions = []
-    for topic in topics:
-        for number, partition in topic.partitions.items():
-            if partition.leader < 0 or partition.leader in kafka.skipped:
-                notes.add("left out", "the records of partitions without a reachable leader", f"{topic.name}-{number}")
-            else:
-                partitions.append(TopicPartition(topic.name, number))
-    # The high watermarks come first, so that new records do not look like an open transaction.
-    watermarks = list_offsets(kafka, partitions, END)
-    denied = kafka.retry(lambda: _denied_topics(kafka, watermarks))
-    notes.add_each("not allowed", "records (TOPIC_AUTHORIZATION_FAILED)", denied)
-    ends = list_offsets(kafka, (key for key in partitions if key.topic not in denied), END, _ISOLATION)
-    blocked = (key.topic for key, end in ends.items() if end < watermarks[key])
-    notes.add_each("left out", "the records from the start of an open transaction on", blocked)
-    return ends
+class RecordSource:
+    """Reads the source's partitions. Offsets that have failed are not read again, so they cost only one timeout."""
 
+    def __init__(self, kafka: Kafka, notes: Notes) -> None:
+        self._kafka, self._notes = kafka, notes
+        self._timeout = kafka.stall_timeout
+        self._failed: set[TopicPartition] = set()
 
-def _denied_topics(kafka: Kafka, ends: Offsets) -> set[str]:
-    """Fetches at the end of each partition, because ListOffsets does not need the permission to read."""
-    return {
-        topic.topic
-        for leader, positions in by_leader(kafka, ends).items()
-        for topic in fetch.once(kafka, leader, positions, 1).responses
-        if any(entry.error_code == ErrorCode.TOPIC_AUTHORIZATION_FAILED for entry in topic.partitions)
-    }
+    def ranges(self, topics: list[Topic]) -> tuple[Offsets, Offsets]:
+        """Returns the first offset and the last stable offset of each partition that has both."""
+        partitions = [TopicPartition(topic.name, number) for topic in topics for number in topic.partitions]
+        # The high watermarks come first, so that new records do not look like an open transaction.
+        watermarks, failures = self._ask(partitions, partial(self._offsets, END, "read_uncommitted"))
+        if (
+            failures
+            and not watermarks
+            and not any(error.is_retriable or is_denial(error) for error in failures.values())
+        ):
+            raise failures[min(failures)]  # the source rejects the request as such
+        ends, _ = self._ask(watermarks, partial(self._offsets, END, _ISOLATION))
+        blocked = (key.topic for key, end in ends.items() if end < watermarks[key])
+        self._notes.add_each("left out", "the records from the start of an open transaction on", blocked)
+        firsts, _ = self._ask(ends, partial(self._offsets, START, "read_uncommitted"))
+        return firsts, {key: ends[key] for key in sorted(firsts)}
 
+    def starts_of_last(self, firsts: Offsets, ends: Offsets, count: int, on_progress: Callable[[int], None]) -> Offsets:
+        """Returns the offsets from which each partition of `ends` has `count` records, or all if it has fewer.
 
-def starts_of_last(kafka: Kafka, ends: Offsets, count: int, on_progress: Callable[[int], None]) -> Offsets:
-    """Returns the offsets from which each partition has `count` records, or all its records if it has fewer.
-
-    Compaction and transactions leave offsets without a record, so the records are counted backwards in growing windows.
-    """
-    firsts = list_offsets(kafka, ends, START)
-    starts, missing, window = dict(ends), dict.fromkeys(ends, count), count
-    while missing:
-        for key in [key for key in missing if starts[key] - firsts[key] <= missing[key]]:
-            starts[key] = min(firsts[key], ends[key])
-            del missing[key]
-        window_ends = {key: starts[key] for key in missing}
-        starts |= {key: max(firsts[key], end - window) for key, end in window_ends.items()}
-        last: dict[TopicPartition, deque[int]] = {key: deque(maxlen=number) for key, number in missing.items()}
-        for record in read(kafka, starts, window_ends, on_progress):
-            last[TopicPartition(record.topic, record.partition)].append(record.offset)
-        for key, offsets in last.items():
-            missing[key] -= len(offsets)
-            if not missing[key]:
-                starts[key] = offsets[0]
+        Compaction and transactions leave offsets without a record, so it counts backwards in growing windows.
+        """
+        starts, missing, window = dict(ends), dict.fromkeys(ends, count), count
+        while missing:
+            for key in [key for key in missing if starts[key] - firsts[key] <= missing[key]]:
+                starts[key] = min(firsts[key], ends[key])
                 del missing[key]
-        window *= _WINDOW_GROWTH
-    return starts
+            window_ends = {key: starts[key] for key in missing}
+            starts |= {key: max(firsts[key], end - window) for key, end in window_ends.items()}
+            last: dict[TopicPartition, deque[int]] = {key: deque(maxlen=number) for key, number in missing.items()}
+            # A gap gets its note when the records are copied, because it may be before the start.
+            for record in self._read(starts, window_ends, on_progress, Notes()):
+                last[TopicPartition(record.topic, record.partition)].append(record.offset)
+            for key, offsets in last.items():
+                missing[key] -= len(offsets)
+                if key in self._failed:
+                    starts[key] = window_ends[key]  # the later windows were readable
+                    del missing[key]
+                elif not missing[key]:
+                    starts[key] = offsets[0]
+                    del missing[key]
+            window *= _WINDOW_GROWTH
+        return starts
+
+    def read(self, starts: Offsets, ends: Offsets, on_progress: Callable[[int], None]) -> Iterator[Record]:
+        """Yields the records of the partitions in `ends`. Calls `on_progress` with the number of offsets passed."""
+        return self._read(starts, ends, on_progress, self._notes)
+
+    def _read(
+        self, starts: Offsets, ends: Offsets, on_progress: Callable[[int], None], gaps: Notes
+    ) -> Iterator[Record]:
+        # The reader would wait for its whole timeout for a topic that has been deleted or a broker that has stopped.
+        led, _ = self._ask((key for key, end in ends.items() if starts[key] < end), self._connected)
+        if led:
+            with closing(_TolerantReader(self._kafka, ends, self._give_up, gaps)) as reader:
+                reader.assign({key: starts[key] for key in led})
+                while not reader.is_done:
+                    yield from reader.poll()
+                    on_progress(reader.passed)
+
+    def _ask(
+        self, partitions: Iterable[TopicPartition], ask_leader: Callable[[int, list[TopicPartition]], _Outcomes]
+    ) -> tuple[Offsets, dict[TopicPartition, ClientError]]:
+        """Calls `ask_leader` for each leader's partitions, and gives up those whose error lasts."""
+        results, failures = ask_each(self._kafka, partitions, partial(self._by_leader, ask_leader), self._timeout)
+        for partition, error in failures.items():
+            self._give_up(partition, error)
+        if any(map(is_temporary, failures.values())):  # a broker that is down must not cost a timeout at each step
+            self._timeout = min(self._timeout, _SHORT_TIMEOUT)
+        return results, failures
+
+    def _by_leader(
+        self, ask_leader: Callable[[int, list[TopicPartition]], _Outcomes], partitions: list[TopicPartition]
+    ) -> _Outcomes:
+        layouts = {
+            name: entry if isinstance(entry, ClientError) else Layout.of(entry)
+            for name, entry in cluster.described(self._kafka, {topic for topic, _ in partitions})
+        }
+        led = defaultdict(list)
+        for key in partitions:
+            layout = layouts.get(key.topic, BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
+            if isinstance(layout, ClientError):
+                yield key, layout
+            elif key.partition in layout.leaders:
+                led[layout.leaders[key.partition]].append(key)
+            else:
+                yield key, BrokerError(ErrorCode.LEADER_NOT_AVAILABLE)
+        for leader, own in led.items():
+            try:
+                yield from ask_leader(leader, own)
+            except (BrokerError, ConnectionFailed) as error:
+                yield from dict.fromkeys(own, error).items()
+
+    def _offsets(self, timestamp: int, isolation: str, leader: int, partitions: list[TopicPartition]) -> _Outcomes:
+        for key, entry in list_offsets_at(self._kafka, leader, partitions, timestamp, isolation):
+            code = entry.error_code or (ErrorCode.OFFSET_OUT_OF_RANGE if entry.offset < 0 else ErrorCode.NONE)
+            yield key, BrokerError(code) if code else entry.offset
+
+    def _connected(self, leader: int, partitions: list[TopicPartition]) -> _Outcomes:
+        self._kafka.connection(leader).close_if_lost()
+        self._kafka.connection(leader)
+        yield from dict.fromkeys(partitions, leader).items()
+
+    def _give_up(self, partition: TopicPartition, cause: ClientError | str) -> None:
+        self._failed.add(partition)
+        if isinstance(cause, str):
+            self._notes.add("left out", f"some or all records ({cause})", partition.topic)
+        elif is_denial(cause):
+            self._notes.add(kind_of(cause), f"records ({cause_of(cause)})", partition.topic)
+        elif cause.code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+            self._give_up(partition, _DELETED)
+        elif cause.code in (None, ErrorCode.LEADER_NOT_AVAILABLE):
+            name = f"{partition.topic}-{partition.partition}"
+            self._notes.add("left out", "the records of partitions without a reachable leader", name)
+        else:
+            self._give_up(partition, cause_of(cause))
 
 
-def read(kafka: Kafka, starts: Offsets, ends: Offsets, on_progress: Callable[[int], None]) -> Iterator[Record]:
-    """Yields the records of the partitions in `ends`. Calls `on_progress` with the number of offsets passed."""
-    if positions := {key: starts[key] for key, end in ends.items() if starts[key] < end}:
-        with closing(Reader(kafka, ends, _ISOLATION)) as reader:
-            reader.assign(positions)
-            while not reader.is_done:
-                yield from reader.poll()
-                on_progress(reader.passed)
+class _TolerantReader(Reader):
+    """Continues with the other partitions if one fails, which it reports to `give_up`. `gaps` gets skipped offsets."""
+
+    def __init__(
+        self, kafka: Kafka, ends: Offsets, give_up: Callable[[TopicPartition, ClientError | str], None], gaps: Notes
+    ) -> None:
+        super().__init__(kafka, ends, _ISOLATION)
+        self._give_up, self._gaps = give_up, gaps
+        self._unfinished: set[TopicPartition] = set()  # before the current poll
+        self._failing_since: dict[tuple[TopicPartition, int], float] = {}  # by partition and position
+
+    def poll(self, limit: int = MAX_POLL_RECORDS) -> list[Record]:
+        self._unfinished = set(self._reader.unfinished)
+        return super().poll(limit)
+
+    def _drop(self, partition: TopicPartition, cause: ClientError | str) -> None:
+        if partition in self._reader.positions:
+            self._reader.skip_to_end(partition)
+        if partition in self._unfinished:
+            self._give_up(partition, cause)
+
+    def _time_out(self, partitions: list[TopicPartition]) -> None:
+        self._client.fetch_metadata([])  # raises if the source is gone
+        for partition in partitions:
+            self._drop(partition, f"timed out: {self._why_stalled(partition)}")
+
+    def _fail(self, partition: TopicPartition, error: ClientError) -> None:
+        if partition in self._unfinished:
+            now = time.monotonic()
+            since = self._failing_since.setdefault((partition, self._reader.positions[partition]), now)
+            if error.is_retriable or not may_pass(error, now - since):  # the client has retried a retriable error
+                self._drop(partition, error)
+
+    def _skip_batch(self, partition: TopicPartition, _error: ClientError) -> None:
+        self._gaps.add("left out", "some records (batches that are damaged or cannot be decoded)", partition.topic)
+
+    def _report_jump(self, jump: Jump) -> None:
+        if jump.new > jump.old:
+            self._gaps.add("left out", "some records (deleted during the clone)", jump.partition.topic)
+        else:
+            self._drop(jump.partition, "truncated during the clone")
+
+    def _follow(self, topic: str, change: Change, _layout: Layout) -> None:
+        if change is not Change.GROWN:
+            for partition in self._chosen:
+                if partition.topic == topic:
+                    self._drop(partition, _DELETED)

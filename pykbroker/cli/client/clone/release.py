@@ -23,7 +23,8 @@ def identify(responses: Iterable[ApiVersionsResponse], notes: Notes) -> str:
     """Returns the kafka_version for the brokers' responses. Adds a note unless exactly one release matches."""
     releases = sorted({_nearest(response, notes) for response in responses}, key=_RELEASES.index)
     if len(releases) > 1:
-        notes.add("uncertain", f"the brokers run Kafka {_listed(releases)}, so kafka_version is the oldest")
+        text = f"the brokers run Kafka {_listed(releases)}, so kafka_version is the oldest"
+        notes.add("uncertain", text, by_design=True)
     return str(releases[0])
 
 
@@ -33,9 +34,10 @@ def _nearest(response: ApiVersionsResponse, notes: Notes) -> Release:
     matching = [release for release in _RELEASES if not differences[release]]
     if not matching:
         text = f"the source matches no known release exactly. Kafka {nearest} is the nearest, and differs in"
-        notes.add("uncertain", text, *differences[nearest])
+        notes.add("uncertain", text, *differences[nearest], by_design=True)
     elif len(matching) > 1:
-        notes.add("uncertain", f"Kafka {_listed(matching)} look the same to clients, so kafka_version is the oldest")
+        text = f"Kafka {_listed(matching)} look the same to clients, so kafka_version is the oldest"
+        notes.add("uncertain", text, by_design=True)
     return nearest
 
 

@@ -4,18 +4,19 @@ Versions, references and ids are kept. With --topics, it copies only the subject
 used by the copied records, or match --subjects.
 """
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from fnmatch import fnmatchcase
+from http import HTTPStatus
 from pathlib import Path
-from typing import Any
 
 from pykbroker.cli.client.clone.notes import Notes
+from pykbroker.cli.client.clone.registry import RegistryReads
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas.rest import Denied
 from pykbroker.cli.schemas.sources import Source
-from pykbroker.registry.errors import Code, RegistryError
+from pykbroker.registry.errors import RegistryError
 from pykbroker.registry.state import DEFAULT_LEVEL, State
-from pykbroker.registry.transfer.calls import find, in_memory, is_outage
+from pykbroker.registry.transfer.calls import NotRestored, find, in_memory
 from pykbroker.registry.transfer.export import export_subjects, export_used
 from pykbroker.registry.transfer.folder import folder_files
 from pykbroker.registry.transfer.frames import Uses
@@ -27,23 +28,39 @@ from pykbroker.text import words
 
 
 class SchemaCopy:
-    """Collects the schemas of a clone. A denied read becomes a note. Other errors raise Failure or RegistryError."""
+    """Collects the schemas of a clone. What concerns one subject or setting becomes a note.
 
-    def __init__(self, source: Source, notes: Notes, globs: Collection[str] = ()) -> None:
-        """Reads the list of subjects. Those that match `globs` are copied whichever topics are chosen."""
-        self._source, self._notes = source, notes
+    It raises Failure if the registry is gone, and RegistryError if the server is no registry.
+    """
+
+    def __init__(
+        self,
+        source: Source,
+        notes: Notes,
+        globs: Collection[str] = (),
+        *,
+        has_topic: bool = True,
+        quick: Callable[[], Source] | None = None,
+    ) -> None:
+        """Reads the list of subjects. Those that match `globs` are copied whichever topics are chosen.
+
+        `has_topic` says whether the source lists `_schemas`. RegistryReads describes `quick`.
+        """
+        self._reads, self._notes = RegistryReads(source, quick), notes
         self._schemas: dict[Place, SavedSchema] = {}
         self._subjects: list[str] = []
+        self._added: set[str] = set()
         self._has_registry = True
+        self.written: list[SavedSchema] = []
         try:
-            self._subjects = expect_list(source.get("/subjects"), str)
+            self._subjects = list(dict.fromkeys(expect_list(source.get("/subjects"), str)))
         except Denied:
             notes.add("not allowed", "the registry's list of subjects")
         except Failure as failure:
             if source.has_url:
                 raise
             self._has_registry = False
-            notes.add("left out", str(failure))
+            notes.add("left out", str(failure), by_design=not has_topic)  # a cluster need not have a registry
         self._requested: set[str] = set()
         for glob in globs:
             if not (matching := {subject for subject in self._subjects if fnmatchcase(subject, glob)}):
@@ -55,14 +72,16 @@ class SchemaCopy:
     def _note_global_level(self) -> None:
         """Reports a level that only the copied subjects keep, because a project does not declare it."""
         try:
-            level = expect(find(self._call, "GET", "/config") or {}, dict).get("compatibilityLevel")
+            level = expect(find(self._reads.call, "GET", "/config") or {}, dict).get("compatibilityLevel")
         except RegistryError as error:
-            if is_outage(error):
-                raise
-            self._notes.add("not allowed", "the registry's global compatibility level")
+            if error.status == HTTPStatus.FORBIDDEN:
+                self._notes.add("not allowed", "the registry's global compatibility level")
+            else:
+                self._notes.add("left out", f"the registry's global compatibility level ({error})")
             return
         if level not in (None, DEFAULT_LEVEL):
-            self._notes.add("changed", f"the compatibility level of new subjects from {level} to {DEFAULT_LEVEL}")
+            text = f"the compatibility level of new subjects from {level} to {DEFAULT_LEVEL}"
+            self._notes.add("changed", text, by_design=True)
 
     def used_by(self, topic: str, uses: Uses) -> list[SavedSchema]:
         """Adds the schemas of a topic's records, and returns them."""
@@ -70,11 +89,12 @@ class SchemaCopy:
         def warn(_: str) -> None:
             self._notes.add("left out", "schemas that records seem to use, so consumers may misread them", topic)
 
-        if not self._has_registry:
-            uses.warn_of_missing((), "", warn)
-            return []
-        schemas = self._accepted(export_used(self._call, topic, uses, warn))
-        self._schemas |= {schema.place: schema for schema in schemas}
+        schemas = []
+        if self._has_registry:
+            # The warnings are about versions that add() reads too, or about ids, which are checked below.
+            schemas = [own for own, _ in self._accepted(export_used(self._reads.call, topic, uses, lambda _: None))]
+        uses.warn_of_missing(schemas, "", warn)
+        self._schemas |= {schema.place: schema._replace(is_earlier=False) for schema in schemas}
         return schemas
 
     def subjects_of(self, topics: Collection[str] | None) -> list[str]:
@@ -85,35 +105,52 @@ class SchemaCopy:
         ]
 
     def add(self, subject: str) -> None:
-        self._subjects.remove(subject)
-        for schema in export_subjects(self._call, [subject], lambda text: self._notes.add("not allowed", text)):
+        self._added.add(subject)
+        warnings: list[str] = []
+        try:
+            schemas = export_subjects(self._reads.call, [subject], warnings.append)
+        except RegistryError:  # RegistryReads raises no outage, so the shape of a response is wrong
+            self._notes.add("left out", "subjects (the registry's response is not valid)", subject)
+            return
+        if warnings and self._reads.last_failure:
+            path, error = self._reads.last_failure
+            if error.status == HTTPStatus.FORBIDDEN:
+                self._notes.add("not allowed", warnings[0], subject)
+            else:
+                part = "the compatibility levels" if path.startswith("/config") else "some or all versions"
+                self._notes.add("left out", f"{part} of subjects ({error})", subject)
+        elif not schemas:
+            self._notes.add("left out", "subjects that the registry lists, but for which it has no version", subject)
+        for schema in schemas:
             # A schema that is only referenced lacks its compatibility level.
             if schema.subject == subject or schema.place not in self._schemas:
                 self._schemas[schema.place] = schema
 
     def write(self, folder: Path) -> int:
         """Writes the folder if there are schemas, and returns their number."""
-        others = set(self._subjects) - {subject for subject, _ in self._schemas}
-        self._notes.add_each("left out", "subjects that do not belong to the chosen topics (see --subjects)", others)
-        if schemas := self._accepted(in_order(self._schemas.values())):
-            folder.mkdir(parents=True)
-            for name, text in folder_files(schemas).items():
-                (folder / name).write_bytes(text.encode())
-        return len(schemas)
+        others = set(self._subjects) - self._added - {subject for subject, _ in self._schemas}
+        text = "subjects that do not belong to the chosen topics (see --subjects)"
+        self._notes.add_each("left out", text, others, by_design=True)
+        for schema, new_id in self._accepted(in_order(self._schemas.values())):
+            self.written.append(schema)
+            if new_id != schema.id:
+                self._notes.add("changed", f"the schema id {schema.id} to {new_id}", schema.subject)
+        if self.written:
+            write_folder(folder, self.written)
+        return len(self.written)
 
-    def _accepted(self, schemas: list[SavedSchema]) -> list[SavedSchema]:
-        """Returns the schemas that an empty registry of pykbroker accepts, because any other would stop the start."""
+    def _accepted(self, schemas: list[SavedSchema]) -> list[tuple[SavedSchema, int]]:
+        """Returns the schemas that an empty registry of pykbroker accepts, each with the id that it gets there."""
         restorer = Restorer(in_memory(State()), schemas, lambda text: self._notes.add("changed", text))
         for schema in schemas:
             try:
                 restorer.add(schema)
-            except RegistryError as error:
+            except (RegistryError, NotRestored) as error:
                 self._notes.add("left out", f"version {schema.version} ({error})", schema.subject)
-        return [schema for schema in schemas if schema.place in restorer.restored]
+        return [(own, restorer.restored[own.place].id) for own in schemas if own.place in restorer.restored]
 
-    def _call(self, method: str, path: str, body: Any = None, /, **query: bool | str) -> Any:
-        assert method == "GET"
-        try:
-            return self._source.get(path, **query)
-        except Denied as denial:
-            raise RegistryError(Code.FORBIDDEN, str(denial)) from None
+
+def write_folder(folder: Path, schemas: list[SavedSchema]) -> None:
+    folder.mkdir(parents=True)
+    for name, text in folder_files(schemas).items():
+        (folder / name).write_bytes(text.encode())

@@ -15,8 +15,9 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import IO
 
-from pykbroker.cli.client.clone import cluster, configs, records
+from pykbroker.cli.client.clone import cluster, configs
 from pykbroker.cli.client.clone.notes import Notes
+from pykbroker.cli.client.clone.records import RecordSource
 from pykbroker.cli.client.clone.schemas import SchemaCopy
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.client.offsets import Offsets
@@ -68,13 +69,16 @@ class TopicCopy:
 
     def __post_init__(self) -> None:
         self.declared: dict[str, DeclaredTopic] = {}
-        self.record_count = 0
+        self.record_counts: dict[str, int] = {}
+        self.source = RecordSource(self.kafka, self.notes)
 
     def declare(self, topics: list[Topic]) -> None:
+        """Declares those of the topics that still exist."""
         described = cluster.topic_configs(self.kafka, topics, self.notes)
         for topic in topics:
-            config = configs.topic_config(topic.name, described[topic.name], self.broker, self.notes)
-            self.declared[topic.name] = DeclaredTopic(len(topic.partitions), None, config, None)
+            if topic.name in described:
+                config = configs.topic_config(topic.name, described[topic.name], self.broker, self.notes)
+                self.declared[topic.name] = DeclaredTopic(len(topic.partitions), None, config, None)
 
     def add_records(self, starts: Offsets, ends: Offsets, on_progress: Callable[[int], None]) -> None:
         """Copies the records between the offsets, which must cover whole topics that are already declared."""
@@ -87,7 +91,7 @@ class TopicCopy:
                 )
                 for name in sorted({key.topic for key in ends})
             }
-            for record in records.read(self.kafka, starts, ends, on_progress):
+            for record in self.source.read(starts, ends, on_progress):
                 spool = spools[record.topic]
                 if record.key is None and spool.limits.needs_key:
                     self.notes.add("left out", "records without a key, which a compacted topic rejects", record.topic)
@@ -105,7 +109,7 @@ class TopicCopy:
         lifted = configs.lifted_limits(name, spool.limits, spool.extent, int(time.time() * 1000), self.notes)
         file = RecordsFile(path, name, now=not spool.limits.keeps_timestamps)
         self.declared[name] = topic._replace(config=topic.config | lifted, records=file)
-        self.record_count += spool.count
+        self.record_counts[name] = spool.count
 
 
 def _file_name(topic: str) -> str:

@@ -94,9 +94,20 @@ def test_a_header_name_that_is_not_utf8_is_kept(cli, topic, option):
     ids=["too large", "future timestamp"],
 )
 @pytest.mark.parametrize("option", ["", "-z gzip"])
-def test_a_rejected_record_is_named_by_its_line(cli, topic, record, problem, option):
+def test_only_an_existing_topic_rejects_a_record(cli, topic, record, problem, option):
     Path("a").write_text(saved(topic, [{"value": "a"}, record, {"value": "b"}], {"max.message.bytes": "2000"}))
+    cli(f"topics create {topic} -c max.message.bytes=2000")
     assert f"line 3: {problem}" in cli(f"load a {option}", 1)
+    assert "Timestamp" in problem or not cli(f"consume {topic} -e")
+    assert cli.json(f"load a {topic}-new {option}")["records"] == 3
+
+
+def test_the_limits_of_a_new_topic_are_lifted_while_a_pipe_is_loaded(cli, topic):
+    large = b64encode(random.Random(1).randbytes(2_000_000)).decode()
+    records = [{"key": "k"}, {"key": "k", "timestamp": 2**60}, {"key": "k", "value": large}, {"value": "no key"}]
+    text = saved(topic, records, {"cleanup.policy": "compact"})
+    piped = subprocess.run(cli.process("load - --json"), input=text, capture_output=True, text=True)
+    assert (piped.returncode, json.loads(piped.stdout)["records"]) == (0, 4), piped.stderr
 
 
 def test_the_output_of_an_interrupted_save_is_rejected(cli, topic):

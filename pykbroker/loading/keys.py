@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from pykbroker.serde.partitioners import PARTITIONERS
+from pykbroker.serde.partitioners import PARTITIONERS, Partitioner
 
 _MAX_KEYS: Final = 1000
 _CONVINCING_KEYS: Final = 10  # fewer keys can match a partitioner by chance
@@ -14,7 +14,7 @@ class KeyCheck:
     def __init__(self, partitions: int) -> None:
         self._partitions = partitions
         self._keys: set[bytes] = set()
-        self._matching = PARTITIONERS
+        self._matching: tuple[Partitioner, ...] = PARTITIONERS
 
     def add(self, key: bytes, partition: int) -> None:
         if self._matching and len(self._keys) < _MAX_KEYS:

@@ -4,13 +4,14 @@ A topic can hold records that it would reject today, because they have aged or i
 """
 
 from collections.abc import Iterable, Mapping
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from pykbroker.config.topic_config import TopicConfig
-from pykbroker.config.types import to_text
 from pykbroker.record.compression import CODEC_NAMES, Codec
 from pykbroker.serde.batches import batch_of, fitting_batch, size_of
 from pykbroker.serde.record import NewRecord
+
+if TYPE_CHECKING:
+    from pykbroker.config.topic_config import TopicConfig
 
 NO_LIMIT: Final = 2**63 - 1
 _SIZES: Final = ("max.message.bytes", "segment.bytes")
@@ -58,10 +59,14 @@ class Limits:
         self.max_batch_bytes = min(map(self._number, _SIZES))
         # Compression can enlarge a record a little.
         self._safe_bytes = min(self.max_batch_bytes, self._number(_DECOMPRESSED)) * 99 // 100 - 64
-        self._max_age, self._max_lead = (min(self._number(own), self._number(_DIFFERENCE)) for own in (_BEFORE, _AFTER))
+        self._max_age, self._max_lead = (
+            self._number(_DIFFERENCE if self._number(own) == NO_LIMIT else own) for own in (_BEFORE, _AFTER)
+        )
 
     @classmethod
-    def of(cls, config: TopicConfig) -> "Limits":
+    def of(cls, config: "TopicConfig") -> "Limits":
+        from pykbroker.config.types import to_text  # the commands start faster without the tables of configs
+
         return cls({name: to_text(config.get(name)) for name in _NAMES if name in config.TABLE})
 
     def _number(self, name: str) -> int:
@@ -82,6 +87,16 @@ class Limits:
             or (timestamp is not None and not now + _AGING_MS - self._max_age <= timestamp <= now + self._max_lead)
         )
 
+    def check(self, records: Iterable[NewRecord], topic: str, compression: str | None) -> None:
+        """Raises ValueError for a missing key or a large record. Only the broker's clock can judge a timestamp."""
+        for record in records:
+            if self.needs_key and record.key is None:
+                raise ValueError(record.explain(f"{topic} is compacted, so each record needs a key"))
+            if size_of(record) > self._safe_bytes and self._sent_bytes(record, compression) > self.max_batch_bytes:
+                name = min(_SIZES, key=self._number)
+                problem = f"the record is larger than {name} of {topic} allows ({self.max_batch_bytes:,})"
+                raise ValueError(record.explain(problem))
+
     def measure(
         self, records: Iterable[NewRecord], compression: str | None = None, earlier: Extent | None = None
     ) -> Extent:
@@ -101,11 +116,14 @@ class Limits:
 
     def _batch_bytes(self, record: NewRecord, compression: str | None) -> int:
         """Returns the size of the record's batch, which a broker checks before and after it changes the codec."""
-        codecs = {compression, self.configs.get("compression.type")} - {None, "producer"}
-        sizes = [len(batch_of([record], 0, CODEC_NAMES.get(str(codec), Codec.NONE))) for codec in codecs]
+        codec = self.configs.get("compression.type", "producer")
+        stored = 0 if codec == "producer" else len(batch_of([record], 0, CODEC_NAMES.get(codec, Codec.NONE)))
+        return max(stored, self._sent_bytes(record, compression))
+
+    def _sent_bytes(self, record: NewRecord, compression: str | None) -> int:
         if compression is None:
-            sizes.append(len(fitting_batch([record], 0, self.max_batch_bytes)))
-        return max(sizes)
+            return len(fitting_batch([record], 0, self.max_batch_bytes))
+        return len(batch_of([record], 0, CODEC_NAMES[compression]))
 
     def lifts(self, extent: Extent, now: int, *, is_lasting: bool = False) -> list[Lift]:
         """Returns the changes with which the topic accepts the records.
@@ -126,11 +144,12 @@ class Limits:
             needed |= dict.fromkeys(("retention.ms", "retention.bytes"), (-1, "the records would expire otherwise"))
         if self.keeps_timestamps:
             age = NO_LIMIT if is_lasting else now + _AGING_MS - extent.oldest
-            for names, distance, reason in (
-                ((_BEFORE, _DIFFERENCE), age, "a record is older than that"),
-                ((_AFTER, _DIFFERENCE), extent.newest - now, "a record's timestamp is further in the future"),
+            for own, limit, distance, reason in (
+                (_BEFORE, self._max_age, age, "a record is older than that"),
+                (_AFTER, self._max_lead, extent.newest - now, "a record's timestamp is further in the future"),
             ):
-                needed |= {name: (NO_LIMIT, reason) for name in names if distance > self._number(name)}
+                if distance > limit:
+                    needed |= {name: (NO_LIMIT, reason) for name in (own, _DIFFERENCE) if distance > self._number(name)}
         return [
             Lift(name, self.configs[name], str(value), reason)
             for name, (value, reason) in needed.items()

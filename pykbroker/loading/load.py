@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from pykbroker.loading.keys import KeyCheck
-from pykbroker.loading.limits import NO_LIMIT, Limits
+from pykbroker.loading.limits import NO_LIMIT, Extent, Limits
 from pykbroker.loading.options import FrontEnd, LoadOptions
 from pykbroker.registry.transfer.frames import Rewriter
 from pykbroker.serde.record import NewRecord
@@ -33,12 +33,17 @@ class Load:
     ) -> None:
         self._saved, self._topic, self._options, self._front_end, self._warn = saved, topic, options, front_end, warn
         self.has_schemas = bool(saved.schemas) and not options.no_schemas
-        self._partitions = partitions or saved.partitions
-        self._keeps_partitions = not options.by_key and self._fits()
-        is_restore = partitions is None or (partitions == saved.partitions and topic == saved.name)
-        self._keys = KeyCheck(self._partitions) if self._keeps_partitions and not is_restore else None
         self._rewriter = None if options.no_schemas else Rewriter((), {})
         self._oldest = NO_LIMIT
+        self.place(partitions)
+
+    def place(self, partitions: int | None) -> None:
+        """Decides whether the records keep their partitions. Call it again if the topic gets another count."""
+        saved = self._saved
+        self._partitions = partitions or saved.partitions
+        self._keeps_partitions = not self._options.by_key and self._fits()
+        is_restore = partitions is None or (partitions == saved.partitions and self._topic == saved.name)
+        self._keys = KeyCheck(self._partitions) if self._keeps_partitions and not is_restore else None
 
     def _fits(self) -> bool:
         """Returns whether the records can keep their partition numbers."""
@@ -53,6 +58,11 @@ class Load:
                 f"{self._front_end.option('by_key')}, or run `pykbroker topics alter {topic} -p {saved.partitions}`"
             )
         return True
+
+    def measure(self, records: Iterable[NewRecord], limits: Limits, compression: str | None = None) -> Extent:
+        """Returns the extent of the file's records, as they will be written."""
+        extent = limits.measure(records, compression)
+        return extent._replace(oldest=NO_LIMIT, newest=-1) if self._options.now else extent
 
     def restore_schemas(self, call: "Call") -> None:
         """Registers the file's schemas. Raises ValueError if consumers would misread the records."""

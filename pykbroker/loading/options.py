@@ -11,6 +11,11 @@ class LoadOptions(NamedTuple):
     keep_ids: bool = False
     by_key: bool = False
 
+    @classmethod
+    def of(cls, given: object) -> "LoadOptions":
+        """Takes the attributes of the same names from parsed arguments or a project's declaration."""
+        return cls(*(getattr(given, name) for name in cls._fields))
+
 
 class FrontEnd(NamedTuple):
     """`spelling` formats an option's `name` or `flag` as the user types it.

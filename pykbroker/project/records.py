@@ -1,55 +1,75 @@
 """Reads a topic's records file: a saved topic or a dump as `load` does, and any other file as `produce` does."""
 
+import io
 import json
-import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from pykbroker.project.keys import PRODUCE_KEYS
 from pykbroker.project.model import ProjectError, RecordsFile
 from pykbroker.serde import saved_topic
-from pykbroker.serde.dumps.reader import tool_of
+from pykbroker.serde.dumps.reader import is_released_dump, tool_of
 from pykbroker.serde.input_file import InputFormat, InputReader, separator_of, with_common_fields
-from pykbroker.serde.json_file import up_to_text
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_topic import SavedTopic
-from pykbroker.serde.text import File, raw_text
+from pykbroker.serde.text import PEEK_BYTES, File
 
 if TYPE_CHECKING:
     from pykbroker.serde.schema_records import Encoder
 
-_SAVED_START = r'\s*\{.*"format":\s*"pykbroker topic'
-
 Warn = Callable[[str], object]
 
 
-def saved_head(file: RecordsFile) -> SavedTopic | None:
-    """Returns the topic without its records if `load` reads the file, or None if `produce` does.
+class _SavedRecords:
+    """The records of a saved topic or a dump, which can be iterated repeatedly. Iterating raises ProjectError.
 
-    Raises ProjectError."""
-    with _opened(file) as stream:
-        saved = _saved(file, stream, lambda _: None)  # read_records() reports the warnings
-        return saved[0] if saved else None
+    `parsed` spares a dump a second parse. It is not pickled, so another process reads the file again.
+    """
+
+    def __init__(self, file: RecordsFile, parsed: Iterable[NewRecord] | None = None) -> None:
+        self._file, self._parsed = file, parsed
+
+    def __reduce__(self) -> tuple[type, tuple[RecordsFile]]:
+        return _SavedRecords, (self._file,)
+
+    def __iter__(self) -> Iterator[NewRecord]:
+        if self._parsed is None:
+            with _opened(self._file) as stream:
+                saved, records = saved_topic.stream_file(stream, self._file.topic, lambda _: None)
+                if not saved.is_dump:
+                    yield from records
+                    return
+            self._parsed = saved.records
+        yield from self._parsed
+
+
+def read_saved(file: RecordsFile, warn: Warn) -> SavedTopic | None:
+    """Returns the topic if `load` reads the file, or None if `produce` does. Raises ProjectError."""
+    if file.input or (reader := _reader_of(file)) == "produce":
+        return None
+    try:
+        with _opened(file) as stream:
+            saved, _ = saved_topic.stream_file(stream, file.topic, lambda warning: warn(f"{file.path}: {warning}"))
+    except ProjectError as error:
+        if reader == "load":
+            raise
+        warn(f"{error}. So the file is not read as a dump")
+        return None
+    return saved._replace(records=_SavedRecords(file, saved.records if saved.is_dump else None))
 
 
 def read_records(
     file: RecordsFile, warn: Warn, values: "Encoder | None" = None, keys: "Encoder | None" = None
 ) -> Iterator[NewRecord]:
-    """Yields the records of the file. Errors and warnings start with its path. Raises ProjectError.
+    """Yields the records of a file that `produce` reads. Errors and warnings start with its path. Raises ProjectError.
 
-    `values` has the latest schema of `file.schema` with `file.message`, and `keys` has that of `file.key_schema`.
-    The records of a saved topic keep the schema ids that they have in the file."""
+    `values` has the latest schema of `file.schema` with `file.message`, and `keys` has that of `file.key_schema`."""
 
     def report(warning: str) -> None:
         warn(f"{file.path}: {warning}")
 
-    with _opened(file) as stream:
-        if saved := _saved(file, stream, report):
-            for record in saved[1]:
-                yield record._replace(timestamp=None) if file.now else record
-            return
     with _opened(file) as stream:
         options = read_options(file, report)
         reader = InputReader(_format(file), options, values, keys)
@@ -63,50 +83,27 @@ def read_records(
             report("it has no records")
 
 
-def _saved(file: RecordsFile, stream: File, warn: Warn) -> tuple[SavedTopic, Iterator[NewRecord]] | None:
-    if file.input or not _is_for_load(file):
-        return None
+def _reader_of(file: RecordsFile) -> Literal["load", "produce", "either"]:
+    """Returns the command that reads the file. A damaged saved topic is for `load`, so that it is not stored as lines.
+
+    Release 0.5.0 stored some dumps as values, so `produce` still reads those with its options or with further rows.
+    """
     plain = RecordsFile(file.path, file.topic)
-    if given := [name for name in PRODUCE_KEYS if getattr(file, name) != getattr(plain, name)]:
-        raise ValueError(
-            f"it is a saved topic or a dump, which has whole records, so `{given[0]}` does not apply: "
-            'leave that out, or set `input = "jsonl"` to store each line as a value'
-        )
-    return saved_topic.stream_file(stream, file.topic, warn)
-
-
-def _is_for_load(file: RecordsFile) -> bool:
-    """A damaged saved topic counts too, so that its lines do not become values."""
-    with file.path.open("rb") as stream:
-        if re.match(_SAVED_START, "".join(up_to_text(raw_text(stream).lines))):
-            return True
-    with file.path.open("rb") as stream:
-        return tool_of(stream) is not None
+    given = [name for name in PRODUCE_KEYS if getattr(file, name) != getattr(plain, name)]
+    with _opened(file) as stream:
+        if not saved_topic.is_start(stream.peek(1)) and not is_released_dump(tool := tool_of(stream) or ""):
+            return "either" if tool and not given else "produce"
+        if given:
+            raise ValueError(
+                f"it is a saved topic or a dump, which has whole records, so `{given[0]}` does not apply: "
+                'leave that out, or set `input = "jsonl"` to store each line as a value'
+            )
+    return "load"
 
 
 def read_options(file: RecordsFile, warn: Warn) -> ReadOptions:
     """Raises ValueError if an option is invalid."""
-    options = _ProjectOptions(
-        warn,
-        file.delimiter,
-        file.header_row,
-        file.encoding,
-        no_header=file.no_header,
-        column_names=file.columns[0] if len(file.columns) == 1 else file.columns or None,
-        decimal=file.decimal,
-        date_order=file.date_order,
-        first_year=file.first_year,
-        time_zone=file.time_zone,
-        clock_change=file.clock_change,
-        month_language=file.month_language,
-        nulls=file.null,
-        units=file.unit,
-        columns=file.column,
-        is_command=True,
-    )
-    if not (file.schema or file.key_schema):
-        options.reject_cell_options()
-    return options
+    return _ProjectOptions.of(file, warn)
 
 
 class _ProjectOptions(ReadOptions):
@@ -131,7 +128,7 @@ def _format(file: RecordsFile) -> InputFormat:
 @contextmanager
 def _opened(file: RecordsFile) -> Iterator[File]:
     try:
-        with file.path.open("rb") as stream:
+        with io.BufferedReader(io.FileIO(file.path), PEEK_BYTES) as stream:
             yield stream
     except OSError as error:
         raise ProjectError(f"{file.path}: cannot read it: {error.strerror}") from None

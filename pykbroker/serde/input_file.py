@@ -1,4 +1,4 @@
-"""Reads the input of `pykbroker produce`, or a project's records file: as lines, or as JSON or CSV rows.
+"""Reads a file for `pykbroker produce`, a project, the kit's fill() or the page: as lines, or as JSON or CSV rows.
 
 The extensions .jsonl, .ndjson, .json, .csv and .tsv choose the format, and a .json file may have JSON lines. With a key
 field or a schema, other input is JSON or CSV, depending on its first line.
@@ -6,7 +6,7 @@ field or a schema, other input is JSON or CSV, depending on its first line.
 
 import os
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pykbroker.serde import file_records, saved_topic
 from pykbroker.serde.dumps.reader import envelope_warning
@@ -18,12 +18,27 @@ if TYPE_CHECKING:
     from pykbroker.serde.schema_records import Encoder, ValueEncoder
 
 
+class InputRules(NamedTuple):
+    """The released differences between the front ends. `loader` is the way to restore a saved topic or a dump."""
+
+    loader: str
+    has_only_rows: bool = False  # text without a known extension is CSV or JSON too
+    keeps_bytes: bool = True  # a line that is not UTF-8 is written unchanged, instead of being converted
+    is_strict: bool = True  # a saved topic is rejected, and so is input without the rows that the options need
+
+
+COMMAND: Final = InputRules("`pykbroker load`")
+KIT: Final = InputRules("load()", has_only_rows=True, is_strict=False)
+PAGE: Final = InputRules("`load_dump` or `pykbroker load`", keeps_bytes=False, is_strict=False)
+
+
 class InputFormat(NamedTuple):
     path: str  # - for standard input
-    input: str | None  # lines, csv and so on; by default the path's suffix decides
-    key_field: str | None
-    separator: bytes | None  # splits a line into key and value
-    has_tombstones: bool
+    input: str | None = None  # lines, csv and so on; by default the path's suffix decides
+    key_field: str | None = None
+    separator: bytes | None = None  # splits a line into key and value
+    has_tombstones: bool = False
+    rules: InputRules = COMMAND
 
     @property
     def suffix(self) -> str:
@@ -43,7 +58,9 @@ class InputReader:
         self._form, self._options = form, options
         self._values, self._keys = _value_encoder(values, options), _value_encoder(keys, options)
         self.has_schemas = bool(values or keys)
-        is_table = form.key_field or options.implies_csv or form.suffix in file_records.SUFFIXES
+        is_table = (
+            form.rules.has_only_rows or form.key_field or options.implies_csv or form.suffix in file_records.SUFFIXES
+        )
         self._has_rows = not form.separator and bool(is_table or (values and not form.input))
         # If this is true, each line is a value as it is, so line_runs() can replace records().
         self.has_plain_lines = not (form.separator or values or self._has_rows)
@@ -58,13 +75,15 @@ class InputReader:
 
     def line_runs(self, file: File) -> Iterator[LineRun]:
         self._point_to_load(file.peek(1))
-        yield from line_runs(file, self._options, keeps_bytes=True, is_literal=self._form.input == "lines")
+        yield from line_runs(
+            file, self._options, keeps_bytes=self._form.rules.keeps_bytes, is_literal=self._form.input == "lines"
+        )
 
     def _rows(self, file: File, *, is_check: bool) -> Iterator[NewRecord]:
         form, options = self._form, self._options
         head, suffix, field = file.peek(1), form.suffix, form.key_field
         self._point_to_load(head)
-        is_pipe, record = form.path == "-" and not form.input, None
+        is_pipe, record = form.path == "-" and not form.input and form.rules is COMMAND, None
         if self.has_schemas:
             from pykbroker.serde import schema_records
 
@@ -76,7 +95,7 @@ class InputReader:
             records = file_records.records_of(file, suffix, field, options, is_pipe=is_pipe, is_check=is_check)
         for record in records:
             yield record
-        if record is None and suffix not in file_records.SUFFIXES and head.strip():
+        if record is None and form.rules.is_strict and suffix not in file_records.SUFFIXES and head.strip():
             if field:
                 raise ValueError(
                     f"{options.name('key')} takes a JSON field or CSV column, but the input has no JSON or CSV rows; "
@@ -106,12 +125,16 @@ class InputReader:
                     yield NewRecord(data, None, None, None, None, number)
 
     def _point_to_load(self, head: bytes) -> None:
-        """Rejects a saved topic and warns of a dump, unless the user has chosen the format."""
+        """Reports a saved topic or a dump, unless the user has chosen the format."""
+        rules = self._form.rules
         if self._form.input:
             return
-        if head.startswith(f'{{"format": "{saved_topic.FORMAT}"'.encode()):
-            raise ValueError("it is a saved topic, which you can restore with `pykbroker load`")
-        if warning := envelope_warning(head, "`pykbroker load`"):
+        if saved_topic.is_start(head):
+            if rules.is_strict:
+                raise ValueError(f"it is a saved topic, which you can restore with {rules.loader}")
+            problem = "it is a saved topic, and each of its lines is written as a value"
+            self._options.warn("saved topic", f"{problem}. {rules.loader} restores it")
+        elif warning := envelope_warning(head, rules.loader):
             self._options.warn("dump", warning)
 
 

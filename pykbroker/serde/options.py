@@ -4,7 +4,7 @@ import codecs
 import re
 from collections.abc import Callable, Iterable
 from datetime import UTC, timedelta, timezone, tzinfo
-from typing import Final
+from typing import Any, Final, Self
 
 DATE_ORDERS: Final = ("dmy", "mdy", "ymd")
 COMPACT_DATES: Final = ("yyyymmdd", "ddmmyyyy", "mmddyyyy", "yymmdd", "ddmmyy", "mmddyy", "yyyymm", "yyyy")
@@ -80,6 +80,32 @@ class ReadOptions:
         self.nulls = frozenset(word.strip() for word in _entries(nulls or ()))
         self.units = self._units(units or ())
         self.columns = self._columns(columns or ())
+
+    @classmethod
+    def of(cls, given: Any, on_warning: Callable[[str], object]) -> Self:
+        """Takes the options of `pykbroker produce` from parsed arguments or a project's declaration."""
+        names = None if given.columns == () else given.columns
+        options = cls(
+            on_warning,
+            given.delimiter,
+            given.header_row,
+            given.encoding,
+            no_header=given.no_header,
+            column_names=names[0] if isinstance(names, tuple) and len(names) == 1 else names,
+            decimal=given.decimal,
+            date_order=given.date_order,
+            first_year=given.first_year,
+            time_zone=given.time_zone,
+            clock_change=given.clock_change,
+            month_language=given.month_language,
+            nulls=given.null,
+            units=given.unit,
+            columns=given.column,
+            is_command=True,
+        )
+        if not (given.schema or given.key_schema):
+            options.reject_cell_options()
+        return options
 
     @property
     def implies_csv(self) -> bool:

@@ -3,6 +3,7 @@
 import errno
 import json
 import os
+import re
 import shutil
 import warnings
 from collections.abc import Callable, Iterable, Iterator
@@ -24,7 +25,7 @@ END_LINE = json.dumps(_END) + "\n"
 _START = f'{{"format": "{FORMAT}"'
 _OTHER_FORMAT = (
     f"its first line does not name the format {FORMAT!r}, "
-    "and it does not start with a whole JSON record of kcat -J, kafka-ui or consume --json"
+    "and it does not start with a whole JSON record of kcat -J, rpk, kafkactl, kafka-ui or consume --json"
 )
 _FIELDS = ("value", "key", "headers", "partition", "timestamp")
 _MAX_STEM = 50  # characters; the name of the temporary file must fit into 255 bytes
@@ -34,7 +35,7 @@ class SavedTopic(NamedTuple):
     name: str
     partitions: int
     settings: dict[str, str]
-    records: list[NewRecord]
+    records: Iterable[NewRecord]
     schemas: tuple[SavedSchema, ...] = ()
     is_dump: bool = False  # if so, `partitions` is only a minimum
 
@@ -106,11 +107,21 @@ _decode = json.JSONDecoder().decode
 # Reading
 
 
+def is_start(head: bytes, options: ReadOptions | None = None) -> bool:
+    """Returns whether a file that starts with `head` is a saved topic, even a damaged or converted one."""
+    try:
+        first = "".join(up_to_text(raw_text(in_memory(head), options).lines))
+    except ValueError:
+        return False  # the reader of the file's own format reports what is wrong
+    return re.match(r'\s*\{.*"format":\s*"pykbroker topic', first) is not None
+
+
 def read(path: Path, target: str | None = None, warn: Callable[[str], object] = warnings.warn) -> SavedTopic:
     """Works like stream_file(), but returns the topic with all its records. Raises OSError, ValueError."""
     try:
-        topic, records = stream_file(in_memory(path.read_bytes()), target, lambda text: warn(f"{path}: {text}"))
-        return topic._replace(records=list(records))
+        with path.open("rb") as file:
+            topic, records = stream_file(file, target, lambda text: warn(f"{path}: {text}"))
+            return topic._replace(records=list(records))
     except NotSavedTopic as error:
         raise ValueError(f"{path} is not a valid file from save(): {error}. fill() reads JSON lines and CSV") from None
     except ValueError as error:
@@ -120,7 +131,9 @@ def read(path: Path, target: str | None = None, warn: Callable[[str], object] = 
 def stream_file(
     file: File, target: str | None, warn: Callable[[str], object], options: ReadOptions | None = None
 ) -> tuple[SavedTopic, Iterator[NewRecord]]:
-    """Works like stream(), but also reads a dump, which it holds in memory. `target` is the topic to load into."""
+    """Works like stream(), but also reads a dump. `target` is the topic to load into.
+
+    A dump is read to its end, so its topic has `records`, which can be iterated repeatedly."""
     lines, encoding, has_mark = raw_text(file, options)
     first = up_to_text(lines)
     lines = chain(first, lines)
@@ -132,7 +145,7 @@ def stream_file(
         del probe  # otherwise tee() would keep all lines
         if tool:
             dump = reader.read(lines, target, warn, is_converted=has_mark or encoding != "utf-8")
-            return SavedTopic(dump.topic, dump.partitions, {}, [], is_dump=True), iter(dump.records)
+            return SavedTopic(dump.topic, dump.partitions, {}, dump.records, is_dump=True), iter(dump.records)
         if missing:
             raise NotSavedTopic(_OTHER_FORMAT + missing)
     return stream(decoded_lines(lines, encoding, options))

@@ -18,6 +18,7 @@ LineRun: TypeAlias = tuple[int, list[bytes]]  # consecutive lines, after the num
 
 MAX_PIECE = 100_000_000  # the most characters in a line, a CSV row or a JSON document; each is held in memory
 _HEAD_BYTES = 4096
+PEEK_BYTES = 1 << 20  # with a buffer of this size, peek() shows the first record of a dump, even a large one
 _BLOCK_BYTES = 64 << 10
 _BYTE_ORDER_MARKS = {
     codecs.BOM_UTF32_LE: "utf-32-le",
@@ -56,7 +57,7 @@ codecs.register_error("pykbroker.mark", _mark_undecoded)
 
 
 def in_memory(data: bytes) -> File:
-    return io.BufferedReader(io.BytesIO(data))
+    return io.BufferedReader(io.BytesIO(data), min(len(data) + 1, PEEK_BYTES))
 
 
 class RawText(NamedTuple):

@@ -1,11 +1,17 @@
 """The records files of a project."""
 
+import pickle
+from unittest.mock import Mock
+
 import pytest
 
+from pykbroker.admin.project import checking, prepare
+from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.project.model import ProjectError
 from pykbroker.project.reader import read_project
-from pykbroker.project.records import read_records, saved_head
+from pykbroker.project.records import read_records, read_saved
 from pykbroker.serde import saved_topic
+from pykbroker.serde.dumps import reader
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.schema_file import parse_given
 from pykbroker.serde.schema_records import Encoder
@@ -38,7 +44,7 @@ def declare(tmp_path):
 )
 def test_a_file_is_read_as_produce_reads_it(declare, name, content, options, pairs):
     file = declare(name, content, options)
-    assert saved_head(file) is None
+    assert read_saved(file, pytest.fail) is None
     assert [(record.key, record.value) for record in read_records(file, pytest.fail)] == pairs
 
 
@@ -53,12 +59,53 @@ def test_schemas_headers_and_the_partition_apply(declare):
 
 
 @pytest.mark.parametrize("content", [SAVED, SAVED.encode("utf-16"), DUMP], ids=["saved", "UTF-16", "dump"])
-@pytest.mark.parametrize(("options", "timestamp"), [("", 1000), ("now = true", None)])
-def test_a_file_is_read_as_load_reads_it(declare, content, options, timestamp):
-    file = declare("a.json", content, options)
-    assert saved_head(file).partitions == 2
-    [record] = read_records(file, pytest.fail)
-    assert (record.key, record.value, record.partition, record.timestamp) == (b"k", b"v", 1, timestamp)
+def test_a_file_is_read_as_load_reads_it(declare, content):
+    saved = read_saved(declare("a.json", content), pytest.fail)
+    assert saved.partitions == 2
+    [record] = saved.records
+    assert list(saved.records) == list(pickle.loads(pickle.dumps(saved)).records) == [record]
+    assert (record.key, record.value, record.partition, record.timestamp) == (b"k", b"v", 1, 1000)
+
+
+def test_a_dump_is_parsed_once(declare, monkeypatch):
+    monkeypatch.setattr(reader, "read", read := Mock(wraps=reader.read))
+    monkeypatch.setattr(checking, "_MAX_KEPT_BYTES", 1)
+    with KafkaBroker(project=declare("a.json", DUMP, "now = true").path.with_name("pykbroker.toml")) as kafka:
+        assert (len(kafka.records("t")), read.call_count) == (1, 1)
+
+
+def test_a_dump_that_an_earlier_release_did_not_know_still_starts(declare):
+    rpk = '{"topic":"t","key":"k","value":"v","timestamp":1000,"partition":0,"offset":0}'
+    assert read_saved(declare("a.json", rpk), print).is_dump
+    assert read_saved(declare("a.json", rpk, "key = 'key'"), pytest.fail) is None
+    warnings = []
+    assert read_saved(declare("a.json", rpk + '\n{"id": 1}'), warnings.append) is None
+    assert "line 2 is not a record of a dump" in warnings[0]
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [
+        ("", ['`schema = "t-value"`']),
+        ("key = 'id'", ['`schema = "t-value"`', '`key_schema = "t-key"`']),
+        ("key = 'id'\nschema = 't-value'\nkey_schema = 't-key'", []),
+    ],
+)
+def test_a_subject_that_the_records_do_not_use_gets_a_notice(tmp_path, options, advice):
+    (tmp_path / "s").mkdir()
+    (tmp_path / "s" / "t-key.avsc").write_text('"int"')
+    (tmp_path / "s" / "t-value.avsc").write_text('{"type":"record","name":"R","fields":[{"name":"id","type":"int"}]}')
+    (tmp_path / "a.jsonl").write_text('{"id": 1}')
+    (tmp_path / "a.toml").write_text(f"schemas = 's'\n[topics.t]\nrecords = 'a.jsonl'\n{options}")
+    warnings = []
+    prepare(read_project(tmp_path / "a.toml"), {}, warnings.append)
+    assert [warning.rpartition("add ")[2] for warning in warnings] == advice
+
+
+def test_a_declared_config_is_not_lifted(declare):
+    file = declare("a.kafka", SAVED, "config = { 'message.timestamp.before.max.ms' = 1000 }")
+    with pytest.raises(ProjectError, match=r"a\.kafka: line 2: Timestamp"):
+        prepare(read_project(file.path.with_name("pykbroker.toml")), {}, print, config=BrokerConfig())
 
 
 @pytest.mark.parametrize(
@@ -72,8 +119,9 @@ def test_a_file_is_read_as_load_reads_it(declare, content, options, timestamp):
     ],
 )
 def test_an_error_names_the_file(declare, name, content, options, problem):
+    project = read_project(declare(name, content, options).path.with_name("pykbroker.toml"))
     with pytest.raises(ProjectError, match=f"{name}: .*{problem}"):
-        list(read_records(declare(name, content, options), print))
+        prepare(project, {}, print)
 
 
 @pytest.mark.parametrize(("options", "schema_id"), [("", 2), ("no_schemas = true", 1)])

@@ -54,7 +54,7 @@ def test_a_released_warning_stays_one(kafka, tmp_path, text):
 
 
 def test_a_new_kind_of_notice_is_logged(kafka, tmp_path, monkeypatch, caplog):
-    def records_of(file, suffix, key, options):
+    def records_of(file, suffix, key, options, **_):
         options.warn("new kind", "a later notice")
         return []
 

@@ -129,7 +129,8 @@ def test_rejected_configs_are_left_out_with_a_warning(kafka, tmp_path):
     ids=["too large", "future timestamp"],
 )
 def test_a_rejected_record_is_named_by_its_line(kafka, tmp_path, record, error):
-    (tmp_path / "saved").write_bytes(saved([NewRecord(b"a"), record, NewRecord(b"b")], LIMIT))
+    (tmp_path / "saved").write_bytes(saved([NewRecord(b"a"), record, NewRecord(b"b")]))
+    kafka.create_topic("t", settings=LIMIT)
     with pytest.raises(KafkaError, match=error):
         kafka.load(tmp_path / "saved")
 

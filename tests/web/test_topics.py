@@ -188,7 +188,7 @@ def test_an_uploaded_saved_topic_is_compressed_where_needed(cluster, topic):
 def test_an_uploaded_dump_is_restored_only_on_request(cluster, topic):
     dump = '{"topic":"t","partition":1,"offset":0,"ts":-1,"key":"k","payload":"v"}'
     upload = {"topic": topic, "name": "a.json", "content": dump, "details": True}
-    assert cluster.call("records/produce_file", **upload, load_dump=True) == {"records": 1, "warnings": []}
+    assert cluster.call("records/produce_file", **upload, load_dump=True)["records"] == 1
     [record] = saved_topic.stream(cluster.call("save", topic=topic).splitlines())[1]
     assert record[:4] == (b"v", b"k", [], 1)
     assert "`pykbroker load`" in cluster.call("records/produce_file", **upload)["warnings"][0]

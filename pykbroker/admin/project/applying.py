@@ -59,7 +59,7 @@ async def _fill_new(cluster: Cluster, state: StartState, warn: Warn) -> None:
         if records.kept is not None and is_as_rehearsed:
             await loading.write_kept(cluster, name, records.kept, records.file)
         else:
-            await loading.write_file(cluster, name, records.file, warn)
+            await loading.write_file(cluster, name, records, warn)
 
 
 async def _with_retries(cluster: Cluster, state: StartState, warn: Warn) -> None:

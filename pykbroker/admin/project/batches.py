@@ -8,20 +8,30 @@ from pykbroker.admin.project.schemas import Schemas
 from pykbroker.admin.project.state import Warn
 from pykbroker.admin.records.sending import Batch, Target, encode_batches
 from pykbroker.errors import KafkaError
+from pykbroker.loading.limits import Limits
+from pykbroker.loading.load import Load
+from pykbroker.loading.options import PROJECT, LoadOptions
 from pykbroker.project.model import ProjectError, RecordsFile
-from pykbroker.project.records import read_records, saved_head
+from pykbroker.project.records import read_records
 from pykbroker.record.compression import CODEC_NAMES
 from pykbroker.registry.errors import Code, RegistryError
-from pykbroker.registry.transfer.frames import Rewriter
-from pykbroker.registry.transfer.restore import restore
 from pykbroker.schemas.base import PROTOBUF
 from pykbroker.serde.batches import batch_of, size_of
 from pykbroker.serde.partitioners import choose_partition
 from pykbroker.serde.record import NewRecord
+from pykbroker.serde.saved_topic import SavedTopic
 from pykbroker.serde.schema_records import Encoder
 from pykbroker.text.near_names import most_similar
 
 _CHUNK_BYTES: Final = 2**20
+
+
+class Destination(NamedTuple):
+    """The topic that a file is read for. `now` is the broker's time in ms."""
+
+    partitions: int
+    limits: Limits
+    now: int
 
 
 class Chunk(NamedTuple):
@@ -29,27 +39,30 @@ class Chunk(NamedTuple):
     batches: list[Batch]
 
 
-def opened(partitions: int | None, file: RecordsFile, warn: Warn, schemas: Schemas) -> Iterator[NewRecord]:
+def opened(
+    file: RecordsFile, saved: SavedTopic | None, topic: Destination, warn: Warn, schemas: Schemas
+) -> Iterator[NewRecord]:
     """Registers or looks up the schemas of the file. Returns an iterator that no longer needs the registry."""
-    if (saved := saved_head(file)) is None:
-        values = _encoder(file, file.schema, file.message, schemas) if file.schema else None
-        keys = _encoder(file, file.key_schema, None, schemas) if file.key_schema else None
-        return read_records(file, warn, values, keys)
 
     def named(warning: str) -> None:
         warn(f"{file.path}: {warning}")
 
-    carried = () if file.no_schemas else saved.schemas
-    rewriter = Rewriter(carried, restore(schemas.call, carried, named, file.topic))
-    keeps_partitions = partitions is None or saved.fits(partitions)
-    if saved.is_dump and not keeps_partitions:
-        named(f"the dump needs {saved.partitions} partitions, so its records are partitioned again")
+    if saved is None:
+        values = _encoder(file, file.schema, file.message, schemas) if file.schema else None
+        keys = _encoder(file, file.key_schema, None, schemas) if file.key_schema else None
+        return read_records(file, warn, values, keys)
+    # A topic that has the file's partitions restores it, whatever its name is.
+    partitions = None if topic.partitions == saved.partitions else topic.partitions
+    load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, named)
+    if load.has_schemas:
+        try:
+            load.restore_schemas(schemas.call)
+        except ValueError as error:
+            raise ProjectError(f"{file.path}: {error}") from None
 
     def records() -> Iterator[NewRecord]:
-        for record in map(rewriter.rewrite, read_records(file, warn)):
-            yield record if keeps_partitions else record._replace(partition=None)
-        if not file.no_schemas:
-            rewriter.report(named)
+        yield from load.records(saved.records)
+        load.report(topic.limits, topic.now)
 
     return records()
 

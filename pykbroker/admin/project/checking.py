@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Final
 
-from pykbroker.admin.project.batches import chunks_of, opened, rejection
+from pykbroker.admin.project.batches import Destination, chunks_of, opened, rejection
 from pykbroker.admin.project.schemas import Rehearsal, add_folder
 from pykbroker.admin.project.state import StartRecords, StartState, StartTopic, Warn
 from pykbroker.admin.records.sending import Target
@@ -17,12 +17,13 @@ from pykbroker.config.topic_config import TopicConfig
 from pykbroker.config.validate import validate_topic_overrides
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
+from pykbroker.loading.limits import Limits, as_configs
 from pykbroker.log import validator
 from pykbroker.project.model import Project, ProjectError, RecordsFile
-from pykbroker.project.records import saved_head
+from pykbroker.project.records import read_saved
 from pykbroker.serde.batches import size_of
 from pykbroker.serde.record import NewRecord
-from pykbroker.serde.saved_topic import accepted_settings
+from pykbroker.serde.saved_topic import SavedTopic, accepted_settings
 
 _MAX_KEPT_BYTES: Final = 8 * 2**20  # of all files together
 
@@ -30,27 +31,59 @@ _MAX_KEPT_BYTES: Final = 8 * 2**20  # of all files together
 def with_files(state: StartState, project: Project, config: BrokerConfig | None, warn: Warn) -> StartState:
     """Returns the state with the project's records and those of its registry."""
     rehearsal, topics, room = Rehearsal(), dict(state.topics), _MAX_KEPT_BYTES
-    assumed = config or BrokerConfig({KAFKA_VERSION: project.kafka_version or ""})
+    assumed = config or _assumed_broker(project)
     if state.schemas is not None:
         add_folder(state.schemas, warn, rehearsal.schemas)
+    subjects = rehearsal.schemas.call("GET", "/subjects")
     for name, declared in project.topics.items():
         if (file := declared.records) is None:
             continue
-        topic, kept = _with_saved_shape(topics[name], file, assumed, warn), None
-        records = opened(topic.partitions, file, warn, rehearsal.schemas)
-        if config is None:
-            kept, room = _keep(records, room)
-        else:
-            limits = TopicConfig.build(config, topic.config)
-            _validate(name, topic.partitions or config.num_partitions, limits, file, records, warn)
-        topics[name] = topic._replace(records=StartRecords(file, _digest(file), kept))
+        if (saved := read_saved(file, warn)) is None:
+            _warn_of_unused_subjects(file, subjects, warn)
+        topic = topics[name] if saved is None else _with_saved_shape(topics[name], file, saved, assumed, warn)
+        limits = Limits.of(TopicConfig.build(assumed, topic.config))
+        destination = Destination(topic.partitions or assumed.num_partitions, limits, SystemClock().wall_ms())
+        read = partial(opened, file, saved, destination, warn, rehearsal.schemas)
+        keeper, extent, lifted = _Keeper(0 if config else room), None, {}
+        if saved is not None:
+            extent = limits.measure(keeper.passing(read()))
+            lifted = as_configs(limits.lifts(extent, destination.now))
+        elif config is None:
+            deque(keeper.passing(read()), maxlen=0)
+        # The topic accepts all saved records, unless a declared config prevents a lift.
+        if config is not None and (saved is None or lifted.keys() & declared.config.keys()):
+            _validate(
+                destination, TopicConfig.build(config, {**topic.config, **lifted, **declared.config}), file, read()
+            )
+        room = room if keeper.kept is None else keeper.room
+        records = StartRecords(file, _digest(file), keeper.kept, saved, extent, frozenset(declared.config))
+        topics[name] = topic._replace(records=records)
     return state._replace(topics=topics, registry_records=rehearsal.records())
 
 
-def _with_saved_shape(topic: StartTopic, file: RecordsFile, config: BrokerConfig, warn: Warn) -> StartTopic:
+def _assumed_broker(project: Project) -> BrokerConfig:
+    """Returns the config of a kit that has no settings of its own."""
+    settings = {name: text for name, text in project.settings.items() if "${" not in text}
+    return BrokerConfig(settings | {KAFKA_VERSION: project.kafka_version or ""})
+
+
+def _warn_of_unused_subjects(file: RecordsFile, subjects: list[str], warn: Warn) -> None:
+    has_keys = bool(file.key or file.fixed_key or file.key_separator)
+    for role, key, is_unused in (
+        ("value", "schema", not file.schema),
+        ("key", "key_schema", has_keys and not file.key_schema),
+    ):
+        if is_unused and (subject := f"{file.topic}-{role}") in subjects:
+            warn(
+                f"{file.path}: the {role}s are stored as plain text, which a deserializer for the subject {subject} "
+                f'cannot read. To encode them, add `{key} = "{subject}"`'
+            )
+
+
+def _with_saved_shape(
+    topic: StartTopic, file: RecordsFile, saved: SavedTopic, config: BrokerConfig, warn: Warn
+) -> StartTopic:
     """Adds the partitions and configs that a saved topic has and the declaration leaves open."""
-    if (saved := saved_head(file)) is None:
-        return topic
 
     def reason(settings: dict[str, str]) -> str | None:
         try:
@@ -63,35 +96,36 @@ def _with_saved_shape(topic: StartTopic, file: RecordsFile, config: BrokerConfig
     return topic._replace(partitions=topic.partitions or saved.partitions, config={**accepted, **topic.config})
 
 
-def _keep(records: Iterator[NewRecord], room: int) -> tuple[list[NewRecord] | None, int]:
-    """Reads all records. Returns them if they fit into `room` bytes, and the room that is left."""
-    kept, left = [], room
-    for record in records:
-        kept.append(record)
-        if (left := left - size_of(record)) < 0:
-            deque(records, maxlen=0)
-            return None, room
-    return kept, left
+class _Keeper:
+    """Keeps the records that pass, unless they need more than `room` bytes."""
+
+    def __init__(self, room: int) -> None:
+        self.room = room
+        self.kept: list[NewRecord] | None = [] if room else None
+
+    def passing(self, records: Iterator[NewRecord]) -> Iterator[NewRecord]:
+        for record in records:
+            if self.kept is not None:
+                self.kept.append(record)
+                self.room -= size_of(record)
+                if self.room < 0:
+                    self.kept = None
+            yield record
 
 
-def _validate(
-    name: str, partitions: int, config: TopicConfig, file: RecordsFile, records: Iterator[NewRecord], warn: Warn
-) -> None:
+def _validate(destination: Destination, config: TopicConfig, file: RecordsFile, records: Iterator[NewRecord]) -> None:
     """Passes the batches through the validation of a log."""
-    now = SystemClock().wall_ms()
+    name, (partitions, _, now) = file.topic, destination
     topic = Target(name, [0] * partitions, config.max_message_bytes, now, config.segment_bytes)
     check = partial(validator.check, config=config, now_ms=now)
-    expires = config.retention_ms >= 0 and "delete" in config.cleanup_policy
     for chunk in chunks_of(records, topic, file, [0] * partitions, [0] * partitions):
         for batch in chunk.batches:
             try:
-                checked = check(bytearray(batch.data), topic_partition=TopicPartition(name, batch.partition))
+                check(bytearray(batch.data), topic_partition=TopicPartition(name, batch.partition))
             except KafkaError as error:
                 errors = error.record_errors if isinstance(error, validator.RecordValidationError) else []
                 index, problem = errors[0] if errors else (0, None)
                 raise rejection(file, chunk.records[batch.indexes[index]], problem or error.message) from None
-            if expires and 0 <= checked.max_timestamp < now - config.retention_ms:
-                warn(f"{file.path}: records older than retention.ms may soon be deleted; `now = true` avoids that")
 
 
 def _digest(file: RecordsFile) -> str:

@@ -15,10 +15,11 @@ import trio
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
-from pykbroker.admin.project.batches import Chunk, chunks_of, opened, rejection
+from pykbroker.admin.project.batches import Chunk, Destination, chunks_of, opened, rejection
 from pykbroker.admin.project.ledger import BEGUN, ENDED, Ledger, ends_of, ensure_compacted, identity_of, target
 from pykbroker.admin.project.schemas import with_schemas
 from pykbroker.admin.project.state import StartRecords, Warn
+from pykbroker.admin.records.loading import limits_of
 from pykbroker.admin.records.sending import Batch, RecordRejected, Target, send
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import PROJECT_TOPIC
@@ -66,7 +67,7 @@ async def _load(cluster: Cluster, ledger: Ledger, name: str, records: StartRecor
             return f"is only partly loaded, because it or the topic {name} has changed since an interrupted start"
     else:
         await ledger.add(identity, BEGUN, plan)
-    totals = await write_file(cluster, name, records.file, warn, progress)
+    totals = await write_file(cluster, name, records, warn, progress)
     if any(end.offset < total for end, total in zip(await ends_of(cluster, name), totals, strict=False)):
         raise BrokerUnavailable(f"not all records of {name} are committed")
     if any(totals):  # a file without records may still get some
@@ -75,13 +76,14 @@ async def _load(cluster: Cluster, ledger: Ledger, name: str, records: StartRecor
 
 
 async def write_file(
-    cluster: Cluster, name: str, file: RecordsFile, warn: Warn, progress: Progress | None = None
+    cluster: Cluster, name: str, records: StartRecords, warn: Warn, progress: Progress | None = None
 ) -> list[int]:
     """Streams a file into a topic. Returns the number of its records for each partition."""
-    topic = await target(cluster, name)
+    topic, file = await target(cluster, name), records.file
     totals = [0] * len(topic.leaders)
     written = list(totals) if progress is None else progress.written
-    content = await with_schemas(cluster, partial(opened, len(totals), file, warn))
+    destination = Destination(len(totals), *await limits_of(cluster, name))
+    content = await with_schemas(cluster, partial(opened, file, records.saved, destination, warn))
     with closing(chunks_of(content, topic, file, totals, written)) as chunks:
         sequences = list(written)
         while (chunk := await trio.to_thread.run_sync(next, chunks, None)) is not None:

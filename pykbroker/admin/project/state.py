@@ -5,9 +5,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
+    from pykbroker.loading.limits import Extent
     from pykbroker.project.model import RecordsFile
     from pykbroker.registry.transfer.files import Entry
     from pykbroker.serde.record import NewRecord
+    from pykbroker.serde.saved_topic import SavedTopic
 
 Warn = Callable[[str], None]
 
@@ -15,12 +17,16 @@ Warn = Callable[[str], None]
 class StartRecords(NamedTuple):
     """`digest` identifies the file's content and options.
 
-    `kept` has the records of a small file, with the schema ids of `StartState.registry_records`.
+    `kept` has the records of a small file, with the schema ids of `StartState.registry_records`. A saved topic or a
+    dump has `saved` and an `extent`, for which a new topic's limits are lifted, except those that are `declared`.
     """
 
     file: "RecordsFile"
     digest: str
     kept: "list[NewRecord] | None"
+    saved: "SavedTopic | None" = None
+    extent: "Extent | None" = None
+    declared: frozenset[str] = frozenset()
 
 
 class StartTopic(NamedTuple):

@@ -2,7 +2,7 @@
 
 import shlex
 from collections.abc import Iterator, Mapping
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import LocalBroker
@@ -16,6 +16,9 @@ from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest
 from pykbroker.text import words
+
+if TYPE_CHECKING:
+    from pykbroker.loading.limits import Lift
 
 _TIMEOUT: Final = 120  # seconds; a slow disk needs long for thousands of logs
 
@@ -49,10 +52,16 @@ async def create_missing(cluster: Cluster, topics: Mapping[str, StartTopic], war
             replicas = survey.brokers
             warn(f"{topic.origin}: no topic gets more than {words.count(replicas, 'replica')}, one for each broker")
         wanted = Shape(topic.partitions or BROKER_DEFAULT, replicas, dict(topic.config))
+        lifts = await _lifts(cluster, name, topic)
         if name not in survey.existing:
-            missing[name] = wanted
-        elif differences := ", ".join(_differences(survey.existing[name], wanted)):
-            advice = _how_to_change(name, survey.existing[name], wanted)
+            for lift in lifts:
+                warn(f"{topic.origin}: {lift.notice(name)}")
+            missing[name] = wanted._replace(config=wanted.config | {lift.name: lift.value for lift in lifts})
+            continue
+        existing = survey.existing[name]
+        wanted.config.update((lift.name, lift.value) for lift in lifts if existing.config.get(lift.name) == lift.value)
+        if differences := ", ".join(_differences(existing, wanted)):
+            advice = _how_to_change(name, existing, wanted)
             warn(f"{topic.origin}: the topic {name} exists with {differences}, and is left as it is. {advice}")
     created = set(missing)
     for request in _requests(missing, survey.default_partitions):
@@ -72,6 +81,19 @@ async def create_missing(cluster: Cluster, topics: Mapping[str, StartTopic], war
 
     _ = await cluster.wait(are_served, lambda: "not all brokers know the new topics", _TIMEOUT)
     return created
+
+
+async def _lifts(cluster: Cluster, name: str, topic: StartTopic) -> "list[Lift]":
+    """Returns the further configs with which a new topic accepts its saved records."""
+    if (records := topic.records) is None or records.extent is None:
+        return []
+    from pykbroker.admin.records.loading import limits_of
+
+    try:
+        limits, now = await limits_of(cluster, name, dict(topic.config))
+    except KafkaError as error:
+        raise cannot_create(name, topic, error) from None
+    return [lift for lift in limits.lifts(records.extent, now) if lift.name not in records.declared]
 
 
 def cannot_create(name: str, topic: StartTopic, problem: object) -> ConfigError:

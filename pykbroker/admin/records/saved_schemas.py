@@ -13,6 +13,7 @@ from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_schema import SavedSchema
 
 if TYPE_CHECKING:
+    from pykbroker.loading.load import Load
     from pykbroker.registry.transfer.calls import Call, Warn
     from pykbroker.registry.transfer.frames import Uses
 
@@ -58,23 +59,7 @@ async def exported(cluster: Cluster, topic: str, uses: "Uses", warn: "Warn") -> 
     return []
 
 
-async def restored(
-    cluster: Cluster, topic: str, records: Sequence[NewRecord], schemas: Sequence[SavedSchema], warn: "Warn"
-) -> list[NewRecord]:
-    """Registers the schemas of a saved topic, and returns its records with the ids that they need here."""
-
-    def register(call: "Call") -> dict[tuple[str, int], SavedSchema]:
-        from pykbroker.registry.transfer.restore import restore
-
-        return restore(call, schemas, warn, topic)
-
-    def rewrite() -> list[NewRecord]:
-        from pykbroker.registry.transfer.frames import Rewriter
-
-        rewriter = Rewriter(schemas, places)
-        result = list(map(rewriter.rewrite, records))
-        rewriter.report(warn)
-        return result
-
-    places = await with_registry(cluster, register) if schemas else {}
-    return await in_thread(rewrite)
+async def restore(cluster: Cluster, load: "Load") -> None:
+    """Registers the schemas of a load, if it has any. Raises ValueError."""
+    if load.has_schemas:
+        await with_registry(cluster, load.restore_schemas)

@@ -2,6 +2,7 @@
 
 import logging
 from functools import partial
+from importlib import import_module
 from inspect import iscoroutinefunction
 from typing import Any
 
@@ -11,14 +12,15 @@ from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, Owner
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records import saved_schemas
 from pykbroker.admin.records.read import TopicReader
-from pykbroker.admin.records.write import target_or_create, write_all
-from pykbroker.admin.topics import BROKER_DEFAULT, describe_topic, ensure_topic
+from pykbroker.admin.topics import describe_topic
 from pykbroker.config.types import LATEST
-from pykbroker.metadata.topic_names import is_internal
+from pykbroker.loading.options import LoadOptions
+from pykbroker.metadata.topic_names import is_hidden
 from pykbroker.pending import in_thread, in_turns
 from pykbroker.serde import saved_topic
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_schema import SavedSchema
+from pykbroker.serde.saved_topic import SavedTopic
 from pykbroker.text import words
 
 LOG = logging.getLogger("pykbroker.testing")
@@ -47,20 +49,35 @@ async def load(
     partitions: int = 1,
     settings: dict[str, str] | None = None,
     schemas: list[dict[str, Any]] | None = None,
+    now: bool = False,
+    no_schemas: bool = False,
+    keep_ids: bool = False,
+    by_key: bool = False,
+    saved_name: str | None = None,
+    is_dump: bool = False,
 ) -> int:
     """Writes records that come from a topic with `partitions` partitions, and creates the topic if it is missing.
 
     If the topic has another number of partitions, the records are partitioned again. A record that exceeds
     max.message.bytes is compressed. Settings that Kafka 4 has removed are left out, with a warning in the log.
 
-    `schemas` is that field of a saved topic's first line. They are registered, and ids that change are rewritten."""
-    saved = list(map(SavedSchema.from_json, schemas or ()))
-    await _create(cluster, topic, partitions, settings or {})
-    records = await saved_schemas.restored(cluster, topic, records, saved, partial(_warn, topic))
-    return await _write(cluster, topic, records, partitions)
+    `schemas` is that field of a saved topic's first line. They are registered, and ids that change are rewritten.
+    `now`, `no_schemas`, `keep_ids` and `by_key` are the options of `pykbroker load`. `saved_name` is the topic that the
+    records come from. With `is_dump`, `partitions` is only a minimum."""
+    listed = tuple(map(SavedSchema.from_json, schemas or ()))
+    saved = SavedTopic(saved_name or topic, partitions, settings or {}, records, listed, is_dump)
+    return await _load(cluster, topic, saved, LoadOptions(now, no_schemas, keep_ids, by_key))
 
 
-async def _create(cluster: Cluster, topic: str, partitions: int, settings: dict[str, str]) -> None:
+async def _load(cluster: Cluster, topic: str, saved: SavedTopic, options: LoadOptions) -> int:
+    await in_thread(lambda: import_module("pykbroker.admin.records.loading"))
+    from pykbroker.admin.records import loading
+
+    settings = await _of_this_release(cluster, topic, saved.settings)
+    return await loading.load(cluster, topic, saved._replace(settings=settings), options, partial(_warn, topic))
+
+
+async def _of_this_release(cluster: Cluster, topic: str, settings: dict[str, str]) -> dict[str, str]:
     settings = dict(settings)
     for name in _REMOVED_IN_KAFKA_4:
         if settings.pop(name, None) is not None:
@@ -70,14 +87,7 @@ async def _create(cluster: Cluster, topic: str, partitions: int, settings: dict[
             "Left out the config %s=%s of %s, because Kafka 4 rejects it", name, settings[name], words.name(topic)
         )
         del settings[name]
-    await ensure_topic(cluster, topic, partitions, BROKER_DEFAULT, settings)
-
-
-async def _write(cluster: Cluster, topic: str, records: list[NewRecord], partitions: int) -> int:
-    target = await target_or_create(cluster, topic)
-    if len(target.leaders) != partitions:
-        records = await in_turns(record._replace(partition=None) for record in records)
-    return await write_all(cluster, target, records, may_compress=True)
+    return settings
 
 
 @broker_call
@@ -104,9 +114,8 @@ async def has_old_topic_settings(local: LocalBroker) -> bool:
 async def copy(cluster: Cluster, source: str, target: str) -> int:
     """Fills `target` with the committed records of `source`, and returns their number."""
     about = await describe_topic(cluster, source)
-    records = await _all_records(cluster, source)
-    await _create(cluster, target, about.partitions, about.settings)
-    return await _write(cluster, target, records, about.partitions)
+    saved = SavedTopic(source, about.partitions, about.settings, await _all_records(cluster, source))
+    return await _load(cluster, target, saved, LoadOptions(no_schemas=True))
 
 
 async def _all_records(cluster: Cluster, topic: str) -> list[NewRecord]:
@@ -146,7 +155,7 @@ async def clear_process_parts(local: LocalBroker) -> None:
 @broker_call
 async def delete_all_records(local: LocalBroker) -> None:
     for partition in local.broker.replicas:
-        if not is_internal(partition.topic_partition.topic):
+        if not is_hidden(partition.topic_partition.topic):
             # DeleteRecords cannot be used, because it rejects compacted topics.
             partition.log.increment_log_start_offset(partition.log.high_watermark)
             partition.wake_all()

@@ -10,7 +10,7 @@ waiting, outage             report a long wait, and find the nodes that are down
 topic_facts, group_facts    fill the types of state/model.py from Kafka's responses
 topic_changes               creates, alters and deletes topics
 records_end                 finds where the records of a partition end, for the lag
-topics, groups, produce, consume, saving    the commands
+topics, groups, produce, consume, saving/   the commands
 clone/                      writes a project from a cluster
 reader, writer              consume and produce records
 source, template, screen    input files; the format of consume -f; tables and prompts

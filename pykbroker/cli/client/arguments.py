@@ -295,15 +295,16 @@ def save(arguments: list[str]) -> int:
     add("-y", "--yes", action="store_true", help="replace the file without confirmation")
     add("--no-schemas", action="store_true", help="leave the schemas out")
     parser.added_in("0.5", "--no-schemas", "--registry")
-    return _run(parser, "saving:save", parser.parse_in_any_order(arguments))
+    return _run(parser, "saving.save:run", parser.parse_in_any_order(arguments))
 
 
 def load(arguments: list[str]) -> int:
     about = (
         "Restores a topic from a file written by `pykbroker save`. Creates the topic, or appends to it.\n"
-        "Also reads the JSON dumps of `kcat -J`, kafka-ui and `pykbroker consume --json`."
+        "Also reads the JSON dumps of `kcat -J`, rpk, kafkactl, kafka-ui and `pykbroker consume --json`."
     )
     parser = _parser("load", "FILE [TOPIC]", about, "  pykbroker load orders.kafka", uses_registry=True)
+    parser.set_defaults(writes_schemas=True)  # so it does not use the registry of another cluster
     add = parser.add_argument
     add("file", metavar="FILE", help="read this file, - for standard input")
     add(
@@ -320,8 +321,11 @@ def load(arguments: list[str]) -> int:
     )
     add("-z", "--compression", type=str.lower, choices=_CODECS, help="compress the batches (default: only if needed)")
     add("--no-schemas", action="store_true", help="register no schemas, and rewrite no ids")
+    add("--keep-ids", action="store_true", help="keep each schema id that is free now, even if it was used before")
+    add("--by-key", action="store_true", help="choose each record's partition by its key, as Java's producer does")
     parser.added_in("0.5", "--no-schemas", "--registry")
-    return _run(parser, "saving:load", parser.parse_in_any_order(arguments))
+    parser.added_in("0.6", "--keep-ids", "--by-key")
+    return _run(parser, "saving.load:run", parser.parse_in_any_order(arguments))
 
 
 def _globs(text: str) -> list[str]:

@@ -80,26 +80,6 @@ def _read_options(options: Namespace) -> ReadOptions:
         remark(f"Warning: {source.name_of(options.file)}: {message}.")
 
     try:
-        reading = ReadOptions(
-            warn,
-            options.delimiter,
-            options.header_row,
-            options.encoding,
-            no_header=options.no_header,
-            column_names=options.columns,
-            decimal=options.decimal,
-            date_order=options.date_order,
-            first_year=options.first_year,
-            time_zone=options.time_zone,
-            clock_change=options.clock_change,
-            month_language=options.month_language,
-            nulls=options.null,
-            units=options.unit,
-            columns=options.column,
-            is_command=True,
-        )
-        if not (options.schema or options.key_schema):
-            reading.reject_cell_options()
+        return ReadOptions.of(options, warn)
     except ValueError as error:
         raise UsageError(str(error)) from None
-    return reading

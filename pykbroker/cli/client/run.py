@@ -13,9 +13,9 @@ from pykbroker.cli.output import run_quietly
 # Selects among the settings that a framework's --config file has for its producers and its consumers.
 _ROLES = {
     "produce:run": "producer",
-    "saving:load": "producer",
+    "saving.load:run": "producer",
     "consume:run": "consumer",
-    "saving:save": "consumer",
+    "saving.save:run": "consumer",
     "clone.command:run": "consumer",
 }
 
@@ -40,6 +40,9 @@ def run_function(program: str, function: Callable[[], None]) -> int:
     except Failure as failure:
         remark(f"{program}: {failure}")
         return failure.exit_code
+    except MemoryError:
+        remark(f"{program}: out of memory. A line, a JSON list and a record must each fit in memory")
+        return Failure.exit_code
     except OSError as error:
         remark(": ".join(str(part) for part in (program, error.filename, error.strerror or error) if part))
         return Failure.exit_code

@@ -47,6 +47,10 @@ def remark(text: str, *, flushes_output: bool = True) -> None:
     print(over_bar + one_line(redact_text(text)), file=sys.stderr, flush=True)
 
 
+def warn(warning: str) -> None:
+    remark(f"Warning: {warning.removesuffix('.')}.")
+
+
 def result(options: Namespace, text: str, **fields: Any) -> None:
     print(as_json(fields) if options.json else one_line(text))
 

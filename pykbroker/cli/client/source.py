@@ -9,6 +9,7 @@ from typing import Any, TypeAlias
 
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.progress import Progress
+from pykbroker.serde.text import PEEK_BYTES
 
 File: TypeAlias = "io.BufferedReader[Any]"
 
@@ -39,6 +40,6 @@ def opened(path: str) -> Iterator[File]:
         size = os.fstat(raw.fileno()).st_size if raw.seekable() else 0
         with Progress(size, sys.stderr, is_wanted=size >= 1 << 20) as raw.bar:
             try:
-                yield io.BufferedReader(raw)
+                yield io.BufferedReader(raw, PEEK_BYTES if size else io.DEFAULT_BUFFER_SIZE)
             except ValueError as error:
                 raise Failure(f"{name_of(path)}: {error}") from None

@@ -26,7 +26,38 @@ def config_rejection(kafka: Client, name: str, configs: dict[str, str]) -> str |
     except BrokerError as error:
         if error.code == ErrorCode.INVALID_CONFIG:
             return error.detail or "invalid config"
+        # A service's policy may also reject the partition or replica count, whatever the configs are.
+        if error.code == ErrorCode.POLICY_VIOLATION and configs and _policy_allows(kafka, name):
+            return error.detail or "policy violation"
     return None
+
+
+def _policy_allows(kafka: Client, name: str) -> bool:
+    try:
+        admin.create_topic(kafka, name, 1, admin.DEFAULT, {}, validate_only=True)
+    except BrokerError:
+        return False
+    return True
+
+
+def planned_configs(kafka: Client, name: str, partitions: int, configs: dict[str, str]) -> dict[str, str]:
+    """Returns `configs` with the defaults that a new topic would get, as far as the broker shows them."""
+    with errors_about(name):
+        return configs | admin.create_topic(kafka, name, partitions, admin.DEFAULT, configs, validate_only=True)
+
+
+def set_configs(kafka: Client, topic: Topic, configs: dict[str, str]) -> None:
+    """Sets the configs, and waits until the leaders apply them, which is shortly after the controller has responded."""
+
+    def check_leaders() -> None:
+        for leader in {partition.leader for partition in topic.partitions.values() if partition.leader >= 0}:
+            result = admin.describe_configs(kafka, ConfigResourceType.TOPIC, topic.name, list(configs), node_id=leader)
+            if any(entry.value != configs.get(entry.name, entry.value) for entry in result.configs):
+                raise BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, f"broker {leader} lacks the new configs")
+
+    with errors_about(topic.name):
+        admin.alter_configs(kafka, ConfigResourceType.TOPIC, topic.name, configs)
+        kafka.retry(check_leaders)
 
 
 def when_ready(kafka: Client, name: str, partitions: int = 1) -> Topic:

@@ -12,11 +12,12 @@ from contextlib import contextmanager
 
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka, check, describe, milliseconds
-from pykbroker.cli.client.screen import Failure, remark, result
+from pykbroker.cli.client.screen import Failure, remark, result, warn
 from pykbroker.client.errors import BrokerError, ClientError, DeliveryFailed
 from pykbroker.client.producer import Producer
 from pykbroker.client.sender import TOO_LARGE
 from pykbroker.client.topic_watch import Change, Layout
+from pykbroker.loading.limits import Limits
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.serde.batches import fitting_batch, size_of
 from pykbroker.serde.record import NewRecord
@@ -27,7 +28,12 @@ from pykbroker.text import words
 _BATCH_BYTES = 128 << 10
 _LINGER_MS = 50
 _LAST_FLUSH_SECONDS = 2
-_DEFAULT_MAX_MESSAGE_BYTES = 1_048_588  # Kafka's default, assumed if ACLs hide the topic's configs
+# Kafka's defaults, which are assumed if the broker does not show a topic's configs.
+_ASSUMED_CONFIGS = {"max.message.bytes": "1048588"}
+
+
+def limits_of(configs: dict[str, str]) -> Limits:
+    return Limits(_ASSUMED_CONFIGS | configs)
 
 
 @contextmanager
@@ -44,21 +50,28 @@ class Writer:
     """A producer for one topic, which the broker auto-creates if it is missing. Raises Failure.
 
     With `may_compress` and no `compression`, only a record that exceeds max.message.bytes is compressed.
+    `known` has the configs to assume if the broker does not show them.
     """
 
-    def __init__(self, kafka: Kafka, name: str, compression: str | None = None, *, may_compress: bool = False) -> None:
+    def __init__(
+        self,
+        kafka: Kafka,
+        name: str,
+        compression: str | None = None,
+        *,
+        may_compress: bool = False,
+        known: dict[str, str] | None = None,
+    ) -> None:
         self._compresses_if_needed = may_compress and compression is None
         self.was_deleted = False  # if so, the records that were written before that are lost
         self._began = time.monotonic()
         self._stall_timeout = kafka.stall_timeout
         self.topic = topic_facts.find(kafka, [name]).get(name) or _auto_created(kafka, name)
-        self.configs = topic_facts.configs(kafka, name, with_defaults=True)
-        self._max_bytes = int(self.configs.get("max.message.bytes", _DEFAULT_MAX_MESSAGE_BYTES))
-        self._needs_key = "compact" in self.configs.get("cleanup.policy", "")
+        self.limits = limits_of(topic_facts.configs(kafka, name, with_defaults=True) or known or {})
         with kafka.clone(kafka.stall_timeout / 2) as client:
             client.settings = {
                 "compression.type": compression or "none",
-                "batch.size": str(min(_BATCH_BYTES, self._max_bytes)),
+                "batch.size": str(min(_BATCH_BYTES, self.limits.max_batch_bytes)),
                 "linger.ms": str(_LINGER_MS),
                 "delivery.timeout.ms": milliseconds(kafka.stall_timeout),
             }
@@ -71,10 +84,10 @@ class Writer:
 
     def write_lines(self, runs: Iterable[LineRun]) -> None:
         """Works like write() for lines that are only values, but is faster."""
-        max_length = self._max_bytes - size_of(NewRecord())
+        max_length = self.limits.max_batch_bytes - size_of(NewRecord())
         with self._flushing():
             for first, lines in runs:
-                if self._needs_key or max(map(len, lines)) > max_length:
+                if self.limits.needs_key or max(map(len, lines)) > max_length:
                     self._send(NewRecord(line, line=number) for number, line in enumerate(lines, first))
                 else:
                     self._producer.send_lines(first, lines)
@@ -94,9 +107,9 @@ class Writer:
     def _send(self, records: Iterable[NewRecord]) -> None:
         send = self._producer.send
         for record in records:
-            if self._needs_key and record.key is None:
+            if self.limits.needs_key and record.key is None:
                 raise Failure(record.explain(f"{self.topic.name} is compacted, so each record needs a key"))
-            if size_of(record) > self._max_bytes:
+            if size_of(record) > self.limits.max_batch_bytes:
                 self._send_large(record)
             else:
                 send(record)
@@ -105,7 +118,8 @@ class Writer:
         """Sends the record alone, so that all earlier and no later records are written if it is rejected."""
         self._producer.flush()
         if self._compresses_if_needed:
-            self._producer.send_encoded(record, fitting_batch([record], time.time_ns() // 1_000_000, self._max_bytes))
+            batch = fitting_batch([record], time.time_ns() // 1_000_000, self.limits.max_batch_bytes)
+            self._producer.send_encoded(record, batch)
         else:
             self._producer.send(record)
         self._producer.flush()
@@ -140,6 +154,8 @@ class Writer:
         return f"{'' if is_exact else 'at least '}{words.count(self._producer.written, 'record')} written"
 
     def report(self, options: Namespace) -> None:
+        if self._producer.may_have_duplicates:
+            warn("some records may be written twice, because a request was retried and the broker has no producer ids")
         name, seconds = self.topic.name, time.monotonic() - self._began
         text = f"{words.count(self._producer.written, 'record')} to {name} in {seconds:.1f} s"
         result(options, text, topic=name, records=self._producer.written, seconds=round(seconds, 3))

@@ -35,6 +35,14 @@ class Denied(Failure):
     """The registry does not allow this user to make the call."""
 
 
+class HttpFailure(Failure):
+    """The response has an error status that is not about a schema or a subject."""
+
+    def __init__(self, message: str, status: int | None) -> None:
+        super().__init__(message)
+        self.status = status
+
+
 class Unreachable(Failure):
     """No registry is known, or the connection fails to a registry that has never responded to this client."""
 
@@ -161,21 +169,21 @@ class Client:
             problem = "rejects the credentials" if self._location.authorization else "needs credentials"
             raise Failure(f"{self._location} {problem}: {_CREDENTIALS}")
         if status == 403 or status >= 500:
-            raise (Denied if status == 403 else Failure)(self._cause(response))
+            raise Denied(self._cause(response)) if status == 403 else HttpFailure(self._cause(response), status)
         if 300 <= status < 400:
             raise Failure(f"{self._location} redirects, which is not followed: give the final URL with --registry")
         try:
             body = json.loads(response.body)
         except (ValueError, RecursionError):
-            raise self._foreign(f"HTTP {status}, no JSON") from None
+            raise self._foreign(f"HTTP {status}, no JSON", status) from None
         if status < 300:
             return body
         match body:
             case {"error_code": int(code), "message": str(message)} if status in (404, 409, 422) and code > 404:
                 raise RegistryError(code, message[:_MAX_MESSAGE_LENGTH])
             case {"error_code": int(), "message": str()} if status != 404:
-                raise Failure(self._cause(response))
-        raise self._foreign(f"HTTP {status}")
+                raise HttpFailure(self._cause(response), status)
+        raise self._foreign(f"HTTP {status}", status)
 
     def _cause(self, response: Response) -> str:
         """Describes an error response, which may come from a gateway and so may not be JSON."""
@@ -190,10 +198,11 @@ class Client:
             message = self._location.tokens.redact(message)
         return f"{self._location} responds with HTTP {response.status}: {message[:_MAX_MESSAGE_LENGTH]}"
 
-    def _foreign(self, detail: str) -> Failure:
-        return Failure(
+    def _foreign(self, detail: str, status: int | None = None) -> Failure:
+        return HttpFailure(
             f"{self._location} does not respond as a schema registry ({detail}): "
-            "check the URL, which on pykbroker's HTTP port ends in /registry"
+            "check the URL, which on pykbroker's HTTP port ends in /registry",
+            status,
         )
 
     def _headers(self) -> dict[str, str]:

@@ -1,23 +1,22 @@
 """The registry of `save` and `load`, which may be unknown or unreachable."""
 
-import re
 from argparse import Namespace
 from http import HTTPStatus
 from typing import Any
 
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure
-from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT, Denied, Unreachable
+from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT, Denied, HttpFailure, Unreachable
 from pykbroker.cli.schemas.sources import Source
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.transfer.calls import NoRegistry
 
-# The codes for a Failure that names an HTTP status. A 404 without a registry's own code means an unknown path.
-_CODES: dict[str, int] = {
-    "400": Code.BAD_REQUEST,
-    "413": Code.BODY_TOO_LARGE,
-    "422": Code.UNPROCESSABLE,
-    **dict.fromkeys(("404", "405", "501"), HTTPStatus.NOT_IMPLEMENTED),
+# The codes for HTTP statuses. A 404 without a registry's own code means an unknown path.
+_CODES: dict[int | None, int] = {
+    400: Code.BAD_REQUEST,
+    413: Code.BODY_TOO_LARGE,
+    422: Code.UNPROCESSABLE,
+    **dict.fromkeys((404, 405, 501), HTTPStatus.NOT_IMPLEMENTED),
 }
 
 
@@ -37,8 +36,8 @@ class OptionalRegistry:
         except (Failure, OSError) as error:
             if isinstance(error, Unreachable) or self._source is None or not self._source.has_url:
                 raise NoRegistry(Code.STORE_FAILED, str(error)) from None
-            status = re.search(r"HTTP (\d{3})", str(error))
-            raise RegistryError(_CODES.get(status[1] if status else "", Code.STORE_FAILED), str(error)) from None
+            status = error.status if isinstance(error, HttpFailure) else None
+            raise RegistryError(_CODES.get(status, Code.STORE_FAILED), str(error)) from None
 
     def close(self) -> None:
         if self._source is not None:

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pykbroker.admin.records import write
-from pykbroker.serde import file_records, saved_topic
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import in_memory
@@ -96,9 +95,6 @@ class FileMethods(Face):
         encoder = None if schema is None else encoder_of(self._call, schema, message)
         try:
             records = _records(Path(file), key, options, encoder)
-            if records and saved_topic.FORMAT.encode() in (records[0].value or b"")[:40]:
-                problem = "it is a saved topic, and each of its lines is written as a value"
-                options.warn("saved topic", f"{problem}. load() restores it")
         finally:  # warn even after an error, which a wrong guess may have caused
             for kind, guess in options.reported.items():
                 if kind.partition(" of ")[0] in WARNING_KINDS:  # a cell's kind ends with its field
@@ -113,17 +109,10 @@ class AsyncFileMethods(AsyncFace):
 
 
 def _records(path: Path, key: str | None, options: ReadOptions, encoder: "Encoder | None") -> list[NewRecord]:
-    from pykbroker.serde.dumps.reader import envelope_warning
+    from pykbroker.serde.input_file import KIT, InputFormat, InputReader
 
-    content = path.read_bytes()
-    if warning := envelope_warning(content, "load()"):
-        options.warn("dump", warning)
-    file, suffix = in_memory(content), path.suffix.lower()
+    file = in_memory(path.read_bytes())
     try:
-        if encoder is None:
-            return list(file_records.records_of(file, suffix, key, options))
-        from pykbroker.serde import schema_records
-
-        return list(schema_records.records_of(file, suffix, key, options, encoder))
+        return list(InputReader(InputFormat(str(path), key_field=key, rules=KIT), options, encoder).records(file))
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None

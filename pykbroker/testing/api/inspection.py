@@ -102,14 +102,25 @@ class TopicMethods(Face):
             output.write(text)
         return text.count("\n") - 2  # the first and the last line are not records
 
-    def load(self, file: str | PathLike[str], topic: str | None = None) -> int:
+    def load(
+        self,
+        file: str | PathLike[str],
+        topic: str | None = None,
+        *,
+        now: bool = False,
+        no_schemas: bool = False,
+        keep_ids: bool = False,
+        by_key: bool = False,
+    ) -> int:
         """Writes the records of a saved file to their original topic or to `topic`, and returns their number.
 
-        The file may also be a dump of `kcat -J`, kafka-ui or `consume --json`. Possible damage causes a warning.
+        The file may also be a dump that `pykbroker load` reads. Possible damage causes a warning.
         A missing topic is created, without the saved settings that Kafka 4.4 rejects. Each of them causes a warning.
         The saved schemas are registered. If one gets another id, the records are rewritten, and the log says so.
+        `now`, `no_schemas`, `keep_ids` and `by_key` are the options of `pykbroker load`.
 
-        Raises OSError or KafkaError. An invalid file raises ValueError before anything is written.
+        Raises OSError or KafkaError. An invalid file, or a registry that rejects the schemas, raises ValueError before
+        any record is written.
         """
         doubts: list[str] = []
         saved = saved_topic.read(Path(file), topic, doubts.append)
@@ -121,12 +132,11 @@ class TopicMethods(Face):
             target = "Kafka 4.4" if self._call(transfer.emulates_release) else "the broker"
             warn = partial(warnings.warn, stacklevel=3)
             settings = saved_topic.accepted_settings(saved.settings, _rejection, warn, target)
-        elif saved.is_dump and saved.fits(partitions := self.describe_topic(name).partitions):
-            saved = saved._replace(partitions=partitions)
-        elif saved.is_dump:
+        elif saved.is_dump and not (by_key or saved.fits(self.describe_topic(name).partitions)):
             warnings.warn(f"{file}: {name} has too few partitions, so the records are partitioned again", stacklevel=2)
         schemas = [schema.to_json() for schema in saved.schemas]
-        return self._call(transfer.load, name, saved.records, saved.partitions, settings, schemas)
+        choices = now, no_schemas, keep_ids, by_key, saved.name, saved.is_dump
+        return self._call(transfer.load, name, list(saved.records), saved.partitions, settings, schemas, *choices)
 
     def records(self, topic: str, partition: int | None = None, committed: bool = True) -> list[Record]:
         """Returns the records of the topic, or of one partition, in order of arrival.

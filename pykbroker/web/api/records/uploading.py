@@ -5,24 +5,26 @@ A saved topic is never encoded again, whichever schema is selected.
 
 from collections.abc import Iterator
 from importlib import import_module
-from pathlib import PurePath
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.records import saved_schemas
 from pykbroker.admin.records.decoded import registered_schemas
-from pykbroker.admin.records.sending import Target, send
+from pykbroker.admin.records.loading import limits_of
+from pykbroker.admin.records.sending import send
 from pykbroker.admin.schemas import registry_of
 from pykbroker.errors import KafkaError
+from pykbroker.loading.load import Load
+from pykbroker.loading.options import PAGE, LoadOptions
 from pykbroker.pending import in_thread
-from pykbroker.serde import file_records, saved_topic
-from pykbroker.serde.dumps.reader import envelope_warning, tool_of
+from pykbroker.serde import input_file, saved_topic
+from pykbroker.serde.dumps.reader import tool_of
 from pykbroker.serde.framing import frame_of
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_topic import SavedTopic
-from pykbroker.serde.text import in_memory, plain_lines, text_lines
+from pykbroker.serde.text import in_memory
 from pykbroker.web.api.endpoint import endpoint, with_warnings
 from pykbroker.web.api.records.producing import checked_batches, existing_target
 from pykbroker.web.messages import Response
@@ -79,12 +81,17 @@ async def produce_file(
     no_header: bool = False,
     column_names: str | list[str] | None = None,
     load_dump: bool = False,
+    now: bool = False,
+    no_schemas: bool = False,
+    keep_ids: bool = False,
+    by_key: bool = False,
 ) -> Response:
     """Writes the records of a file, and returns their number. At most 10 MB and 200,000 records.
 
     `name` is the file's name, which helps to tell lines of text, JSON, CSV and a saved topic apart. `key` names a field
-    or column. Nothing is written of a file that cannot be read. With `load_dump`, the records in a dump of `kcat -J`,
-    kafka-ui or `consume --json` are restored. Otherwise the dump's rows become values, with a warning.
+    or column. Nothing is written of a file that cannot be read. With `load_dump`, the records in a dump that
+    `pykbroker load` reads are restored. Otherwise the dump's rows become values, with a warning. `now`, `no_schemas`,
+    `keep_ids` and `by_key` are that command's options, for a dump or a saved topic.
 
     `delimiter`, `header_row` (a line number from 1) and `encoding` are guessed if they are null. Guesses that may be
     wrong are listed in the response header Pykbroker-Warnings, as JSON. With `details`, the body has them too.
@@ -129,9 +136,13 @@ async def produce_file(
     values = await _encoder(cluster, topic, schema, message)
     keys = await _encoder(cluster, topic, key_schema, key_message)
     upload = _Upload(name, content, key if key.strip() else None, options, values, keys)
-    saved, records = await in_thread(lambda: _read(topic, target, upload, load_dump=load_dump))
+    saved, records = await in_thread(lambda: _read(topic, upload, load_dump=load_dump))
     if saved is not None:
-        records = await saved_schemas.restored(cluster, topic, records, saved.schemas, warnings.append)
+        choices = LoadOptions(now, no_schemas, keep_ids, by_key)
+        plan, read = Load(saved, topic, len(target.leaders), choices, PAGE, warnings.append), records
+        await saved_schemas.restore(cluster, plan)
+        records = await in_thread(lambda: list(plan.records(read)))
+        plan.report(*await limits_of(cluster, topic))
     batches = await in_thread(lambda: checked_batches(target, records, may_compress=saved is not None))
     written, total = 0, sum(len(batch.indexes) for batch in batches)
     for batch in batches:
@@ -160,16 +171,14 @@ async def _encoder(cluster: Cluster, topic: str, schema: str | int | None, messa
     return Encoder(found.subject, found.id, found.schema, message)
 
 
-def _read(topic: str, target: Target, upload: _Upload, *, load_dump: bool) -> tuple[SavedTopic | None, list[NewRecord]]:
+def _read(topic: str, upload: _Upload, *, load_dump: bool) -> tuple[SavedTopic | None, list[NewRecord]]:
     name, content, key, options, values, _ = upload
     try:
         is_dump = load_dump and tool_of(in_memory(content)) is not None
-        if not load_dump and (warning := envelope_warning(content, "`load_dump` or `pykbroker load`")):
-            options.warn("dump", warning)
-        is_saved = is_dump or _is_saved_topic(content, options)
+        is_saved = is_dump or saved_topic.is_start(content, options if options.encoding else None)
         if is_saved and key:
             raise ValueError(f"a {'dump' if is_dump else 'saved topic'} has its own keys: name no field for the key")
-        saved, stream = _saved_records(content, topic, target, options) if is_saved else (None, _records_in(upload))
+        saved, stream = _saved_records(content, topic, options) if is_saved else (None, _records_in(upload))
         records = list(_within_limits(stream))
     except ValueError as error:
         raise ValueError(f"{name}: {error}") from None
@@ -184,10 +193,6 @@ def _read(topic: str, target: Target, upload: _Upload, *, load_dump: bool) -> tu
     return saved, records
 
 
-def _is_saved_topic(content: bytes, options: ReadOptions) -> bool:
-    return f'"{saved_topic.FORMAT}"' in next(filter(str.strip, text_lines(in_memory(content), options)), "")
-
-
 def _within_limits(records: Iterator[NewRecord]) -> Iterator[NewRecord]:
     size = 0
     for number, record in enumerate(records, 1):
@@ -199,29 +204,14 @@ def _within_limits(records: Iterator[NewRecord]) -> Iterator[NewRecord]:
         yield record
 
 
-def _saved_records(
-    content: bytes, topic: str, target: Target, options: ReadOptions
-) -> tuple[SavedTopic, Iterator[NewRecord]]:
+def _saved_records(content: bytes, topic: str, options: ReadOptions) -> tuple[SavedTopic, Iterator[NewRecord]]:
     # A saved topic is Unicode, so its encoding is not guessed.
-    saved, records = saved_topic.stream_file(
+    return saved_topic.stream_file(
         in_memory(content), topic, lambda text: options.warn(text, text), options if options.encoding else None
     )
-    if saved.fits(len(target.leaders)):
-        return saved, records
-    if saved.is_dump:
-        options.warn(
-            "partitions", f"the dump needs {saved.partitions} partitions, so its records are partitioned again"
-        )
-    return saved, (record._replace(partition=None) for record in records)
 
 
 def _records_in(upload: _Upload) -> Iterator[NewRecord]:
     name, content, key, options, values, keys = upload
-    file, suffix = in_memory(content), PurePath(name).suffix.lower()
-    if values or keys:
-        from pykbroker.serde.schema_records import records_of
-
-        return records_of(file, suffix, key, options, values, keys)
-    if key or options.implies_csv or suffix in file_records.SUFFIXES:
-        return file_records.records_of(file, suffix, key, options)
-    return (NewRecord(line, line=number) for number, line in plain_lines(file, options, keeps_bytes=False))
+    form = input_file.InputFormat(name, key_field=key, rules=input_file.PAGE)
+    return input_file.InputReader(form, options, values, keys).records(in_memory(content))

@@ -5,7 +5,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.metadata.topic_names import is_internal
+from pykbroker.metadata.topic_names import is_hidden
 from pykbroker.pending import compute
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.picture import Rates
@@ -54,9 +54,7 @@ async def list_topics(
     topics, wanted = list(picture.topics.values()), match.strip().lower()
 
     def chosen() -> list[Topic]:
-        found = [
-            topic for topic in topics if wanted in topic.name.lower() and (internal or not is_internal(topic.name))
-        ]
+        found = [topic for topic in topics if wanted in topic.name.lower() and (internal or not is_hidden(topic.name))]
         found.sort(key=lambda topic: topic.name.lower())
         if sort is Order.PARTITIONS:
             found.sort(key=lambda topic: -len(topic.partitions))

@@ -1,0 +1,61 @@
+"""Applies the rules of pykbroker.loading inside the brokers, for the kit, the page and a project."""
+
+from collections.abc import Callable
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
+from pykbroker.admin.records import saved_schemas
+from pykbroker.admin.records.sending import target_of
+from pykbroker.admin.records.write import target_or_create, write_all
+from pykbroker.admin.topics import BROKER_DEFAULT, ensure_topic
+from pykbroker.config.topic_config import TopicConfig
+from pykbroker.config.validate import validate_topic_overrides
+from pykbroker.loading.limits import Limits, as_configs
+from pykbroker.loading.load import Load
+from pykbroker.loading.options import KIT, LoadOptions
+from pykbroker.pending import in_thread
+from pykbroker.serde.saved_topic import SavedTopic
+
+
+async def load(
+    cluster: Cluster, topic: str, saved: SavedTopic, options: LoadOptions, warn: Callable[[str], object]
+) -> int:
+    """Creates the topic if it is missing, writes the records, and returns their number."""
+    exists = await cluster.brokers.call_any(target_of, topic) is not None
+    partitions = len((await target_or_create(cluster, topic)).leaders) if exists else None
+    plan, lifts = Load(saved, topic, partitions, options, KIT, warn), []
+    if not exists:
+        limits, now = await limits_of(cluster, topic, saved.settings)
+        lifts = limits.lifts(await in_thread(lambda: plan.measure(saved.records, limits)), now)
+    await saved_schemas.restore(cluster, plan)
+    if await ensure_topic(cluster, topic, saved.partitions, BROKER_DEFAULT, saved.settings | as_configs(lifts)):
+        for lift in lifts:
+            warn(lift.notice(topic))
+    target = await target_or_create(cluster, topic)
+    if len(target.leaders) != (partitions or saved.partitions):
+        plan.place(len(target.leaders))
+    records = await in_thread(lambda: list(plan.records(saved.records)))
+    plan.report(*await limits_of(cluster, topic))
+    return await write_all(cluster, target, records, may_compress=True)
+
+
+async def limits_of(cluster: Cluster, topic: str, settings: dict[str, str] | None = None) -> tuple[Limits, int]:
+    """Returns the limits of the topic, or those that it would have with `settings`, and the broker's time in ms.
+
+    Raises KafkaError if the settings are invalid.
+    """
+    configs, now = await cluster.brokers.call_any(limiting_configs, topic, settings)
+    return Limits(configs), now
+
+
+@broker_call
+async def limiting_configs(
+    local: LocalBroker, topic: str, settings: dict[str, str] | None
+) -> tuple[dict[str, str], int]:
+    broker = local.broker
+    if settings is None:
+        settings = dict(broker.image.configs.topic(topic))
+    else:
+        validate_topic_overrides(settings, broker.config)
+    return dict(Limits.of(TopicConfig.build(broker.config, settings)).configs), broker.clock.wall_ms()

@@ -1,0 +1,122 @@
+"""pykbroker load: restores a saved topic or a dump in any Kafka. Its rules are in pykbroker.loading."""
+
+import sys
+import time
+from argparse import Namespace
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, closing
+from functools import partial
+
+from pykbroker.cli.client import source, topic_changes, topic_facts
+from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.screen import Failure, remark, warn
+from pykbroker.cli.client.writer import Writer, before_writing, limits_of
+from pykbroker.loading.limits import Extent, Lift, Limits, as_configs
+from pykbroker.loading.load import Load
+from pykbroker.loading.options import COMMAND, LoadOptions
+from pykbroker.serde import saved_topic
+from pykbroker.serde.dumps.reader import likely_tool
+from pykbroker.serde.record import NewRecord
+from pykbroker.serde.saved_topic import SavedTopic
+from pykbroker.text import words
+
+
+def run(kafka: Kafka, options: Namespace) -> None:
+    with ExitStack() as stack:
+        with before_writing():
+            saved, records = _read(stack.enter_context(source.opened(options.file)), options)
+            name = options.topic or saved.name
+            topic = topic_facts.find(kafka, [name]).get(name)
+            load = Load(saved, name, len(topic.partitions) if topic else None, LoadOptions.of(options), COMMAND, warn)
+            settings = {} if topic else _accepted(kafka, name, saved.settings)
+            if topic:
+                configs = topic_facts.configs(kafka, name, with_defaults=True)
+            else:
+                configs = topic_changes.planned_configs(kafka, name, saved.partitions, settings)
+            limits = limits_of(configs)
+            extent, is_streamed = Extent(), not (saved.is_dump or source.can_be_read_twice(options.file))
+            if not is_streamed:
+                if topic:
+                    limits.check(records, name, options.compression)
+                else:
+                    extent = load.measure(records, limits, options.compression)
+                stack.close()
+                records = _read_again(stack, saved, options)
+            if load.has_schemas:
+                _restore_schemas(kafka, options, load, saved, name)
+            if topic:
+                remark(f"{name} exists: the records are appended, and its configs are not changed.")
+            else:
+                lifted = _announced(name, limits.lifts(extent, _now()))
+                _create(kafka, name, saved, settings | lifted)
+                configs |= lifted
+            writer = Writer(kafka, name, options.compression, may_compress=True, known=configs)
+        stack.enter_context(closing(writer))
+        stack.callback(lambda: load.report(writer.limits, _now()))  # a load that fails may have written records too
+        records = load.records(records)
+        writer.write(records if topic else _lifting(kafka, writer, records, options.compression))
+    if writer.was_deleted:
+        raise Failure(f"{name} was deleted during the load, so it lacks records: delete it and load the file again")
+    writer.report(options)
+
+
+def _now() -> int:
+    return time.time_ns() // 1_000_000
+
+
+def _read(file: source.File, options: Namespace) -> tuple[SavedTopic, Iterable[NewRecord]]:
+    if sys.stderr.isatty() and not file.seekable() and likely_tool(file.peek(1)):
+        remark("The dump is loaded when it ends, so kcat and consume need -e.")
+    try:
+        return saved_topic.stream_file(
+            file, options.topic, lambda text: warn(f"{source.name_of(options.file)}: {text}")
+        )
+    except saved_topic.NotSavedTopic as error:
+        raise ValueError(f"not a saved topic ({error}); `pykbroker produce` reads lines, JSON and CSV") from None
+
+
+def _read_again(stack: ExitStack, saved: SavedTopic, options: Namespace) -> Iterable[NewRecord]:
+    return saved.records if saved.is_dump else _read(stack.enter_context(source.opened(options.file)), options)[1]
+
+
+def _restore_schemas(kafka: Kafka, options: Namespace, load: Load, saved: SavedTopic, name: str) -> None:
+    from pykbroker.cli.schemas.saved import OptionalRegistry
+    from pykbroker.registry.transfer.restore import warn_of_renaming
+
+    warn_of_renaming(saved.schemas, saved.name, name, warn)
+    with closing(OptionalRegistry(kafka, options)) as registry:
+        try:
+            load.restore_schemas(registry.call)
+        except ValueError as error:
+            raise Failure(str(error)) from None
+
+
+def _accepted(kafka: Kafka, name: str, settings: dict[str, str]) -> dict[str, str]:
+    return saved_topic.accepted_settings(settings, partial(topic_changes.config_rejection, kafka, name), remark)
+
+
+def _create(kafka: Kafka, name: str, saved: SavedTopic, settings: dict[str, str]) -> None:
+    topic_changes.create(kafka, name, saved.partitions, settings)
+    if saved.is_dump:
+        count = words.count(saved.partitions, "partition")
+        remark(f"Created {name} with {count}, which the dump needs. The original topic may have more.")
+
+
+def _announced(name: str, lifts: list[Lift]) -> dict[str, str]:
+    for lift in lifts:
+        warn(lift.notice(name))
+    return as_configs(lifts)
+
+
+def _lifting(
+    kafka: Kafka, writer: Writer, records: Iterable[NewRecord], compression: str | None
+) -> Iterator[NewRecord]:
+    """Alters the new topic before a record that it would reject, because a pipe cannot be measured in advance."""
+    name = writer.topic.name
+    for record in records:
+        limits, now = writer.limits, _now()
+        if limits.may_reject(record, now) and (lifts := limits.lifts(limits.measure([record], compression), now)):
+            changes = _announced(name, lifts)
+            topic_changes.set_configs(kafka, writer.topic, changes)
+            writer.limits = Limits({**limits.configs, **changes})
+        yield record

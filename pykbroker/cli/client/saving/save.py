@@ -1,0 +1,94 @@
+"""pykbroker save: exports a topic to a file, in the test kit's format.
+
+With a registry, it reads the topic twice, to find its schemas. A failed save leaves an existing file unchanged.
+"""
+
+import os
+import sys
+from argparse import Namespace
+from contextlib import closing, nullcontext
+
+from pykbroker.cli.client import topic_facts
+from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.reader import Reader
+from pykbroker.cli.client.screen import confirm, result, warn
+from pykbroker.cli.output import goes_to_file
+from pykbroker.cli.progress import Progress
+from pykbroker.client.offsets import END, Offsets, list_offsets
+from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
+from pykbroker.registry.transfer.frames import Uses
+from pykbroker.serde import saved_topic
+from pykbroker.serde.record import NewRecord
+from pykbroker.serde.saved_schema import SavedSchema
+from pykbroker.text import words
+from pykbroker.text.escaping import escape_json
+
+
+def run(kafka: Kafka, options: Namespace) -> None:
+    name, path, count = options.topic, options.file or f"{options.topic}.kafka", 0
+    partitions = topic_facts.chosen(topic_facts.require(kafka, [name]))
+    if path != "-" and os.path.isfile(path) and os.path.getsize(path):
+        confirm(options, f"{path} exists. Replace it?")
+    topic_facts.remark_on_open_transactions(kafka, partitions)
+    ends = list_offsets(kafka, partitions, END, "read_committed")
+    starts = topic_facts.offsets_at(kafka, options.offset, ends)
+    total = sum(ends.values()) - sum(starts.values())
+    configs = topic_facts.configs(kafka, name)
+    if not (configs or topic_facts.configs(kafka, name, with_defaults=True)):
+        warn(f"the configs of {name} are not saved, because the broker does not show them to this user")
+    has_registry, unsaved = not options.no_schemas and _has_registry(kafka, options), Uses()
+    with closing(Reader(kafka, ends, "read_committed")) as reader:
+        try:
+            schemas = _used_schemas(kafka, options, starts, ends) if has_registry else []
+            with (
+                nullcontext(sys.stdout) if path == "-" else saved_topic.replacing(path) as file,
+                Progress(total, sys.stderr, "records", is_wanted=path != "-" or goes_to_file()) as bar,
+            ):
+                shown = escape_json if file.isatty() else str
+                file.write(shown(saved_topic.head_line(name, len(partitions), configs, schemas)))
+                reader.assign(starts)
+                while not reader.is_done:
+                    records = reader.poll()
+                    if not (has_registry or options.no_schemas):
+                        unsaved.add(records)
+                    for record in records:
+                        file.write(shown(saved_topic.record_line(NewRecord.of(record))))
+                        count += 1
+                    bar.add(reader.passed)
+                file.write(saved_topic.END_LINE)
+                file.flush()
+        except KeyboardInterrupt:
+            outcome = "the output is incomplete" if path == "-" else f"{words.name(path)} was not saved"
+            # remark() flushes standard output, which would block on a pipe that is not being read.
+            print(f"Stopped after {words.count(count, 'record')}; {outcome}.", file=sys.stderr, flush=True)
+            raise
+    unsaved.warn_of_missing((), "To save the schemas, give --registry URL", warn)
+    if path != "-":
+        result(options, f"{words.count(count, 'record')} of {name} in {path}", topic=name, records=count, file=path)
+
+
+def _has_registry(kafka: Kafka, options: Namespace) -> bool:
+    if options.registry is not None or "schema.registry.url" in kafka.config:
+        return True
+    # Requesting the topic by its name would be logged as a denial if the user may not see it.
+    return SCHEMAS_TOPIC in topic_facts.find(kafka)
+
+
+def _used_schemas(kafka: Kafka, options: Namespace, starts: Offsets, ends: Offsets) -> list[SavedSchema]:
+    """Reads the records a first time, because their schemas precede them in the file."""
+    uses, total = Uses(), sum(ends.values()) - sum(starts.values())
+    with (
+        closing(Reader(kafka, ends, "read_committed")) as reader,
+        Progress(total, sys.stderr, "records", is_wanted=options.file != "-" or goes_to_file()) as bar,
+    ):
+        reader.assign(starts)
+        while not reader.is_done:
+            uses.add(reader.poll())
+            bar.add(reader.passed)
+    if not uses.samples:
+        return []
+    from pykbroker.cli.schemas.saved import OptionalRegistry
+    from pykbroker.registry.transfer.export import export_used
+
+    with closing(OptionalRegistry(kafka, options)) as registry:
+        return export_used(registry.call, options.topic, uses, warn)

@@ -1,0 +1,218 @@
+"""One table of files, through the command, the kit, the page, a project and `clone`. It lists their differences."""
+
+import json
+import random
+import time
+from urllib.request import Request, urlopen
+
+import pytest
+
+from pykbroker.serde import saved_topic
+from pykbroker.serde.partitioners import CRC32, MURMUR2
+from pykbroker.serde.record import NewRecord
+from pykbroker.serde.saved_schema import VALUE, SavedSchema
+from tests.loading.front_ends import TOPIC, outcome_of
+
+pytestmark = pytest.mark.slow
+
+NOW, HOUR = int(time.time() * 1000), 3_600_000
+NO_LIMIT = str(2**63 - 1)
+CREATING = ["command", "pipe", "kit", "project", "clone"]  # the page writes only to existing topics
+FILLING = ["command", "pipe", "kit", "page", "project"]
+KEYS = [b"key-%d" % number for number in range(20)]
+
+
+def record(value=b"v", key=b"k", partition=0, timestamp=NOW):
+    return NewRecord(value, key, [], partition, timestamp)
+
+
+@pytest.fixture
+def saved(tmp_path):
+    def saved(records, partitions=1, settings=None, name=TOPIC, schemas=()):
+        head = saved_topic.head_line(name, partitions, settings or {}, schemas)
+        (path := tmp_path / "a.kafka").write_text(
+            "".join([head, *map(saved_topic.record_line, records), saved_topic.END_LINE]), "utf-8"
+        )
+        return path
+
+    return saved
+
+
+@pytest.fixture
+def dump(tmp_path):
+    def dump(records, name):
+        lines = (
+            {"topic": name, "partition": own.partition, "offset": offset, "ts": own.timestamp}
+            | {"key": own.key.decode(), "payload": own.value.decode()}
+            for offset, own in enumerate(records)
+        )
+        (path := tmp_path / "a.json").write_text("\n".join(map(json.dumps, lines)))
+        return path
+
+    return dump
+
+
+def keyed(partitions, partitioner=MURMUR2):
+    return [record(key=key, partition=partitioner.partition(key, partitions)) for key in KEYS]
+
+
+def places(records):
+    return {own.key: own.partition for own in records}
+
+
+# The file's settings, a record that they reject, and the config that the new topic needs.
+REJECTED = {
+    "old": ({"message.timestamp.before.max.ms": str(HOUR)}, record(timestamp=NOW - 2 * HOUR), "before.max.ms"),
+    "ahead": ({}, record(timestamp=NOW + 48 * HOUR), "message.timestamp.after.max.ms"),
+    "large": ({}, record(random.Random(1).randbytes(2_000_000)), "max.message.bytes"),
+    "stored uncompressed": ({"compression.type": "uncompressed"}, record(b"a" * 2_000_000), "max.message.bytes"),
+    "keyless": ({"cleanup.policy": "compact"}, record(key=None), "cleanup.policy"),
+}
+
+
+@pytest.mark.parametrize("front_end", CREATING)
+@pytest.mark.parametrize("case", REJECTED)
+def test_a_new_topic_accepts_the_records_of_its_file(saved, front_end, case):
+    settings, rejected, config = REJECTED[case]
+    records = [record(b"first"), rejected, record(b"last")]
+    outcome = outcome_of(front_end, saved(records, settings=settings))
+    assert (outcome.has_failed, outcome.records == records) == (False, True), outcome.said
+    assert f"{config}=" in outcome.said
+    if case == "keyless":
+        assert outcome.configs == {"cleanup.policy": "delete", "retention.ms": "-1"}
+
+
+@pytest.mark.parametrize("front_end", CREATING)
+def test_the_limits_of_kafka_3_are_lifted_too(saved, front_end):
+    settings = {"segment.bytes": "1000", "message.timestamp.difference.max.ms": str(HOUR)}
+    records = [record(), record(random.Random(1).randbytes(3000), timestamp=NOW - 2 * HOUR), *[record(b"a" * 400)] * 9]
+    outcome = outcome_of(front_end, saved(records, settings=settings), version="3.9")
+    assert (outcome.has_failed, outcome.records) == (False, records), outcome.said
+
+
+@pytest.mark.parametrize("front_end", ["command", "pipe", "kit", "project"])
+def test_limits_stay_if_the_records_fit(saved, front_end):
+    settings = {"max.message.bytes": "1000", "message.timestamp.before.max.ms": str(48 * HOUR)}
+    outcome = outcome_of(front_end, saved([record(b"a" * 50_000)], settings=settings))
+    assert (outcome.configs, len(outcome.records), outcome.said) == (settings, 1, "")
+
+
+@pytest.mark.parametrize("front_end", FILLING)
+@pytest.mark.parametrize(("before", "after"), [(2, 6), (6, 2)])
+def test_another_partition_count(saved, front_end, before, after):
+    outcome = outcome_of(front_end, saved(keyed(before), before), partitions=after)
+    if front_end not in ("command", "pipe"):
+        assert places(outcome.records) == places(keyed(after))
+    elif before > after:
+        assert (outcome.has_failed, outcome.records, "--by-key" in outcome.said) == (True, [], True)
+    else:
+        assert (places(outcome.records), "--by-key" in outcome.said) == (places(keyed(before)), True)
+
+
+@pytest.mark.parametrize("front_end", FILLING)
+@pytest.mark.parametrize("count", [1, 20])
+def test_a_dump_that_splits_keys_gets_a_warning(dump, front_end, count):
+    records = [record(key=key) for key in KEYS[:count]]
+    outcome = outcome_of(front_end, dump(records, "pay.DLT"), partitions=3)
+    assert outcome.partitions == {0: records}
+    assert "producers may send the same keys to others of the 3 partitions" in outcome.said
+
+
+@pytest.mark.parametrize("front_end", FILLING)
+def test_a_dump_whose_keys_stay_together_gets_none(dump, front_end):
+    records = [own for own in keyed(3, CRC32) if own.partition < 2]
+    outcome = outcome_of(front_end, dump(records, "orders"), partitions=3)
+    assert (places(outcome.records), "same keys" in outcome.said) == (places(records), False)
+
+
+@pytest.mark.parametrize("front_end", FILLING)
+@pytest.mark.parametrize("before", [1, 6])
+def test_by_key_partitions_again(dump, front_end, before):
+    outcome = outcome_of(front_end, dump(keyed(before), "pay.DLT"), partitions=3, options=["by_key"])
+    assert (places(outcome.records), "partitions" in outcome.said) == (places(keyed(3)), False)
+
+
+@pytest.mark.parametrize("front_end", FILLING)
+@pytest.mark.parametrize("options", [[], ["now"]])
+def test_expired_records_get_a_warning_or_the_current_time(saved, front_end, options):
+    outcome = outcome_of(front_end, saved([record(timestamp=1000)]), partitions=1, options=options)
+    assert (outcome.records[0].timestamp >= NOW) == bool(options)
+    assert ("older than retention.ms (7 days)" in outcome.said) != bool(options)
+
+
+def test_a_clone_keeps_expired_records(saved):
+    assert outcome_of("clone", saved([record(timestamp=1000)])).configs["retention.ms"] == "-1"
+
+
+@pytest.mark.parametrize("front_end", CREATING)
+def test_replaced_timestamps_are_reported(saved, front_end):
+    path = saved([record(timestamp=NOW - HOUR)], settings={"message.timestamp.type": "LogAppendTime"})
+    assert "LogAppendTime" in outcome_of(front_end, path).said
+
+
+# Schemas
+
+SCHEMA = SavedSchema("t-value", 1, 1, None, "AVRO", '"int"', used_by=(VALUE,))
+FRAMED = record(b"\0\0\0\0\1\2")
+
+
+def request(kafka, method, path, body=None):
+    data = None if body is None else json.dumps(body).encode()
+    urlopen(
+        Request(kafka.schema_registry_url + path, data, {"Content-Type": "application/json"}, method=method)
+    ).close()
+
+
+def delete_an_id(kafka):
+    kafka.register_schema("old", '"long"')
+    request(kafka, "DELETE", "/subjects/old")
+    request(kafka, "DELETE", "/subjects/old?permanent=true")
+
+
+@pytest.mark.parametrize("front_end", ["command", "pipe", "kit", "page"])
+@pytest.mark.parametrize(("options", "schema_id"), [([], 2), (["keep_ids"], 1), (["no_schemas"], 1)])
+def test_a_deleted_id_is_not_used_again(saved, front_end, options, schema_id):
+    path = saved([FRAMED], schemas=[SCHEMA])
+    outcome = outcome_of(front_end, path, partitions=1, options=options, prepare=delete_an_id)
+    assert [own.value[4] for own in outcome.records] == [schema_id]
+
+
+@pytest.mark.parametrize("front_end", ["command", "pipe", "kit", "page"])
+def test_no_record_is_written_without_its_schema(saved, front_end):
+    def freeze(kafka):
+        kafka.register_schema("other", '"long"')
+        request(kafka, "PUT", "/mode", {"mode": "READONLY"})
+
+    partitions = 1 if front_end == "page" else None
+    outcome = outcome_of(front_end, saved([FRAMED], schemas=[SCHEMA]), partitions=partitions, prepare=freeze)
+    assert (outcome.has_failed, outcome.records, "No record was written" in outcome.said) == (True, [], True)
+
+
+# Files for `produce`
+
+PLAIN = ["plain_command", "plain_kit", "page", "project"]
+
+
+@pytest.mark.parametrize("front_end", PLAIN)
+def test_text_is_read_as_lines_except_by_the_kit(tmp_path, front_end):
+    (path := tmp_path / "names.txt").write_text("Ann\nBob\n")
+    values = [own.value for own in outcome_of(front_end, path, partitions=1).records]
+    assert values == ([b'{"Ann":"Bob"}'] if front_end == "plain_kit" else [b"Ann", b"Bob"])
+
+
+@pytest.mark.parametrize("front_end", PLAIN)
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_a_saved_topic_as_plain_input(saved, front_end, encoding):
+    path = saved([record()])
+    path.write_text(path.read_text(), encoding)
+    outcome = outcome_of(front_end, path, partitions=1)
+    assert len(outcome.records) == {"plain_command": 0, "plain_kit": 3}.get(front_end, 1)
+    assert ("it is a saved topic" in outcome.said) == front_end.startswith("plain")
+
+
+@pytest.mark.parametrize("front_end", PLAIN)
+def test_a_dump_with_a_further_field_gets_a_notice(dump, front_end):
+    path = dump([record()], TOPIC)
+    path.write_text(json.dumps(json.loads(path.read_text()) | {"cluster": "eu"}))
+    outcome = outcome_of(front_end, path, partitions=1)
+    assert (b'"payload"' in outcome.records[0].value, "'cluster'" in outcome.said) == (True, True)

@@ -153,3 +153,15 @@ def test_a_signal_during_writing_prints_the_count(cli, topic, command, number):
         child.stdin.flush()
         cli(f"consume {topic} -o start -n 2")
         assert stop(child, number) == "Stopped; 2 records written."
+
+
+@pytest.mark.own_broker
+def test_the_kit_reports_the_records_that_an_open_transaction_hides(kit, tmp_path, caplog):
+    producer = Producer({"bootstrap.servers": kit.bootstrap_servers, "transactional.id": "open"})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    producer.produce("t", "open")
+    assert producer.flush(60) == 0
+    kit.produce("t", "hidden")
+    assert kit.save("t", tmp_path / "a") == 0
+    assert "left out the last 2 records" in caplog.text

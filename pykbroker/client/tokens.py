@@ -32,6 +32,10 @@ _MAX_MESSAGE_LENGTH = 300
 Fetch = Callable[[], tuple[str, float | None]]
 
 
+class _Dropped(TokenUnavailable):
+    """The token server has closed the connection without a whole response."""
+
+
 class Tokens:
     """The token that all connections and threads of a client share. `subject` names the client in messages."""
 
@@ -91,12 +95,13 @@ class ClientCredentials(NamedTuple):
         return f"the token server {redact_text(self.url)}"
 
     def fetch(self, sleep: Callable[[float], object] | None = None) -> tuple[str, float | None]:
-        """Returns a new token and its lifetime. Retries briefly if the server is overloaded. Raises LoginFailed."""
-        response = self._exchange()
+        """Returns a new token and its lifetime. Retries a temporary failure briefly. Raises LoginFailed."""
         for backoff in _BACKOFF_SECONDS:
-            if not _is_overloaded(response):
-                break
+            with suppress(_Dropped):  # the last attempt reports it
+                if not _is_overloaded(response := self._exchange()):
+                    break
             (sleep or time.sleep)(backoff)
+        else:
             response = self._exchange()
         try:
             body = json.loads(response.body)
@@ -133,7 +138,8 @@ class ClientCredentials(NamedTuple):
             problem = f"cannot reach {self} ({describe_failure(error)})"
             if hasattr(error, "verify_message"):
                 raise LoginFailed(f"{problem}: {self.tls_advice}") from None
-            raise TokenUnavailable(f"{problem}: check the URL, and that the server runs") from None
+            failure = _Dropped if isinstance(error, ConnectionResetError) else TokenUnavailable
+            raise failure(f"{problem}: check the URL, and that the server runs") from None
         except InvalidResponse as error:
             raise LoginFailed(f"{self} sends an invalid response ({error}): check the URL") from None
 

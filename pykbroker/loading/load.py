@@ -49,8 +49,9 @@ class Load:
         """Returns whether the records can keep their partition numbers."""
         saved, topic, partitions = self._saved, self._topic, self._partitions
         if not self._front_end.keeps_numbers:
-            if saved.is_dump and not saved.fits(partitions):
-                self._warn(f"the dump needs {saved.partitions} partitions, so its records are partitioned again")
+            if not saved.fits(partitions):
+                file = "the dump needs" if saved.is_dump else "the saved topic has"
+                self._warn(f"{file} {words.count(saved.partitions, 'partition')}, so its records are partitioned again")
             return saved.fits(partitions)
         if partitions < saved.partitions:
             raise ValueError(

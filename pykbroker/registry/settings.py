@@ -17,7 +17,7 @@ _MODES: Final = (READWRITE, READONLY, READONLY_OVERRIDE, IMPORT, FORWARD)
 _ALL_CONTEXTS: Final = subjects.join(subjects.GLOBAL_CONTEXT, "")
 _SWITCHES: Final = ("normalize", "validateFields", "validateNewSchemas", "validateRules")
 CONTRACTS: Final = ("defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet")
-_MEMBERS: Final = (*_SWITCHES, LEVEL, "compatibilityPolicy", "compatibilityGroup", *CONTRACTS)
+MEMBERS: Final = (*_SWITCHES, LEVEL, "compatibilityPolicy", "compatibilityGroup", *CONTRACTS)
 
 
 def _scopes(scope: str | None) -> tuple[str | None, ...]:
@@ -74,10 +74,10 @@ def put_config(call: Call, name: str = "") -> Decision:
         raise RegistryError(Code.NOT_PERMITTED, "This registry does not support aliases. Use the subject's own name")
     if "compatibility" in body and (body["compatibility"] is not None or LEVEL not in body):
         body[LEVEL] = body["compatibility"]
-    changes = {member: _config_value(member, body[member]) for member in _MEMBERS if member in body}
+    changes = {member: _config_value(member, body[member]) for member in MEMBERS if member in body}
     check_writable(call.state, scope)
     changed = call.state.configs.get(scope, {}) | changes
-    config = {member: changed[member] for member in (*_MEMBERS, *changed) if changed.get(member) is not None}
+    config = {member: changed[member] for member in (*MEMBERS, *changed) if changed.get(member) is not None}
     response = {"compatibility" if member == LEVEL else member: value for member, value in config.items()}
     return Decision(response, [subject_record(CONFIG, scope, config)])
 

@@ -136,6 +136,11 @@ class InputReader:
             self._options.warn("saved topic", f"{problem}. {rules.loader} restores it")
         elif warning := envelope_warning(head, rules.loader):
             self._options.warn("dump", warning)
+        elif head.startswith(b"version https://git-lfs"):
+            self._options.warn("pointer", "it is a Git LFS pointer, whose lines are stored: run `git lfs pull`")
+        elif self._form.suffix == ".kafka":
+            problem = "it does not start like a saved topic, so its text is stored as values"
+            self._options.warn("damaged topic", f"{problem}. If it was edited or reformatted, save the topic again")
 
 
 def with_common_fields(

@@ -125,7 +125,7 @@ def test_unsupported_settings_are_rejected_by_name(name: str, text: str, problem
         (reply(b"<html>s3cret"), "without a valid access_token", 1),
         (reply({"access_token": "s3cret\x01auth=b"}), "without a valid access_token", 1),
         (b"s3cret\r\n", "invalid response", 1),
-        (b"", "cannot reach the token server", 1),
+        (b"", "cannot reach the token server", 4),
         (reply(b"", 503), "is unavailable", 4),
     ],
     ids=range(9),

@@ -102,7 +102,7 @@ def test_limits_stay_if_the_records_fit(saved, front_end):
 def test_another_partition_count(saved, front_end, before, after):
     outcome = outcome_of(front_end, saved(keyed(before), before), partitions=after)
     if front_end not in ("command", "pipe"):
-        assert places(outcome.records) == places(keyed(after))
+        assert (places(outcome.records), "partitioned again" in outcome.said) == (places(keyed(after)), True)
     elif before > after:
         assert (outcome.has_failed, outcome.records, "--by-key" in outcome.said) == (True, [], True)
     else:
@@ -216,3 +216,13 @@ def test_a_dump_with_a_further_field_gets_a_notice(dump, front_end):
     path.write_text(json.dumps(json.loads(path.read_text()) | {"cluster": "eu"}))
     outcome = outcome_of(front_end, path, partitions=1)
     assert (b'"payload"' in outcome.records[0].value, "'cluster'" in outcome.said) == (True, True)
+
+
+@pytest.mark.parametrize("front_end", ["plain_command", "page", "project"])
+@pytest.mark.parametrize(
+    ("text", "notice"),
+    [("version https://git-lfs.github.com/spec/v1\n", "Git LFS"), ('{"value": "a"}\n', "not start like a saved")],
+)
+def test_a_file_that_is_no_longer_a_saved_topic_gets_a_notice(tmp_path, front_end, text, notice):
+    (path := tmp_path / "a.kafka").write_text(text)
+    assert notice in outcome_of(front_end, path, partitions=1).said

@@ -3,6 +3,7 @@
 import json
 from contextlib import suppress
 from functools import partial
+from itertools import count
 
 import pytest
 from hypothesis import given, settings
@@ -16,6 +17,7 @@ from pykbroker.registry.transfer.folder import folder_files
 from pykbroker.registry.transfer.frames import Rewriter
 from pykbroker.registry.transfer.references import in_order
 from pykbroker.registry.transfer.restore import NotRestored, restore
+from pykbroker.registry.transfer.target import Target
 from pykbroker.serde.framing import VALUE_HEADER, framed
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_schema import SavedSchema
@@ -409,3 +411,27 @@ def test_no_id_ever_has_two_meanings(maker, steps):
                     delete(permanent=is_permanent)
         for version in target.everything():
             assert meanings.setdefault(version["id"], version["schema"]) == version["schema"]
+
+
+def test_a_concurrent_load_does_not_register_a_version_twice(monkeypatch):
+    target, check_writable = Shared(), Target.check_writable
+    calls = count()
+
+    def overtake(self, subject):
+        if next(calls) == 1:  # just before the registration
+            load(target, saved(7))
+        check_writable(self, subject)
+
+    monkeypatch.setattr(Target, "check_writable", overtake)
+    assert load(target, saved(7))[0] == [7]
+    assert target.direct("GET", "/subjects/t-value/versions") == [1]
+
+
+def test_metadata_that_the_registry_drops_is_reported():
+    target = Shared()
+    target.direct = lambda method, path, body=None, **query: Shared.direct(
+        target, method, path, body and {name: body[name] for name in body.keys() - {"metadata"}}, **query
+    )
+    assert (
+        "has not stored the metadata" in load(target, saved(7, contract=(("metadata", {"tags": {"a": ["PII"]}}),)))[1]
+    )

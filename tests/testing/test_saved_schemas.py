@@ -78,3 +78,15 @@ def test_the_page_uploads_schemas_and_saves_those_of_later_parts():
         assert (part["left"], schema["id"], json.loads(schema["schema"])) == (2, 2, ORDER)
         api.call("load", topic="other", records=[], schemas=[schema | {"subject": "other-value"}])
         assert [subject["id"] for subject in api.get("topics/subjects", topic="other")] == [2]
+
+
+def test_a_number_that_fits_another_topics_schema_by_chance_is_not_rewritten(kafka, tmp_path):
+    numbers = [number.to_bytes(8) for number in (1, 17064290)]  # the second is the id 1 and the text "ab"
+    with KafkaBroker() as source:
+        source.register_schema("Name", '"string"')
+        for number in numbers:
+            source.produce("counts", number)
+        source.save("counts", tmp_path / "saved")
+    kafka.register_schema("other", '"long"')
+    kafka.load(tmp_path / "saved")
+    assert [record.value for record in kafka.records("counts")] == numbers

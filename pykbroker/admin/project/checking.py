@@ -1,6 +1,7 @@
 """Rehearses a project's schemas and records without a broker. All functions raise ConfigError."""
 
 import hashlib
+import os
 from collections import deque
 from collections.abc import Iterator
 from functools import partial
@@ -39,7 +40,7 @@ def with_files(state: StartState, project: Project, config: BrokerConfig | None,
         if (file := declared.records) is None:
             continue
         if (saved := read_saved(file, warn)) is None:
-            _warn_of_unused_subjects(file, subjects, warn)
+            _warn_of_unused_subjects(project, file, subjects, warn)
         topic = topics[name] if saved is None else _with_saved_shape(topics[name], file, saved, assumed, warn)
         limits = Limits.of(TopicConfig.build(assumed, topic.config))
         destination = Destination(topic.partitions or assumed.num_partitions, limits, SystemClock().wall_ms())
@@ -67,16 +68,20 @@ def _assumed_broker(project: Project) -> BrokerConfig:
     return BrokerConfig(settings | {KAFKA_VERSION: project.kafka_version or ""})
 
 
-def _warn_of_unused_subjects(file: RecordsFile, subjects: list[str], warn: Warn) -> None:
-    has_keys = bool(file.key or file.fixed_key or file.key_separator)
-    for role, key, is_unused in (
-        ("value", "schema", not file.schema),
-        ("key", "key_schema", has_keys and not file.key_schema),
-    ):
-        if is_unused and (subject := f"{file.topic}-{role}") in subjects:
+def _warn_of_unused_subjects(project: Project, file: RecordsFile, subjects: list[str], warn: Warn) -> None:
+    """Reports a schema that is named after the topic, but that the records do not use."""
+    unused = {"schema": "value"} if not file.schema else {}
+    if not file.key_schema and (file.key or file.fixed_key or file.key_separator):
+        unused["key_schema"] = "key"
+    folders = project.path.parent, project.path.parent / "schemas", file.path.parent
+    for key, role in unused.items():
+        subject = f"{file.topic}-{role}"
+        paths = (folder / f"{subject}{suffix}" for folder in folders for suffix in (".avsc", ".proto"))
+        if subject in subjects or any(map(os.path.isfile, paths)):
+            folder = "" if subject in subjects else "name its folder in `schemas`, and "
             warn(
-                f"{file.path}: the {role}s are stored as plain text, which a deserializer for the subject {subject} "
-                f'cannot read. To encode them, add `{key} = "{subject}"`'
+                f"{file.path}: the {role}s are stored as plain text, which a deserializer for the schema {subject} "
+                f'cannot read. To encode them, {folder}add `{key} = "{subject}"`'
             )
 
 

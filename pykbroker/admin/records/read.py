@@ -163,6 +163,11 @@ class TopicReader:
             await give_way()
         return sum(map(len, self._records.values()))
 
+    @property
+    def offsets(self) -> dict[int, int]:
+        """Returns the offset at which each partition continues."""
+        return dict(self._offsets)
+
     async def _read_remote(self, ends: dict[int, int]) -> dict[int, PartitionRecords]:
         (topic, only, committed), call, led = self._query, self._cluster.brokers.call_any, {}
         for leader in set(self._cluster.other_brokers).difference(self.failures):

@@ -127,6 +127,9 @@ async def _all_records(cluster: Cluster, topic: str) -> list[NewRecord]:
     reader.check()
     if reader.unread:
         raise BrokerUnavailable(f"partition {reader.unread[0]} of {topic} has no leader: start its broker first")
+    everything = TopicReader(cluster, topic, committed=False, offsets=reader.offsets)
+    if hidden := await everything.catch_up():
+        _warn(topic, f"left out the last {words.count(hidden, 'record')}, which are new or follow an open transaction")
     return await in_turns(map(NewRecord.of, await reader.merged()))
 
 

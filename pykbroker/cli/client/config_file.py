@@ -20,13 +20,16 @@ _LIBRDKAFKA = re.compile(
 )
 # Java has this setting too, so it is parsed by librdkafka's rules only if the file has ssl.key.location.
 _KEY_PASSWORD = re.compile(r"(ssl\.key\.password)[ \t]*=(.*)")
+# A JAAS setting in quotes, which may have several lines. Other values, such as certificates, need their line ends.
+_MULTILINE = re.compile(r"""^(?:export[ \t]+)?[A-Z0-9_]*JAAS_CONFIG=(?:'[^']*'|"(?:[^"\\]|\\(?s:.))*")""", re.MULTILINE)
 _QUOTED = re.compile(r"""(?:'([^']*)'|"((?:[^"\\]|\\.)*)")(?:[ \t]+#.*)?""")
 
 
 def parse(text: str) -> list[tuple[str, str]]:
     """Returns the entries in the order of the file. Raises ValueError."""
     if not text.lstrip().startswith("{"):
-        entries = _parse_lines(re.split(r"\r\n|\r|\n", text))
+        lines = "\n".join(re.split(r"\r\n|\r|\n", text))
+        entries = _parse_lines(_MULTILINE.sub(lambda match: re.sub(r"(\\)?\n", _joint, match[0]), lines).split("\n"))
         if {"{", "}"} <= {name for name, _ in entries} and any(name.startswith('"') for name, _ in entries):
             raise ValueError("this looks like JSON, which must begin with { and have no comments")
         return entries
@@ -34,6 +37,11 @@ def parse(text: str) -> list[tuple[str, str]]:
         return list(_flatten("", json.loads(text, parse_int=str, parse_float=str)))
     except RecursionError:
         raise ValueError("the JSON is nested too deeply") from None
+
+
+def _joint(line_end: re.Match[str]) -> str:
+    """Returns what replaces a line end in a variable's value. A shell removes one that has a backslash."""
+    return "" if line_end[1] else " "
 
 
 def is_nested_yaml(text: str) -> bool:

@@ -60,11 +60,8 @@ def find(options: Namespace, settings: dict[str, str], kafka: "Kafka | None" = N
         if options.config and options.bootstrap is None and "bootstrap.servers" not in settings:
             remark(f"Warning: {options.config} has no {_PREFIX}url. Using {local}; --registry selects another.")
         return local
-    if options.registry is None and kafka and getattr(options, "writes_schemas", False):
-        from pykbroker.cli.schemas.same_cluster import why_other_cluster
-
-        if reason := why_other_cluster(kafka, options.bootstrap, options.timeout):
-            return _instead_of_configured(options, settings, reason)
+    if options.registry is None and options.bootstrap and (reason := _why_not_configured(options, settings, kafka)):
+        return _instead_of_configured(options, settings, reason)
     location = _parse(configured or "", f"{_PREFIX}url") if options.registry is None else _parse(options.registry)
     tls = [(name.removeprefix(_PREFIX), text) for name, text in settings.items() if name.startswith(f"{_PREFIX}ssl.")]
     location = location._replace(tls=tuple(tls), file=options.config if options.registry is None else None)
@@ -77,6 +74,33 @@ def find(options: Namespace, settings: dict[str, str], kafka: "Kafka | None" = N
         except InvalidSettings as error:
             raise UsageError(str(error)) from None
     return location
+
+
+def _why_not_configured(options: Namespace, settings: dict[str, str], kafka: "Kafka | None") -> str | None:
+    """Returns why a command must not write to the file's registry. A command that reads it only gets a warning."""
+    from pykbroker.cli.schemas.same_cluster import has_other_address, why_other_cluster
+
+    if kafka and getattr(options, "writes_schemas", False):
+        return why_other_cluster(kafka, options.bootstrap, options.timeout)
+    written = client_config.servers_in_file(settings)
+    if not (written and has_other_address(written, options.bootstrap, kafka)):
+        return None
+    if getattr(options, "verb", None) in ("register", "delete"):
+        given, own = (_local_url(servers) for servers in (options.bootstrap, written))
+        return f"{options.bootstrap} is not its cluster ({written})" if given and given != own else None
+    remark(
+        f"Warning: the schemas come from the registry of {options.config}, but {options.bootstrap} may not be its "
+        f"cluster ({written}). --registry selects another."
+    )
+    return None
+
+
+def _local_url(servers: str) -> str | None:
+    """Returns the URL of the registry if the servers are a pykbroker that runs here."""
+    try:
+        return repr(_local(client_config.addresses(servers, {}), {}))
+    except (NoRegistry, UsageError):
+        return None
 
 
 def _instead_of_configured(options: Namespace, settings: dict[str, str], reason: str) -> Location:

@@ -15,11 +15,10 @@ def why_other_cluster(kafka: Kafka, bootstrap: str | None, timeout: float) -> st
     written = client_config.servers_in_file(kafka.config)
     if bootstrap is None or not written:
         return None
-    advertised = [host_and_port(*address) for address in kafka.listed.values()]
+    if not has_other_address(written, bootstrap, kafka):
+        return None
     try:
         servers = client_config.addresses(written, {})
-        if _normalized(servers) & _normalized([*client_config.addresses(bootstrap, {}), *advertised]):
-            return None
         with Kafka(servers, kafka.config, timeout) as other:
             other.security = kafka.security  # shares the OAuth token
             other.request_timeout = timeout
@@ -27,6 +26,16 @@ def why_other_cluster(kafka: Kafka, bootstrap: str | None, timeout: float) -> st
     except (UsageError, ClientError):
         return f"{bootstrap} may not be its cluster, which cannot be reached at {written}"
     return None if is_same(kafka.metadata(), theirs) else f"{bootstrap} is not its cluster ({written})"
+
+
+def has_other_address(written: str, bootstrap: str, kafka: Kafka | None) -> bool:
+    """Returns whether the file's servers are neither among `bootstrap` nor advertised by `kafka`."""
+    advertised = [host_and_port(*address) for address in kafka.listed.values()] if kafka else []
+    try:
+        servers = client_config.addresses(written, {})
+    except UsageError:  # such as a placeholder
+        return True
+    return _normalized(servers).isdisjoint(_normalized([*client_config.addresses(bootstrap, {}), *advertised]))
 
 
 def is_same(first: MetadataResponse, second: MetadataResponse) -> bool:

@@ -45,7 +45,7 @@ def export_used(call: Call, topic: str, uses: Uses, warn: Warn) -> list[SavedSch
     export, problem = _Export(call), None
     for use in sorted(uses.samples, key=lambda use: not use.is_likely):
         try:
-            export.add_if_used(topic, use, uses.samples[use])
+            export.add_if_used(topic, use, uses)
         except RegistryError as error:
             problem = f"Reading the registry failed: {error}"
             if is_outage(error):
@@ -123,7 +123,7 @@ class _Export:
         if problems:
             warn(f"the file lacks earlier versions of {words.names(problems)}: {next(iter(problems.values()))}")
 
-    def add_if_used(self, topic: str, use: Use, samples: set[bytes]) -> None:
+    def add_if_used(self, topic: str, use: Use, uses: Uses) -> None:
         """Exports the schema if the data may have it, but marks it as used only if nothing contradicts that."""
         if (place := self.locate(topic, use.role, use.key)) is None:
             return
@@ -133,8 +133,10 @@ class _Export:
             if isinstance(use.key, str):  # records of pykbroker 0.3 can have a GUID that is no longer given out
                 self._read[place] = self._read[place]._replace(guid=use.key)
             return
+        if uses.are_numbers(use):  # a number can fit a schema by chance
+            return
         self._fetch(place)
-        fitting = [fits(self._parser, place, sample) for sample in samples]
+        fitting = [fits(self._parser, place, sample) for sample in uses.samples[use]]
         # Some broken records must not hide the others. Rewriter checks each record again.
         is_usual = 2 * sum(fitting) >= len(fitting) or not can_check(self._parser, self._read[place])
         if relation == 0 and (all(fitting) or (use.is_likely and is_usual)):

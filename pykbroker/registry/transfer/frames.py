@@ -45,13 +45,23 @@ class Uses:
     """Collects the ids and GUIDs that records seem to have, each with some payloads."""
 
     def __init__(self) -> None:
+        self._roles_with_numbers: set[str] = set()
         self.samples: dict[Use, set[bytes]] = {}
         self._counts: Counter[tuple[str, bool]] = Counter()
 
     def add(self, records: Iterable[Record | NewRecord]) -> None:
         for record in records:
-            for use, frame in _frames(record):
+            frames = _frames(record)
+            for use, frame in frames:
                 self.add_payload(use, frame.payload)
+            for role, data in (KEY, record.key), (VALUE, record.value):
+                if data and len(data) == _LONG_BYTES and not any(use.role == role and use.key for use, _ in frames):
+                    self._roles_with_numbers.add(role)
+
+    def are_numbers(self, use: Use) -> bool:
+        """Returns whether the data has the size of a Long or a Double, like other data that has no schema id."""
+        sizes = {FRAME_BYTES + len(payload) for payload in self.samples[use]}
+        return use.role in self._roles_with_numbers and sizes == {_LONG_BYTES}
 
     def add_payload(self, use: Use, payload: bytes) -> None:
         if (samples := self.samples.get(use)) is not None:
@@ -127,7 +137,8 @@ class Rewriter:
         for (role, old), count in self._doubted.items():
             warn(
                 f"left {words.count(count, role)} unchanged whose first bytes look like the schema id {old}, because "
-                "the bytes may be other binary data. That schema has another id in this registry"
+                "the bytes may be other binary data. That schema has another id in this registry, so a deserializer "
+                "would misread them"
             )
         advice = "If the source's registry has them, run `pykbroker save` or `pykbroker clone` with --registry"
         self._unknown.warn_of_missing((), advice, warn)

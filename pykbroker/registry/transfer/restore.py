@@ -219,7 +219,9 @@ class Restorer:
                 f"registered as {words.name(wanted.subject)}"
             )
         for subject in self._readers(schema):
-            if (holder := self._target.holder(result.id, subject)) and not self._is_held(holder, result):
+            is_elsewhere = subjects.context_of(subject) != subjects.context_of(result.subject)
+            holder = self._target.holder(result.id, subject) if is_elsewhere else None
+            if holder and not self._is_held(holder, result):
                 self._warn(
                     f"consumers of {self._topic} must use the context of {words.name(result.subject)}, because the id "
                     f"{result.id} is another schema elsewhere"
@@ -305,6 +307,8 @@ class Restorer:
         subject = schema.subject
         self._target.check_writable(subject)
         path, taken = path_of("subjects", subject), self._target.versions(subject, deleted=True)
+        if schema.version in taken and (existing := self._existing(schema)):
+            return existing  # another load has registered it meanwhile
         if not taken and schema.compatibility and schema.compatibility != level_of(self._call, subject):
             self._call("PUT", path_of("config", subject), {"compatibility": schema.compatibility})
         created = self._created.get(subject, set())
@@ -320,6 +324,8 @@ class Restorer:
         else:
             self._append(schema)
             result = saved_schema(self._call("POST", path, schema.request()))
+        if lost := [name for name, value in schema.contract if value and name not in dict(result.contract)]:
+            self._warn(f"this registry has not stored the {' and '.join(lost)} of {words.name(subject)}")
         self._created[subject] = created | {result.version}
         self._new_ids[subjects.context_of(subject), schema.id] = result.id
         # Only an import can reference a deleted version.

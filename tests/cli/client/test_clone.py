@@ -118,3 +118,11 @@ def test_another_global_compatibility_level_is_listed():
     call("PUT", "/config", {"compatibility": "FULL"})
     SchemaCopy(SimpleNamespace(get=partial(call, "GET")), notes)
     assert "new subjects from FULL to BACKWARD" in text_of(notes)
+
+
+def test_the_other_configs_of_a_subject_are_omissions():
+    call, notes = in_memory(State()), Notes()
+    call("POST", "/subjects/a/versions", {"schema": '"int"'})
+    call("PUT", "/config/a", {"compatibility": "FULL", "compatibilityGroup": "major", "normalize": False})
+    SchemaCopy(SimpleNamespace(get=partial(call, "GET")), notes).add("a")
+    assert [note[1:] for note in notes.all()] == [("the registry's config compatibilityGroup", ["a"], True)]

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.cli.client import client_config
+from pykbroker.cli.client import client_config, config_file
 from pykbroker.cli.client.screen import UsageError
 from pykbroker.discovery import running as discovery
 
@@ -177,3 +177,11 @@ def test_security_settings_without_an_address_apply_only_to_their_own_client_and
 def test_the_address_of_a_profile_is_reported_if_it_differs(load, capsys):
     assert load("kafka.bootstrap.servers=a:1\n%dev.kafka.bootstrap.servers=b:2")[1] == ["a:1"]
     assert "%dev.kafka.bootstrap.servers is ignored" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("text", ['"Module required \\\r\n id=\\"a\\";"', "'Module required\n id=\"a\";'"])
+def test_a_jaas_variable_may_have_several_lines(text):
+    assert config_file.parse(f"export SASL_JAAS_CONFIG={text}\nA=b") == [
+        ("SASL_JAAS_CONFIG", 'Module required  id="a";'),
+        ("A", "b"),
+    ]

@@ -119,3 +119,12 @@ def test_an_oauth_token_goes_only_to_the_registry_of_the_file(text: str, tmp_pat
     ]
     basic = "Basic " + b64encode(b"app:s3").decode()
     assert [(grant.headers["Authorization"], grant.fields["scope"]) for grant in grants] == [(basic, "schemas")] * 2
+
+
+@pytest.mark.parametrize(("verb", "uses_file"), [("register", False), ("delete", False), ("list", True)])
+def test_the_schemas_command_changes_the_registry_of_the_named_broker(verb, uses_file, capsys, monkeypatch):
+    monkeypatch.setenv("PYKBROKER_RUN", f"{LOCAL} localhost:3")
+    options = Namespace(config="staging", bootstrap="localhost:3", registry=None, verb=verb)
+    found = location.find(options, {"schema.registry.url": STAGING, "bootstrap.servers": "localhost:4"})
+    assert str(found) == (STAGING if uses_file else f"{LOCAL}/registry")
+    assert ("may not be its cluster" in capsys.readouterr().err) == uses_file

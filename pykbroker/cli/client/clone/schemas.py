@@ -15,6 +15,8 @@ from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas.rest import Denied
 from pykbroker.cli.schemas.sources import Source
 from pykbroker.registry.errors import RegistryError
+from pykbroker.registry.rest import path_of
+from pykbroker.registry.settings import LEVEL, MEMBERS
 from pykbroker.registry.state import DEFAULT_LEVEL, State
 from pykbroker.registry.transfer.calls import NotRestored, find, in_memory
 from pykbroker.registry.transfer.export import export_subjects, export_used
@@ -72,16 +74,23 @@ class SchemaCopy:
     def _note_global_level(self) -> None:
         """Reports a level that only the copied subjects keep, because a project does not declare it."""
         try:
-            level = expect(find(self._reads.call, "GET", "/config") or {}, dict).get("compatibilityLevel")
+            config = expect(find(self._reads.call, "GET", "/config") or {}, dict)
         except RegistryError as error:
             if error.status == HTTPStatus.FORBIDDEN:
                 self._notes.add("not allowed", "the registry's global compatibility level")
             else:
                 self._notes.add("left out", f"the registry's global compatibility level ({error})")
             return
-        if level not in (None, DEFAULT_LEVEL):
+        self._note_configs(config, "all subjects")
+        if (level := config.get(LEVEL)) not in (None, DEFAULT_LEVEL):
             text = f"the compatibility level of new subjects from {level} to {DEFAULT_LEVEL}"
             self._notes.add("changed", text, by_design=True)
+
+    def _note_configs(self, config: dict[str, object], owner: str) -> None:
+        """Reports the configs that have an effect, because a project keeps only the compatibility level."""
+        for name in MEMBERS:
+            if name != LEVEL and config.get(name) not in (None, False, "STRICT", {}):
+                self._notes.add("left out", f"the registry's config {name}", owner)
 
     def used_by(self, topic: str, uses: Uses) -> list[SavedSchema]:
         """Adds the schemas of a topic's records, and returns them."""
@@ -121,6 +130,9 @@ class SchemaCopy:
                 self._notes.add("left out", f"{part} of subjects ({error})", subject)
         elif not schemas:
             self._notes.add("left out", "subjects that the registry lists, but for which it has no version", subject)
+        else:  # export_subjects() has read this response too
+            config = find(self._reads.call, "GET", path_of("config", subject), defaultToGlobal=True)
+            self._note_configs(config or {}, subject)
         for schema in schemas:
             # A schema that is only referenced lacks its compatibility level.
             if schema.subject == subject or schema.place not in self._schemas:

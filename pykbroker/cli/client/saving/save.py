@@ -35,7 +35,7 @@ def run(kafka: Kafka, options: Namespace) -> None:
     total = sum(ends.values()) - sum(starts.values())
     configs = topic_facts.configs(kafka, name)
     if not (configs or topic_facts.configs(kafka, name, with_defaults=True)):
-        warn(f"the configs of {name} are not saved, because the broker does not show them to this user")
+        warn(f"the configs of {name} are not saved, because the broker does not report them")
     has_registry, unsaved = not options.no_schemas and _has_registry(kafka, options), Uses()
     with closing(Reader(kafka, ends, "read_committed")) as reader:
         try:

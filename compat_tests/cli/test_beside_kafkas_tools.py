@@ -24,7 +24,7 @@ SETTINGS = (
 LINES = "".join(f"{'k' * (number % 5)}é{number}:value {number}\n" for number in range(30))
 
 
-@pytest.fixture(scope="module", params=["pykbroker", "kafka"])
+@pytest.fixture(scope="module", params=["pykbroker", pytest.param("kafka", marks=pytest.mark.java)])
 def address(request, tmp_path_factory):
     if request.param == "kafka":
         with oracle(*SETTINGS) as bootstrap:

@@ -78,6 +78,11 @@ class Limits:
         retention = self._number("retention.ms")
         return retention if retention >= 0 and "delete" in self._policies and self.keeps_timestamps else NO_LIMIT
 
+    @property
+    def limits_age(self) -> bool:
+        """Returns whether a record that the topic accepts now can become too old for it."""
+        return self._max_age < NO_LIMIT
+
     def may_reject(self, record: NewRecord, now: int) -> bool:
         """Returns false for most records that need no lift, much faster than lifts() does."""
         timestamp = record.timestamp
@@ -110,7 +115,8 @@ class Limits:
                 encoded = size if size <= self._safe_bytes else self._batch_bytes(record, compression)
                 max_bytes, max_batch_bytes = max(max_bytes, size, encoded), max(max_batch_bytes, encoded)
             if (timestamp := record.timestamp) is not None and timestamp >= 0:
-                oldest, newest = min(oldest, timestamp), max(newest, timestamp)
+                oldest = timestamp if timestamp < oldest else oldest  # faster than min()
+                newest = timestamp if timestamp > newest else newest
             has_keyless |= record.key is None
         return Extent(max_bytes, max_batch_bytes, oldest, newest, has_keyless)
 

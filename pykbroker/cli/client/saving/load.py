@@ -54,7 +54,9 @@ def run(kafka: Kafka, options: Namespace) -> None:
         stack.enter_context(closing(writer))
         stack.callback(lambda: load.report(writer.limits, _now()))  # a load that fails may have written records too
         records = load.records(records)
-        writer.write(records if topic else _lifting(kafka, writer, records, options.compression))
+        if not topic and (is_streamed or writer.limits.limits_age):
+            records = _lifting(kafka, writer, records, options.compression)
+        writer.write(records)
     if writer.was_deleted:
         raise Failure(f"{name} was deleted during the load, so it lacks records: delete it and load the file again")
     writer.report(options)
@@ -111,7 +113,7 @@ def _announced(name: str, lifts: list[Lift]) -> dict[str, str]:
 def _lifting(
     kafka: Kafka, writer: Writer, records: Iterable[NewRecord], compression: str | None
 ) -> Iterator[NewRecord]:
-    """Alters the new topic before a record that it would reject, because a pipe cannot be measured in advance."""
+    """Alters the new topic before a record that it would reject, which came from a pipe or has aged meanwhile."""
     name = writer.topic.name
     for record in records:
         limits, now = writer.limits, _now()

@@ -7,10 +7,9 @@ from zipfile import ZipFile
 
 import pytest
 
-from pykbroker.log.directory.leftovers import tidy
 from pykbroker.log.directory.saved_copies import SavedCopy, copies_in, save_copy
 from pykbroker.log.files import Files
-from pykbroker.log.log_config import LogConfig
+from tests.support.topic_logs import open_log
 
 SEGMENT = "00000000000000000007.log"
 
@@ -45,8 +44,10 @@ def test_the_next_start_removes_an_interrupted_copy_and_keeps_a_complete_one(tmp
         def rename(self, old: str, new: str) -> None:
             return
 
-    path = save_copy(Files(), str(tmp_path), 7, [(SEGMENT, [b"ab"])], "A reason.")
-    save_copy(Killed(), str(tmp_path), 8, [(SEGMENT, [b"cd"])], "A reason.")
-    assert len(os.listdir(tmp_path)) == 2
-    tidy(Files(), str(tmp_path), LogConfig())
-    assert os.listdir(tmp_path) == [os.path.basename(path)]
+    directory = tmp_path / "t-0"
+    open_log(directory).close()
+    path = save_copy(Files(), str(directory), 7, [(SEGMENT, [b"ab"])], "A reason.")
+    save_copy(Killed(), str(directory), 8, [(SEGMENT, [b"cd"])], "A reason.")
+    assert len(list(directory.glob("saved-*"))) == 2
+    open_log(directory, clean=False)
+    assert list(directory.glob("saved-*")) == [Path(path)]

@@ -22,6 +22,7 @@ class Files:
 
     # Called before each write, in the writing thread. It may raise OSError to simulate a full disk.
     before_write: Callable[[], None] | None = None
+    is_durable = True  # false if the data is not meant to survive a power failure
 
     def open(self, path: str, flags: int = os.O_RDWR | os.O_CREAT) -> int:
         return _open(path, flags)

@@ -6,6 +6,8 @@ from pykbroker.log.files import Files
 class UnsyncedFiles(Files):
     """A file system that never calls fsync. A node that uses it commits its metadata without a worker thread."""
 
+    is_durable = False
+
     def fsync(self, fd: int) -> None:
         return
 

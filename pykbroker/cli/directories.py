@@ -70,8 +70,10 @@ def temporary_directory() -> Iterator[str]:
     """Creates the data directory for --ephemeral and removes it afterwards. Raises ConfigError."""
     from tempfile import TemporaryDirectory, gettempdir
 
+    from pykbroker.log.directory.log_dir import EPHEMERAL_PREFIX
+
     try:
-        made = TemporaryDirectory(prefix="pykbroker-", dir=native(gettempdir()))
+        made = TemporaryDirectory(prefix=EPHEMERAL_PREFIX, dir=native(gettempdir()))
     except OSError as error:
         raise ConfigError(f"--ephemeral: {error.strerror}; set TMPDIR to a writable directory") from None
     with made as folder:

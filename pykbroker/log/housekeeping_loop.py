@@ -1,6 +1,7 @@
 """Periodic log tasks: flushes, retention, checkpoints, producer expiry, removal of deleted files.
 
-One task runs them all. The slow parts (fsync, unlink) run in a thread on immutable lists. (LogManager.startup)
+One task runs them all, and a second one flushes rolled segments. The slow parts (fsync, unlink) run in a thread on
+immutable lists. (LogManager.startup)
 """
 
 from collections.abc import Callable, Sequence
@@ -13,6 +14,7 @@ import trio
 from pykbroker import system
 from pykbroker.clock import clients_wall_ms
 from pykbroker.errors import KafkaError
+from pykbroker.ids import TopicPartition
 from pykbroker.log.directory import checkpoints
 from pykbroker.log.directory.offset_checkpoints import CheckpointWrite
 from pykbroker.log.directory.space import Growth
@@ -54,11 +56,44 @@ class Job(NamedTuple):
     do: Callable[[], object]
 
 
+class RolledSegments:
+    """Flushes rolled segments, one log at a time. The rolls of a waiting log share a flush (UnifiedLog.roll)."""
+
+    def __init__(self, logs: LogManager) -> None:
+        self._logs = logs
+        self._waiting: dict[TopicPartition, None] = {}
+        self._wake = trio.Event()
+
+    def add(self, tp: TopicPartition) -> None:
+        self._waiting[tp] = None
+        self._wake.set()
+
+    def add_all(self) -> None:
+        for log in self._logs.all():
+            if log.recovery_point < log.active.base_offset:
+                self.add(log.topic_partition)
+
+    async def run(self) -> None:
+        """Flushes until cancelled, beginning with the segments that a killed broker left unflushed."""
+        self._logs.on_roll = self.add
+        self.add_all()
+        while True:
+            await self._wake.wait()
+            self._wake = trio.Event()
+            for tp in list(self._waiting):
+                del self._waiting[tp]
+                if (log := self._logs.get(tp)) is not None:
+                    await flush_sealed(log)
+                await trio.lowlevel.checkpoint()
+
+
 class Housekeeping:
     """Runs the periodic jobs in one task, which sleeps until the next job is due."""
 
-    def __init__(self, logs: LogManager, schedule: Schedule) -> None:
+    def __init__(self, logs: LogManager, schedule: Schedule, *, flushes_rolls: bool = False) -> None:
+        """Without `flushes_rolls`, a rolled segment is flushed only before the next recovery point checkpoint."""
         self.logs = logs
+        self._rolled = RolledSegments(logs) if flushes_rolls else None
         self.schedule = schedule
         self._growth: dict[str, Growth] = {}
 
@@ -85,6 +120,14 @@ class Housekeeping:
 
     async def run(self) -> None:
         """Runs the jobs until cancelled."""
+        if self._rolled is None:
+            await self._run_jobs()
+            return
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._rolled.run, name="flushes of rolled segments")
+            await self._run_jobs()
+
+    async def _run_jobs(self) -> None:
         jobs = self.jobs()
         start = trio.current_time()
         due = [start + job.first / 1000 for job in jobs]
@@ -118,10 +161,12 @@ class Housekeeping:
                 await flush(log, log.log_end_offset)
 
     async def checkpoint_recovery_points(self) -> None:
-        """Flushes sealed segments so that recovery can skip them, then writes the checkpoint (UnifiedLog.roll)."""
-        for log in self.logs.all():
-            if log.recovery_point < log.active.base_offset:
-                await flush(log, log.active.base_offset)
+        """Has the sealed segments flushed, so that recovery can skip them, and writes the checkpoint."""
+        if self._rolled is not None:
+            self._rolled.add_all()  # retries the flushes that failed because a file could not be opened
+        else:
+            for log in self.logs.all():
+                await flush_sealed(log)
         await write_checkpoint(self.logs, checkpoints.RECOVERY_POINT)
 
     async def checkpoint_log_start_offsets(self) -> None:
@@ -181,6 +226,11 @@ async def unlink(log: UnifiedLog, paths: Sequence[str]) -> None:
         log.doom(await trio.to_thread.run_sync(still_held))
     except OSError as error:
         log.on_io_error(error)
+
+
+async def flush_sealed(log: UnifiedLog) -> None:
+    if log.recovery_point < log.active.base_offset:
+        await flush(log, log.active.base_offset)
 
 
 async def flush(log: UnifiedLog, offset: int) -> None:

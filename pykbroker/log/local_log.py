@@ -63,7 +63,11 @@ class LocalLog:
         self.same_retention_from = log_end_offset
         # All offsets below the recovery point are synced to disk.
         self.recovery_point = recovery_point
+        # The end of the last flush. It is below the recovery point if deleted records were never synced.
+        self.flushed_to = recovery_point
         self.last_flushed = clock.monotonic()
+        # Whether this start found that records were lost which the log had before.
+        self.has_lost_records = False
         # Whether the log's directory and its partition.metadata are known to be synced.
         self.is_placed = False
         # The active segment at startup, if the log was opened from closed-logs-checkpoint (see closed_logs).
@@ -80,6 +84,8 @@ class LocalLog:
         self.doomed: list[tuple[float, str]] = []
         # Called when a file operation fails. LogManager sets it to take the directory offline.
         self.on_io_error: Callable[[OSError], None] = _ignore
+        # Called after a roll, so that the sealed segment is flushed (see flush_loop).
+        self.on_roll: Callable[[TopicPartition], None] = _ignore
         self._bases = [segment.base_offset for segment in segments]
         self._sealed_open: LogSegment | None = None
 
@@ -135,6 +141,7 @@ class LocalLog:
         segment = LogSegment(self.files, self.directory, base_offset, self.config, now_ms, 0)
         segment.create()
         self._set_segments([*self.segments, segment])
+        self.on_roll(self.topic_partition)
         return segment
 
     def _set_segments(self, segments: list[LogSegment]) -> None:
@@ -263,22 +270,26 @@ class LocalLog:
         self.truncations += 1
         self.log_end_offset = offset
         self.recovery_point = min(self.recovery_point, offset)
+        self.flushed_to = min(self.flushed_to, offset)
 
     # Flushing
 
     def segments_to_flush(self, offset: int) -> list[LogSegment]:
-        """Returns the segments with batches from the recovery point up to `offset` (exclusive)."""
+        """Returns the segments with unsynced batches below `offset`.
+
+        Deleted records count too. Their deletion may not be checkpointed, and then recovery would find a hole.
+        """
         if offset <= self.recovery_point:
             return []
-        first = self.segment_for(self.recovery_point)
+        first = self.segment_for(min(self.flushed_to, self.recovery_point))
         return [segment for segment in self.segments[first:] if segment.base_offset < offset]
 
     def flushed(self, offset: int) -> None:
         """Advances the recovery point after a flush of all offsets below `offset`."""
         if offset > self.recovery_point:
-            self.recovery_point = offset
+            self.recovery_point = self.flushed_to = offset
         self.last_flushed = self.clock.monotonic()
 
 
-def _ignore(_: OSError) -> None:
+def _ignore(_: object) -> None:
     return

@@ -25,7 +25,7 @@ from pykbroker.log.directory.space import note_if_full
 from pykbroker.log.files import Files
 from pykbroker.log.held_files import HeldForNow, waiting_for_held_files
 from pykbroker.log.log_config import LogConfig
-from pykbroker.log.recovery import create_log, load_log
+from pykbroker.log.recovery import ALL_OFFSETS, create_log, load_log
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.system.paths import native
@@ -54,6 +54,7 @@ class LogManager:
         self.producer_id_expiration_ms = producer_id_expiration_ms
         self.directories: list[LogDirectory] = []
         self.on_directory_failure: Callable[[str], None] = _ignore
+        self.on_roll: Callable[[TopicPartition], None] = _ignore
         # Called when a create() that was blocked by locked files should be retried.
         self.on_retry: Callable[[], None] = lambda: None
         self._retired = SetAside(self.files, clock)
@@ -92,15 +93,7 @@ class LogManager:
             if properties is None:
                 properties = MetaProperties(chosen, node_id, Uuid.random())
                 log_dir.write_meta_properties(self.files, path, properties)
-            if properties.node_id != node_id:
-                raise LogDirError(
-                    f"the data directory {path} belongs to node {properties.node_id}, not {node_id}: set "
-                    f"node.id={properties.node_id} or choose another directory"
-                )
-            if properties.cluster_id != chosen or (cluster_id and properties.cluster_id != cluster_id):
-                raise LogDirError(
-                    f"the data directory {path} belongs to cluster {properties.cluster_id}, not {cluster_id or chosen}"
-                )
+            log_dir.check_identity(path, properties, node_id, cluster_id or chosen)
             clean_epoch = log_dir.read_clean_shutdown(self.files, path)
             self.directories.append(LogDirectory(path, locks[path], properties, clean_epoch, self.files))
         return chosen
@@ -129,7 +122,7 @@ class LogManager:
 
     def previous_broker_epoch(self) -> int:
         """Returns the broker epoch of the last shutdown if it was clean and no log is lost, else -1 (KIP-966)."""
-        epochs = {None if directory.lost.offsets else directory.clean_epoch for directory in self.directories}
+        epochs = {directory.intact_epoch for directory in self.directories}
         epoch = epochs.pop() if len(epochs) == 1 else None
         return -1 if epoch is None else epoch
 
@@ -180,14 +173,19 @@ class LogManager:
             tp = log_dir.parse_partition_directory(name)
             if tp is None or name == METADATA_DIRECTORY or not entry.is_dir() or self._retired.resume(path, tp):
                 continue
-            log = self._open_log(
-                directory, path, tp, config_of(tp.topic), recovery_points.get(tp, 0), start_offsets.get(tp, 0)
-            )
+            flushed, start = recovery_points.get(tp, 0), start_offsets.get(tp, 0)
+            log = self._open_log(directory, path, tp, config_of(tp.topic), flushed, start, cleaned.get(tp, 0))
+            if log.log_end_offset < flushed:
+                logger.warning("%s ends at offset %d, but was flushed up to %d", path, log.log_end_offset, flushed)
+            directory.has_lost_records |= log.has_lost_records
             log.update_high_watermark(high_watermarks.get(tp, log.log_start_offset))
             log.cleaning.first_dirty_offset = cleaned.get(tp)
             self._register_loaded(tp, log, directory, assigned(tp))
         directory.closed.forget()
         directory.lost.find(self.logs_in(directory), recovery_points, high_watermarks)
+        if directory.has_lost_records:
+            # With the old recovery points, the next recovery would treat newly appended records as synced.
+            directory.checkpoints.write(checkpoints.RECOVERY_POINT, self.logs_in(directory))
 
     def _register_loaded(self, tp: TopicPartition, log: UnifiedLog, directory: LogDirectory, assigned: Uuid) -> None:
         """Registers a loaded log. Of two copies, keeps the one in the assigned directory, or else the longer one."""
@@ -226,8 +224,9 @@ class LogManager:
             elif assigned(tp) == directory.id:
                 final = os.path.join(directory.path, str(tp))
                 self.files.rename(path, final)
-                start = start_offsets.get(tp, 0)
-                self._logs[tp] = self._open_log(directory, final, tp, config_for(tp.topic), 0, start, was_clean=False)
+                # The copy has no hole, because its segments were synced in order.
+                config, start = config_for(tp.topic), start_offsets.get(tp, 0)
+                self._logs[tp] = self._open_log(directory, final, tp, config, 0, start, ALL_OFFSETS, was_clean=False)
                 self._directory_of[tp] = directory
             else:
                 self.schedule_path_deletion(path, tp, directory)
@@ -240,6 +239,7 @@ class LogManager:
         config: LogConfig,
         recovery_point: int,
         start_offset: int,
+        compacted_to: int = 0,
         *,
         was_clean: bool | None = None,
     ) -> UnifiedLog:
@@ -253,8 +253,13 @@ class LogManager:
             recovery_point=recovery_point,
             log_start_offset=start_offset,
             producer_id_expiration_ms=self.producer_id_expiration_ms,
+            compacted_to=compacted_to,
         )
+        return self._attach(log, directory)
+
+    def _attach(self, log: UnifiedLog, directory: LogDirectory) -> UnifiedLog:
         log.on_io_error = lambda error: self.fail(directory, error)
+        log.on_roll = lambda tp: self.on_roll(tp)
         log.disk = directory.pace
         return log
 
@@ -324,7 +329,7 @@ class LogManager:
     ) -> UnifiedLog:
         """Raises OSError. If the directory exists, may also raise CorruptCheckpoint or CorruptPartitionMetadata."""
         if not self.files.make_directory(path):
-            self._check_owner(path, tp)
+            log_dir.check_owner(path, tp, (log.directory for log in self._logs.values()))
             write_partition_metadata(self.files, path, topic_id)
             return self._open_log(directory, path, tp, config, 0, 0)
         log = create_log(
@@ -336,19 +341,7 @@ class LogManager:
             clock=self.clock,
             producer_id_expiration_ms=self.producer_id_expiration_ms,
         )
-        log.on_io_error = lambda error: self.fail(directory, error)
-        log.disk = directory.pace
-        return log
-
-    def _check_owner(self, path: str, tp: TopicPartition) -> None:
-        """Raises KafkaError if a topic whose name differs only in case owns `path` (case-insensitive file systems)."""
-        for other in self._logs.values():
-            if other.directory.lower() == path.lower() and log_dir.is_another_name(path, other.directory):
-                raise KafkaError(
-                    ErrorCode.KAFKA_STORAGE_ERROR,
-                    f"Cannot create a separate directory for {tp}: {path} and {other.directory} differ only "
-                    "in case. Delete one of the topics, or move the data to a case-sensitive file system",
-                )
+        return self._attach(log, directory)
 
     def forget_earlier(self, partitions: Collection[TopicPartition]) -> Iterator[Callable[[], None]]:
         """Yields thread jobs that do the fsyncs needed to reuse deleted logs' names, so `create` does not block."""

@@ -1,4 +1,4 @@
-"""Opens a log. After an unclean shutdown, scans from the recovery point and truncates a torn tail. (LogLoader)
+"""Opens a log. After an unclean shutdown, scans from the recovery point and ends the log at the first loss. (LogLoader)
 
 Synchronous and limited to one directory, so each log can be loaded in its own thread.
 """
@@ -25,13 +25,11 @@ from pykbroker.log.log_config import LogConfig
 from pykbroker.log.producer.earlier_batches import remember_batches
 from pykbroker.log.producer.rebuild import catch_up
 from pykbroker.log.producer.state import ProducerStateManager
-from pykbroker.log.segment import INT32_MAX, BatchAt, LogSegment, segment_path
+from pykbroker.log.segment import BatchAt, LogSegment, segment_path
 from pykbroker.log.unified_log import UnifiedLog
-from pykbroker.record import legacy
-from pykbroker.record.batch import CURRENT_MAGIC, crc_is_valid
-from pykbroker.record.damage import CorruptBatch
 
 logger = getLogger(__name__)
+ALL_OFFSETS = 2**63  # above every offset
 
 
 def load_log(
@@ -45,10 +43,14 @@ def load_log(
     recovery_point: int,
     log_start_offset: int,
     producer_id_expiration_ms: int,
+    compacted_to: int = 0,
 ) -> UnifiedLog:
-    """Opens or creates the log in `directory`, which exists. Raises OSError, CorruptCheckpoint,
-    CorruptPartitionMetadata."""
+    """Opens or creates the log in `directory`, which exists.
+
+    Gaps below the offset `compacted_to` are no loss. Raises OSError, CorruptCheckpoint, CorruptPartitionMetadata.
+    """
     now_ms = clock.wall_ms()
+    flushed_to = recovery_point
     topic_id = _topic_id(files, directory, was_clean=was_clean)
     try:
         leader_epochs = LeaderEpochFileCache(files, directory)
@@ -69,6 +71,8 @@ def load_log(
     names = tidy(files, directory, config)
     segments = [open_segment(files, directory, base, config, now_ms) for base in segment_offsets(names)]
     recovery = Recovery(files, leader_epochs, producers, log_start_offset, clients_wall_ms(clock))
+    recovery.flushed_to = flushed_to
+    recovery.gaps_below = ALL_OFFSETS if was_clean else max(flushed_to, log_start_offset, compacted_to)
     is_placed = was_clean and bool(segments)
     if segments:
         segments = recovery.repair(segments, was_clean, recovery_point)
@@ -121,12 +125,15 @@ def load_log(
         producer_state=producers,
     )
     log.is_placed = is_placed
+    log.has_lost_records = recovery.has_set_aside or end < flushed_to
     log.rebuild_producer_state(end)
     if not was_clean:
         # Skip the segments before the log start offset, because they may be corrupt.
         first = sum(segment.base_offset <= start for segment in segments) - 1
         remember_batches(producers, segments[max(first, 0) :])
     log.update_high_watermark(start)
+    if end - log.recovery_point >= config.flush_messages:
+        log.flush()  # a killed broker may have left records that consumers must not see before they are flushed
     for segment in segments:
         # Close the files, so that idle partitions use no descriptors. They are reopened on demand.
         segment.release()
@@ -223,11 +230,14 @@ class Recovery:
         self._producers = producers
         self._log_start_offset = log_start_offset
         self._now_ms = now_ms
+        self.flushed_to = 0  # the checkpointed recovery point
+        self.gaps_below = 0  # a gap that ends at or below this offset is not the result of a power failure
+        self.has_set_aside = False
 
     def repair(self, segments: list[LogSegment], was_clean: bool, recovery_point: int) -> list[LogSegment]:
         """Recovers unflushed or invalid segments, and returns those that remain.
 
-        Segments after a truncated one are deleted, so that the log has no gap.
+        The log ends at the first invalid batch or hole, so that it has no gap.
         """
         for index, segment in enumerate(segments):
             next_base = segments[index + 1].base_offset if index + 1 < len(segments) else None
@@ -235,11 +245,19 @@ class Recovery:
             if not unflushed and is_sane(segment):
                 continue
             self._producers_up_to(segment, segments[:index])
-            # A segment below the log start offset is never read and may not have been synced. Damage in such a segment
-            # is therefore no reason to delete the later segments.
-            is_deleted = not was_clean and next_base is not None and next_base <= self._log_start_offset
-            following = () if is_deleted else segments[index + 1 :]
-            if self.recover_segment(segment, following) and following:
+            rest = segments[index:]
+            if unflushed and (next_base is None or next_base > self.flushed_to):
+                is_last = self._cut(rest, *self._reindex(segment))
+            else:
+                # The next start scans this segment only if an index is invalid. So cut the log first, and seal the
+                # indexes only when the aborted transactions are on disk.
+                is_last = self._cut(rest, *valid_part(segment, segment.valid_batches()))
+                self._reindex(segment, sync=True)
+                segment.transaction_index.flush()
+                self._files.fsync_directory(segment.directory)
+            segment.seal_indexes()
+            self._producers.take_snapshot()
+            if is_last:
                 return segments[: index + 1]
         return segments
 
@@ -250,29 +268,49 @@ class Recovery:
         self._producers.load(self._log_start_offset, segment.base_offset, self._now_ms)
         catch_up(self._producers, before, segment.base_offset)
 
-    def recover_segment(self, segment: LogSegment, following: Sequence[LogSegment] = ()) -> int:
-        """Rebuilds the indexes and truncates the segment after its last valid batch. Returns the bytes removed.
+    def _reindex(self, segment: LogSegment, *, sync: bool = False) -> tuple[int, int]:
+        """Indexes and replays the segment's valid batches. Returns their size and their end offset."""
 
-        `following` holds the later segments. If the segment must be truncated, they are deleted first, so that the next
-        startup finds the corruption again if this recovery is interrupted.
-        """
-        segment.forget_indexes()
-        valid = 0
-        end = segment.base_offset
-        for batch in valid_batches(segment):
-            segment.index_batch(batch)
-            self._replay(segment, batch)
-            valid = batch.position + batch.size
-            end = batch.last_offset + 1
-        cut = segment.size - valid
-        if cut:
-            logger.warning("Truncating %d invalid bytes at position %d of %s", cut, valid, segment.path(".log"))
-            drop(self._files, following)
-            segment.truncate_bytes(valid)
-        segment.seal_indexes()
+        def replayed() -> Iterator[BatchAt]:
+            for batch in segment.valid_batches():
+                segment.index_batch(batch)
+                self._replay(segment, batch)
+                yield batch
+
+        segment.forget_indexes(sync=sync)
+        size, end = valid_part(segment, replayed())
         self._producers.map_end_offset = end
-        self._producers.take_snapshot()
-        return cut
+        return size, end
+
+    def _cut(self, segments: Sequence[LogSegment], size: int, end: int) -> bool:
+        """Truncates the first segment to its valid `size` bytes, which end at offset `end`.
+
+        If records are lost there, sets the rest of the log aside and returns True. The copy comes first and the
+        truncation last, so that the next start finds the loss again if this recovery is interrupted.
+        """
+        segment, *later = segments
+        next_base = later[0].base_offset if later else end
+        is_damaged = size < segment.size
+        if not is_damaged and next_base <= max(end, self.gaps_below):
+            return False
+        from pykbroker.log import lost_records
+
+        if not is_damaged:
+            is_loss = lost_records.is_hole(segments)
+        elif later:
+            # A segment below the log start offset is never read and may not have been synced.
+            is_loss = next_base != end and next_base > self._log_start_offset
+        else:
+            is_loss = end < self.flushed_to or not lost_records.is_torn_tail(segment, size)
+        if is_loss:
+            lost_records.set_aside(self._files, segments, size, end)
+            self.has_set_aside = True
+            drop(self._files, later)
+        if is_damaged:
+            cut = segment.size - size
+            logger.warning("Truncating %d invalid bytes at position %d of %s", cut, size, segment.path(".log"))
+            segment.truncate_bytes(size)
+        return is_loss
 
     def _replay(self, segment: LogSegment, batch: BatchAt) -> None:
         header = batch.header
@@ -303,32 +341,19 @@ def is_sane(segment: LogSegment) -> bool:
 def drop(files: Files, segments: Sequence[LogSegment]) -> None:
     """Deletes segments durably, newest first, so that a crash leaves no gap in the log."""
     for segment in reversed(segments):
-        logger.warning("Dropping %s: an earlier segment was truncated", segment.path(".log"))
+        logger.warning("Dropping %s: the log ends in an earlier segment", segment.path(".log"))
         for path in segment.mark_deleted():
             files.unlink(path)
     if segments:
         files.fsync_directory(segments[0].directory)
 
 
-def valid_batches(segment: LogSegment) -> Iterator[BatchAt]:
-    """Yields the segment's batches up to the first one that is torn, out of order or has a wrong checksum."""
-    last_offset = segment.base_offset - 1
-    try:
-        for batch in segment.batches(0):
-            in_range = last_offset < batch.last_offset <= segment.base_offset + INT32_MAX
-            if not in_range or not checksum_is_right(segment, batch):
-                return
-            last_offset = batch.last_offset
-            yield batch
-    except (CorruptBatch, KafkaError) as error:
-        logger.warning("Found invalid messages in %s: %s", segment.path(".log"), error)
-
-
-def checksum_is_right(segment: LogSegment, batch: BatchAt) -> bool:
-    data = segment.read(batch.position, batch.size)
-    if batch.magic < CURRENT_MAGIC:
-        return legacy.crc_is_valid(data, 0, batch.size)
-    return batch.header is not None and crc_is_valid(data, 0, batch.header)
+def valid_part(segment: LogSegment, batches: Iterable[BatchAt]) -> tuple[int, int]:
+    """Returns the position and the offset at which `batches`, the segment's valid batches, end."""
+    size, end = 0, segment.base_offset
+    for batch in batches:
+        size, end = batch.position + batch.size, batch.last_offset + 1
+    return size, end
 
 
 def end_of(segment: LogSegment) -> tuple[int, bool]:

@@ -26,6 +26,7 @@ from pykbroker.record.batch import (
     BatchHeader,
     Buffer,
     batch_length_at,
+    crc_is_valid,
     unpack_header,
 )
 from pykbroker.record.damage import CorruptBatch
@@ -143,9 +144,14 @@ class LogSegment:
         """Makes the segment read from the already open `file`. The file may have a temporary name, as during a swap."""
         self._file = file
 
-    def forget_indexes(self) -> None:
-        """Empties all indexes before they are rebuilt from the batches. Raises OSError."""
+    def forget_indexes(self, *, sync: bool = False) -> None:
+        """Empties all indexes before they are rebuilt from the batches. Raises OSError.
+
+        With `sync`, sanity_check() fails until they are sealed, even after a power failure.
+        """
         self.offset_index.reset()
+        if sync:
+            self.offset_index.flush()
         self.time_index.reset()
         self.transaction_index.reset()
         self.max_timestamp = -1
@@ -340,6 +346,25 @@ class LogSegment:
                 return
             yield self._batch_at(chunk, at, position, size)
             position += size
+
+    def valid_batches(self) -> Iterator[BatchAt]:
+        """Yields the batches up to the first one that is torn, out of order or has a wrong checksum."""
+        last_offset = self.base_offset - 1
+        try:
+            for batch in self.batches(0):
+                in_range = last_offset < batch.last_offset <= self.base_offset + INT32_MAX
+                if not in_range or not self._has_right_checksum(batch):
+                    return
+                last_offset = batch.last_offset
+                yield batch
+        except KafkaError as error:
+            logger.warning("Found invalid messages in %s: %s", self.path(".log"), error)
+
+    def _has_right_checksum(self, batch: BatchAt) -> bool:
+        data = self.read(batch.position, batch.size)
+        if batch.magic < CURRENT_MAGIC:
+            return legacy.crc_is_valid(data, 0, batch.size)
+        return batch.header is not None and crc_is_valid(data, 0, batch.header)
 
     def _batch_at(self, chunk: bytes, at: int, position: int, size: int) -> BatchAt:
         magic = chunk[at + MAGIC_OFFSET]

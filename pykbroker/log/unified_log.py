@@ -27,7 +27,7 @@ from pykbroker.log.producer.rebuild import catch_up
 from pykbroker.log.producer.state import ProducerStateManager
 from pykbroker.log.records.plain_batch import stamp_own, stamp_plain
 from pykbroker.log.retention import Removed, arrived_expired, deletable_segments, removed_range
-from pykbroker.log.segment import LogSegment
+from pykbroker.log.segment import INT32_MAX, LogSegment
 from pykbroker.log.slow_disk import LARGE, WriteAhead
 from pykbroker.log.time_search import TimestampOffset
 from pykbroker.log.validator import Checked, NeedsThread, check, stamp_checked
@@ -275,9 +275,10 @@ class UnifiedLog(LocalLog):
             if leader_epoch >= 0 and self.leader_epochs.written_epoch != leader_epoch:
                 self.leader_epochs.assign(leader_epoch, self.log_end_offset)
             if self.active.should_roll(size, max_timestamp, last_offset, now_ms):
-                # Start the new segment at the batch's offset, because a follower's batches may skip offsets and a
-                # segment can span at most 2³¹ offsets.
-                self.roll(now_ms, headers[0].base_offset if headers else 0)
+                # A follower's batches may skip offsets. Leave that gap inside the new segment, because recovery takes a
+                # gap between segments for a loss. But a segment can span at most 2³¹ offsets.
+                is_far = headers and last_offset - self.active.base_offset > INT32_MAX
+                self.roll(now_ms, headers[0].base_offset if is_far else 0)
             if size >= LARGE:
                 self.disk.begin(self.clock.monotonic())
             if len(headers) > 1:
@@ -527,8 +528,9 @@ class UnifiedLog(LocalLog):
         """Returns a thread job that syncs all offsets below `offset`. Call flushed() once it has succeeded."""
         epochs, epochs_version = self.leader_epochs, self.leader_epochs.version
         segments = self.segments_to_flush(offset)
-        has_new = any(segment.base_offset >= self.recovery_point for segment in segments)
-        if segments and segments[0].base_offset == self.recovery_point:
+        flushed_to = min(self.flushed_to, self.recovery_point)
+        has_new = any(segment.base_offset >= flushed_to for segment in segments)
+        if segments and segments[0].base_offset == flushed_to:
             # Sync the previous segment too, because sealing it may have added index entries after its last flush.
             segments = [*self.segments[: self.segments.index(segments[0])][-1:], *segments]
         small_files = [self.producer_state.snapshot_path(offset)]

@@ -30,7 +30,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.events.journal import JOURNAL
 from pykbroker.ids import DIRECTORY_UNASSIGNED, Endpoint, TopicPartition, Uuid
 from pykbroker.log.cleaner.cleaner_loop import CleanerLoop
-from pykbroker.log.directory.log_dir import LogDirError
+from pykbroker.log.directory.log_dir import LogDirError, is_ephemeral
 from pykbroker.log.housekeeping_loop import Housekeeping
 from pykbroker.log.log_manager import LogManager
 from pykbroker.metadata.publisher_loop import PublisherLoop
@@ -347,6 +347,11 @@ class Broker:
         if self._failure is not None:
             raise BrokerFailure(self._failure)
 
+    @property
+    def _keeps_data(self) -> bool:
+        """Whether the data is meant to survive a power failure, unlike that of a kit or of --ephemeral."""
+        return self._shared.waits_for_disk and not is_ephemeral(self.logs.directories[0].path)
+
     async def _load_logs(self) -> None:
         """Loads the logs in a thread, so that a signal can interrupt a long recovery. Raises LogDirError."""
         load = partial(self.logs.load, self.dynamic_config.log_config, self._assigned_directory)
@@ -358,6 +363,20 @@ class Broker:
         for each in self.logs.directories:
             if each.path == directory and not each.is_online:
                 raise LogDirError(f"the directory of the metadata log, {directory}, cannot be used: see above")
+        if self._keeps_data:
+            self._warn_of_unclean_shutdown()
+
+    def _warn_of_unclean_shutdown(self) -> None:
+        unclean = (directory for directory in self.logs.directories if directory.clean_epoch is None)
+        logs = [log for directory in unclean if directory.is_online for log in self.logs.logs_in(directory)]
+        if any(log.config.flush_messages > 1 for log in logs):
+            LOG.warning(
+                "The last shutdown was unclean. If the machine crashed or lost power, acknowledged records may be "
+                "missing, half a transaction may be visible, and a group's offset may be beyond the end of its log. "
+                "log.flush.interval.messages=1 prevents that, but slows every write"
+            )
+        elif logs:
+            LOG.info("The last shutdown was unclean. The logs are recovered")
 
     def _open(self, opened: ExitStack) -> None:
         """Binds the listeners, then opens the log directories and the metadata log."""
@@ -405,7 +424,8 @@ class Broker:
         async with trio.open_nursery() as data:
             self._data = data
             # Housekeeping must stop before logs.shutdown(), because both write checkpoint files.
-            data.start_soon(Housekeeping(self.logs, self._static).run, name="housekeeping")
+            housekeeping = Housekeeping(self.logs, self._static, flushes_rolls=self._keeps_data)
+            data.start_soon(housekeeping.run, name="housekeeping")
             data.start_soon(self._coordinators.run, name="coordinators")
             await data.start(self._publishing.run, name="metadata publisher")
             directories = DirectoryLoop(

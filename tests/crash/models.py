@@ -70,17 +70,9 @@ class LogModel:
             self.durable = offset
             self.older.clear()
 
-    def check(self, log: UnifiedLog, promised: int, *, is_cut: bool) -> None:
-        """Checks the log after a crash, and updates the model to what survived. Raises Broken.
-
-        A power failure may take the unsynced end of one segment and leave the next. As in Kafka, that leaves a gap
-        after the `promised` offset.
-        """
+    def check(self, log: UnifiedLog, promised: int) -> None:
+        """Checks that the log is a prefix of the model after a crash, and cuts the model to match. Raises Broken."""
         end = log.log_end_offset
-        if is_cut:
-            there = {header.last_offset for header, _ in batches(log)}
-            self.line = [one for one in self.line if one.end <= promised or one.end - 1 in there]
-            self.older = [[one for one in line if one.end <= promised or one.end - 1 in there] for line in self.older]
         expect(log.log_start_offset <= self.start, self.tp, "starts at", log.log_start_offset, "above", self.start)
         expect(end >= promised, self.tp, "ends at", end, "below the promised", promised)
         line = next((line for line in (self.line, *reversed(self.older)) if self._is(line, log)), None)

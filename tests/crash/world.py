@@ -165,7 +165,7 @@ class CrashSimulation:
 
     def check(self, model: LogModel) -> None:
         log = self.manager.create(model.tp, model.topic_id, self.config(model.tp), model.assigned)
-        model.check(log, model.written if self.is_killed else model.durable, is_cut=not self.is_killed)
+        model.check(log, model.written if self.is_killed else model.durable)
         log.update_high_watermark(log.log_end_offset)
         place = self.manager.directory_of(model.tp)
         assert place is not None
@@ -264,8 +264,10 @@ class CrashSimulation:
         model.flushed(log.log_end_offset)
 
     def flush_sealed(self) -> None:
-        """Flushes the closed segments, as housekeeping does before it checkpoints the recovery points."""
-        model, log = self.any()
+        """Flushes the closed segments, as housekeeping does after a roll."""
+        self._flush_sealed(*self.any())
+
+    def _flush_sealed(self, model: LogModel, log: UnifiedLog) -> None:
         offset = log.active.base_offset
         if log.recovery_point < offset:
             log.flush_job(offset)()
@@ -335,6 +337,8 @@ class CrashSimulation:
     def compact(self) -> None:
         model, log = self.any()
         if model.is_compacted:
+            self._flush_sealed(model, log)
+            self.manager.checkpoint_recovery_points()
             clean(log, log_cleaner_io_buffer_size=self.random.choice((100, 5000)))
             self._checkpoint_cleaner_offsets()
 

@@ -9,6 +9,7 @@ from random import Random
 import pytest
 
 from pykbroker.log.directory.checkpoints import CorruptCheckpoint
+from pykbroker.log.directory.saved_copies import copies_in
 from pykbroker.log.files import Files
 from pykbroker.log.index.transaction_index import TransactionIndex
 from tests.crash.faulty_files import FaultyFiles
@@ -75,7 +76,7 @@ def test_a_batch_with_a_wrong_checksum_ends_the_log(tmp_path: Path) -> None:
     assert open_log(tmp_path / "t-0", clean=False).log_end_offset == 1
 
 
-def test_segments_after_a_truncated_segment_are_deleted(tmp_path: Path) -> None:
+def test_segments_after_a_truncated_segment_are_set_aside(tmp_path: Path) -> None:
     log = open_log(tmp_path / "t-0", segment_bytes=300)
     for _ in range(10):
         append(log, batch())
@@ -85,7 +86,8 @@ def test_segments_after_a_truncated_segment_are_deleted(tmp_path: Path) -> None:
     assert [segment.base_offset for segment in recovered.segments] == [0]
     assert recovered.log_end_offset == 1
     kept = {f"{0:020d}.log", f"{0:020d}.index", f"{0:020d}.timeindex", f"{1:020d}.snapshot", "leader-epoch-checkpoint"}
-    assert set(os.listdir(tmp_path / "t-0")) == kept
+    (copy,) = copies_in(recovered.directory)
+    assert set(os.listdir(tmp_path / "t-0")) == {*kept, os.path.basename(copy.path)}
 
 
 def test_damage_below_the_log_start_offset_keeps_later_segments(tmp_path: Path) -> None:

@@ -6,7 +6,7 @@
 import json
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
@@ -16,6 +16,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.log.directory.failures import reason
 from pykbroker.log.files import Files
+from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.system.paths import native
 
 META_PROPERTIES = "meta.properties"
@@ -37,6 +38,7 @@ FOR_CLIENTS = frozenset(
     }
 )
 LOCK = ".lock"
+EPHEMERAL_PREFIX = "pykbroker-tmp-"
 DELETE_SUFFIX = "-delete"
 STRAY_SUFFIX = "-stray"
 FUTURE_SUFFIX = "-future"
@@ -90,6 +92,17 @@ def read_meta_properties(files: Files, directory: str) -> MetaProperties | None:
     if "directory.id" not in fields:
         write_meta_properties(files, directory, properties)
     return properties
+
+
+def check_identity(path: str, properties: MetaProperties, node_id: int, cluster_id: str) -> None:
+    """Raises LogDirError if the directory belongs to another node or cluster."""
+    if properties.node_id != node_id:
+        raise LogDirError(
+            f"the data directory {path} belongs to node {properties.node_id}, not {node_id}: set "
+            f"node.id={properties.node_id} or choose another directory"
+        )
+    if properties.cluster_id != cluster_id:
+        raise LogDirError(f"the data directory {path} belongs to cluster {properties.cluster_id}, not {cluster_id}")
 
 
 def read_cluster_id(text: str) -> str:
@@ -183,6 +196,22 @@ def is_another_name(path: str, other: str) -> bool:
         return os.path.samefile(native(path), native(other)) or name not in os.listdir(native(folder))
     except OSError:
         return False
+
+
+def check_owner(path: str, tp: TopicPartition, others: Iterable[str]) -> None:
+    """Raises KafkaError if `path` is one of the directories `others`, whose name differs only in case."""
+    for other in others:
+        if other.lower() == path.lower() and is_another_name(path, other):
+            raise KafkaError(
+                ErrorCode.KAFKA_STORAGE_ERROR,
+                f"Cannot create a separate directory for {tp}: {path} and {other} differ only "
+                "in case. Delete one of the topics, or move the data to a case-sensitive file system",
+            )
+
+
+def is_ephemeral(directory: str) -> bool:
+    """Returns whether `directory` is in a temporary directory of --ephemeral, which no later start reads."""
+    return any(part.startswith(EPHEMERAL_PREFIX) for part in Path(directory).parts)
 
 
 def parse_partition_directory(name: str) -> TopicPartition | None:

@@ -19,6 +19,7 @@ class LogDirectory:
         self.cluster_id = properties.cluster_id
         # The broker epoch at the last shutdown, or None if that shutdown was unclean.
         self.clean_epoch = clean_epoch
+        self.has_lost_records = False  # whether this start found that a log has lost records
         self.is_online = True
         self.is_cordoned = False  # a cordoned directory gets no new logs
         # Whether a log was renamed to -delete or -stray since the last fsync. A power failure could undo such a rename.
@@ -27,3 +28,8 @@ class LogDirectory:
         self.closed = ClosedLogs(files, path)
         self.lost = LostLogs(files, path)
         self.pace = SlowDiskDetector()
+
+    @property
+    def intact_epoch(self) -> int | None:
+        """The broker epoch of the last shutdown, or None if it was unclean or records were lost since."""
+        return None if self.lost.offsets or self.has_lost_records else self.clean_epoch

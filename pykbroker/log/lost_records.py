@@ -1,0 +1,91 @@
+"""Decides whether recovery has met a loss, and sets aside what the log holds after it. Kafka has neither step.
+
+Writeback is unordered, so a power failure can keep a segment although an earlier one has lost whole batches. The log
+must end at such a hole. Otherwise a lost abort marker would let the producer's next commit expose aborted records.
+"""
+
+from collections.abc import Iterator, Sequence
+from logging import getLogger
+
+from pykbroker.errors import KafkaError
+from pykbroker.log.directory.saved_copies import save_copy
+from pykbroker.log.files import Files
+from pykbroker.log.segment import INT32_MAX, SCAN_CHUNK, LogSegment
+from pykbroker.record.batch import HEADER_SIZE, LOG_OVERHEAD, batch_length_at, unpack_header
+
+logger = getLogger(__name__)
+_PAGE_BYTES = 4096
+
+
+def is_hole(segments: Sequence[LogSegment]) -> bool:
+    """Returns whether the offsets missing after the first of `segments` were lost, and not removed by compaction.
+
+    The caller has ruled out the gaps that the checkpoints explain. Those of Kafka and of a follower can be too old for
+    that, so the batches are examined too: only compaction removes records from the start or the middle of a segment,
+    and compaction proceeds from the oldest segment.
+    """
+    if segments[1].base_offset - segments[0].base_offset > INT32_MAX:
+        return False  # a follower has skipped more offsets than a segment can span
+    return not any(_was_compacted(segment) for segment in segments)
+
+
+def _was_compacted(segment: LogSegment) -> bool:
+    end, has_gap = segment.base_offset, False
+    for batch in segment.valid_batches():
+        header = batch.header
+        if header is not None:
+            if header.record_count <= header.last_offset_delta:
+                return True
+            has_gap = has_gap or batch.base_offset > end
+        end = batch.last_offset + 1
+        # The checksum does not cover the base offset, so a gap counts only if the rest of the segment is in order.
+        if has_gap and batch.position + batch.size == segment.size:
+            return True
+    return False
+
+
+def is_torn_tail(segment: LogSegment, position: int) -> bool:
+    """Returns whether the invalid bytes from `position` on are at most one partly written batch."""
+    head = segment.read(position, min(_PAGE_BYTES, segment.size - position))
+    if not any(head):
+        # Preallocated space is not read to its end, because that would take a second for each log.
+        return segment.config.preallocate or not any(chunk.strip(b"\0") for chunk in _chunks(segment, position))
+    if len(head) < HEADER_SIZE:
+        return True
+    try:
+        size = batch_length_at(head, 0)
+    except KafkaError:
+        return False
+    if size is not None and position + size <= segment.size:
+        return False
+    # A damaged length also points beyond the end of the file, but then the next batch is still there.
+    next_offset = (unpack_header(head).last_offset + 1).to_bytes(9, signed=True)[1:]
+    before = b""
+    for chunk in _chunks(segment, position + HEADER_SIZE):
+        if next_offset in before + chunk:
+            return False
+        before = chunk[-LOG_OVERHEAD:]
+    return True
+
+
+def set_aside(files: Files, segments: Sequence[LogSegment], position: int, end: int) -> None:
+    """Saves the first segment from `position` on, where its valid batches end at offset `end`, and all later segments.
+
+    Raises OSError.
+    """
+    first, *later = segments
+    members = [(f"{segment.base_offset:020d}.log", _chunks(segment, 0)) for segment in later]
+    if position < first.size:
+        members.insert(0, (f"{end:020d}.log", _chunks(first, position)))
+        cause = f"{first.base_offset:020d}.log is damaged at position {position}"
+    else:
+        cause = f"offsets {end} to {later[0].base_offset - 1} are missing, as after a power failure"
+    reason = f"Recovery ended the log at offset {end}, because {cause}."
+    path = save_copy(files, first.directory, end, members, reason)
+    logger.warning("%s: %s What followed is saved in %s", first.directory, reason, path)
+
+
+def _chunks(segment: LogSegment, position: int) -> Iterator[bytes]:
+    for start in range(position, segment.size, SCAN_CHUNK):
+        yield segment.read(start, min(SCAN_CHUNK, segment.size - start))
+    segment.close_file()

@@ -18,6 +18,7 @@ from pykbroker.config.types import INERT, READ_ONLY, Definitions, InvalidValue, 
 from pykbroker.config.validate_coordinator import clamp_intervals
 from pykbroker.config.values import definitions_for, release_in
 from pykbroker.metadata.image import BROKER_RESOURCE, MetadataImage
+from pykbroker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC
 
 if TYPE_CHECKING:
     from pykbroker.log.log_config import LogConfig
@@ -59,6 +60,7 @@ class DynamicBrokerConfig:
         self.on_broker_change: Callable[[], Iterator[None] | None] = lambda: None
         self.on_rewrite: Callable[[], None] = lambda: None
         self.check: Callable[[BrokerConfig], None] = lambda config: None
+        self.has_persistent_data = True  # false for a kit and with --ephemeral
         self._node_id = node_id
         self._note_removed_settings()
 
@@ -78,6 +80,9 @@ class DynamicBrokerConfig:
         # internal.segment.bytes overrides segment.bytes. Kafka's tests use it to get segments smaller than 1 MiB.
         if config.internal_segment_bytes is not None:
             config.segment_bytes = config.internal_segment_bytes
+        # Records of other topics depend on these two, so every replica flushes them before it acknowledges a write.
+        if topic in (SCHEMAS_TOPIC, PROJECT_TOPIC) and self.has_persistent_data:
+            config.flush_messages = 1
         # The old limit applies in each direction that has no limit of its own (KIP-937).
         if config.is_set("message.timestamp.difference.max.ms"):
             if config.message_timestamp_before_max_ms == _NO_LIMIT:

@@ -3,7 +3,7 @@
 import hashlib
 import os
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Final
 
@@ -44,20 +44,21 @@ def with_files(state: StartState, project: Project, config: BrokerConfig | None,
         topic = topics[name] if saved is None else _with_saved_shape(topics[name], file, saved, assumed, warn)
         limits = Limits.of(TopicConfig.build(assumed, topic.config))
         destination = Destination(topic.partitions or assumed.num_partitions, limits, SystemClock().wall_ms())
-        read = partial(opened, file, saved, destination, warn, rehearsal.schemas)
+        reader = _Reader(partial(opened, file, saved, destination, warn, rehearsal.schemas))
         keeper, extent, lifted = _Keeper(0 if config else room), None, {}
         if saved is not None:
-            extent = limits.measure(keeper.passing(read()))
+            extent = limits.measure(keeper.passing(reader.read()))
             lifted = as_configs(limits.lifts(extent, destination.now))
         elif config is None:
-            deque(keeper.passing(read()), maxlen=0)
+            deque(keeper.passing(reader.read()), maxlen=0)
         # The topic accepts all saved records, unless a declared config prevents a lift.
         if config is not None and (saved is None or lifted.keys() & declared.config.keys()):
-            _validate(
-                destination, TopicConfig.build(config, {**topic.config, **lifted, **declared.config}), file, read()
-            )
+            effective = TopicConfig.build(config, {**topic.config, **lifted, **declared.config})
+            _validate(destination, effective, file, reader.read())
         room = room if keeper.kept is None else keeper.room
-        records = StartRecords(file, _digest(file), keeper.kept, saved, extent, frozenset(declared.config))
+        records = StartRecords(
+            file, _digest(file), keeper.kept, saved, extent, frozenset(declared.config), reader.count
+        )
         topics[name] = topic._replace(records=records)
     return state._replace(topics=topics, registry_records=rehearsal.records())
 
@@ -99,6 +100,18 @@ def _with_saved_shape(
 
     accepted = accepted_settings(saved.settings, reason, lambda warning: warn(f"{file.path}: {warning}"))
     return topic._replace(partitions=topic.partitions or saved.partitions, config={**accepted, **topic.config})
+
+
+class _Reader:
+    """Reads a file any number of times. `count` is the number of its records, once it was read."""
+
+    def __init__(self, open_file: Callable[[], Iterator[NewRecord]]) -> None:
+        self.count = 0
+        self._open_file = open_file
+
+    def read(self) -> Iterator[NewRecord]:
+        for self.count, record in enumerate(self._open_file(), 1):
+            yield record
 
 
 class _Keeper:

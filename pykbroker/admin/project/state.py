@@ -27,6 +27,7 @@ class StartRecords(NamedTuple):
     saved: "SavedTopic | None" = None
     extent: "Extent | None" = None
     declared: frozenset[str] = frozenset()
+    record_count: int = 0
 
 
 class StartTopic(NamedTuple):

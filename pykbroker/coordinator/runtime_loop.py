@@ -102,6 +102,10 @@ class CoordinatorRuntime(Generic[S]):
         context = self._contexts.get(partition)
         return context is not None and context.state == ACTIVE
 
+    def is_loading(self, partition: int) -> bool:
+        context = self._contexts.get(partition)
+        return context is not None and context.state == LOADING
+
     def epoch(self, partition: int) -> int:
         """Returns the partition's leader epoch. Raises KafkaError NOT_COORDINATOR."""
         return self._context(partition).epoch

@@ -1,6 +1,7 @@
 """Creates and runs a broker's group coordinator and transaction coordinator. Kafka: BrokerServer."""
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 import trio
@@ -16,6 +17,7 @@ from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, TRANSACTION_STA
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.coordinator.other_brokers_loop import OtherBrokers
+    from pykbroker.coordinator.transaction.recovery_loop import TransactionRecovery
     from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.metadata.publisher import Steps
@@ -57,6 +59,10 @@ class CoordinatorServices:
             Elections(GROUP_METADATA_TOPIC, self.groups, broker.node_id),
             Elections(TRANSACTION_STATE_TOPIC, self.transactions, broker.node_id),
         )
+        # True from the first metadata of a restarted broker until it is unfenced. None before any metadata.
+        self._is_starting: bool | None = None
+        self._recovery: TransactionRecovery | None = None
+        self._has_started = trio.Event()
 
     def _partitions_of(self, name: str) -> int | None:
         topic = self._broker.image.topics.get(name)
@@ -67,8 +73,28 @@ class CoordinatorServices:
         return None if partition is None else partition.leader
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> "Steps":
+        own = image.brokers.get(self._broker.node_id)
+        is_fenced = own is None or own.fenced
+        if self._is_starting is None:
+            self._is_starting = is_fenced
+            if is_fenced and TRANSACTION_STATE_TOPIC in image.topics and len(image.brokers) == 1:
+                from pykbroker.coordinator.transaction.recovery_loop import TransactionRecovery
+
+                self._recovery = TransactionRecovery(self._broker, self.transactions, self.groups)
         for elections in self._elections:
             yield from elections.on_metadata_update(delta, image)
+        if self._is_starting and not is_fenced:
+            self._is_starting = False
+            self._check_stored_state()
+
+    def _check_stored_state(self) -> None:
+        """Compares the coordinators' logs with the partitions, because a power failure can leave them different."""
+        from pykbroker.coordinator.group.offset.beyond_end import note_offsets_beyond_end
+
+        if self._recovery is not None:
+            self._recovery.try_finish()  # small shards are loaded already, so no client has to wait
+        self.groups.runtime.write_all(partial(note_offsets_beyond_end, self._broker))
+        self._has_started.set()
 
     async def run(self) -> None:
         """Runs until cancelled."""
@@ -76,6 +102,9 @@ class CoordinatorServices:
             nursery.start_soon(self.groups.runtime.run, name="group coordinator")
             nursery.start_soon(self.transactions.runtime.run, name="transaction coordinator")
             nursery.start_soon(self.transactions.markers.run, name="transaction markers")
+            await self._has_started.wait()
+            if self._recovery is not None:
+                await self._recovery.run()
 
     def close(self) -> None:
         self.groups.runtime.close()

@@ -13,3 +13,12 @@ class OffsetsExpired(NamedTuple):
     group: str
     partitions: frozenset[TopicPartition]
     retention_ms: int
+
+
+class OffsetBeyondEnd(NamedTuple):
+    """A group had committed `offset`, but the partition's log ended at `end` when the broker started."""
+
+    group: str
+    partition: TopicPartition
+    offset: int
+    end: int

@@ -89,6 +89,9 @@ class TransactionCoordinatorService:
         self.transaction_version = transaction_version
         self.marker_writer = marker_writer
         self._elsewhere = elsewhere
+        # Both are set by TransactionRecovery. Clients retry until it has finished, and no marker is written.
+        self.is_recovering = False
+        self.on_loaded_record: Callable[[TransactionMetadata], None] | None = None
         router = marker_writer if elsewhere is None else _router(marker_writer, elsewhere)
         self.markers = MarkerLoop(self, router, clock, config.request_timeout_ms / 1000)
         settings = Settings(
@@ -102,7 +105,16 @@ class TransactionCoordinatorService:
         # Imported lazily, because most brokers never see a transaction.
         from pykbroker.coordinator.transaction.transaction_shard import TransactionShard
 
-        return TransactionShard(self._config, self._clock, self)
+        return TransactionShard(self._config, self._clock, self, self.on_loaded_record)
+
+    def finish_recovery(self) -> None:
+        """Writes the markers that have waited for the recovery, and admits clients."""
+        self.is_recovering, self.on_loaded_record = False, None
+        self.markers.step()
+
+    def _check_recovered(self) -> None:
+        if self.is_recovering:
+            raise KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
 
     # -- elections, from the metadata image
 
@@ -175,6 +187,7 @@ class TransactionCoordinatorService:
     ) -> set[TopicPartition]:
         """Returns those `partitions` that are not in the transaction."""
         _require_id(transactional_id)
+        self._check_recovered()
         shard = self.runtime.shard(self.partition_for(transactional_id))
         return shard.missing_partitions(transactional_id, producer, partitions)
 
@@ -251,6 +264,7 @@ class TransactionCoordinatorService:
         return [metadata for shard in self.runtime.shards() for metadata in shard.committed()]
 
     async def _write(self, transactional_id: str, operation: "Callable[[TransactionShard], Outcome[T]]") -> T | None:
+        self._check_recovered()
         while True:
             try:
                 response = await self.runtime.write(self.partition_for(transactional_id), operation)
@@ -285,7 +299,7 @@ class TransactionCoordinatorService:
         metadata = shard.ended(transactional_id)
         if metadata is None:
             return None
-        return metadata, self.runtime.epoch(partition), shard.is_committed(metadata)
+        return metadata, self.runtime.epoch(partition), shard.is_committed(metadata) and not self.is_recovering
 
     def complete(self, metadata: TransactionMetadata) -> None:
         self.runtime.begin(self.partition_for(metadata.transactional_id), lambda shard: shard.complete(metadata))

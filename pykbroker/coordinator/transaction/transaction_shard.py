@@ -70,13 +70,22 @@ class TransactionShard:
         "_config",
         "_decided",
         "_inherited",
+        "_on_loaded_record",
         "_timed_out",
         "_timers",
         "table",
         "timeline",
     )
 
-    def __init__(self, config: "BrokerConfig", clock: "Clock", callbacks: ShardCallbacks) -> None:
+    def __init__(
+        self,
+        config: "BrokerConfig",
+        clock: "Clock",
+        callbacks: ShardCallbacks,
+        on_loaded_record: Callable[[TransactionMetadata], None] | None = None,
+    ) -> None:
+        """`on_loaded_record` gets each state in the log, including those that a later one replaces."""
+        self._on_loaded_record = on_loaded_record
         self.timeline = Timeline()
         self.table: TimelineDict[str, TransactionMetadata] = TimelineDict(self.timeline)
         self._config = config
@@ -102,7 +111,10 @@ class TransactionShard:
         elif self._decided is not None and self._decided[0] is value:
             self.table[key.transactional_id] = self._decided[1]
         else:
-            self.table[key.transactional_id] = metadata_from(key.transactional_id, cast("TransactionLogValue", value))
+            metadata = metadata_from(key.transactional_id, cast("TransactionLogValue", value))
+            self.table[key.transactional_id] = metadata
+            if self._on_loaded_record is not None:
+                self._on_loaded_record(metadata)
 
     def replay_end_transaction(self, producer_id: int, committed: bool) -> None:
         raise RuntimeError("__transaction_state does not support transactional writes")
@@ -275,6 +287,10 @@ class TransactionShard:
         if self.table.get(ended.transactional_id) is not ended:
             return Outcome()
         return self._write(ended.completed(self._clock.wall_ms()), None)
+
+    def store(self, metadata: TransactionMetadata) -> Outcome[None]:
+        """Writes a state that recovery has decided."""
+        return self._write(metadata, None)
 
     def _require(self, transactional_id: str, producer: ProducerIdentity) -> TransactionMetadata:
         """Returns the current metadata. Raises KafkaError if the producer id or epoch does not match."""

@@ -106,5 +106,19 @@ def _text(wait: _Wait, view: View) -> str:
     return (
         f"{words.client(wait.peer.client, wait.peer.host)} has waited {words.duration(view.now - wait.since)} at "
         f"{words.name(wait.partition.topic)}-{wait.partition.partition} for {description} "
-        f"(isolation.level=read_committed). Commit or abort the transaction{limit}."
+        f"(isolation.level=read_committed). Commit or abort the transaction{limit}.{_if_hanging(wait, view)}"
+    )
+
+
+def _if_hanging(wait: _Wait, view: View) -> str:
+    """Returns the remedy for a transaction that no coordinator will end, unless this broker's coordinator knows it."""
+    replica = view.broker.replicas.find(*wait.partition)
+    oldest = None if replica is None else replica.log.producer_state.oldest_open_transaction()
+    if wait.transaction is not None or oldest is None:
+        return ""
+    tool = "kafka-transactions.sh --bootstrap-server HOST:PORT"
+    where = f"--topic {wait.partition.topic} --partition {wait.partition.partition}"
+    return (
+        f" If `{tool} find-hanging {where} --max-transaction-timeout 0` lists it, its coordinator has lost it, as "
+        f"after a power failure, and no timeout ends it. Then run `{tool} abort {where} --start-offset {oldest[0]}`."
     )

@@ -174,7 +174,6 @@ class OwnBroker:
                 self._nursery.start_soon(self._port.serve, self.cluster, name="http")
 
         self._first = Broker(self._config)
-        self._first.dynamic_config.has_persistent_data = self.has_persistent_data
         self._first.why.listeners += self.listeners
         if self._before_ready.has_step or os.environ.get(HAS_SUPERVISOR) == IS_LOADING:
             from pykbroker.node.client_gate import ClientGate

@@ -389,6 +389,7 @@ class Broker:
         self._logins = logins(self._static, client_listeners(self._static), lambda: self.image)
         by_address(self._static.max_connections_per_ip_overrides)  # fail early if a name does not resolve
         self._shared.open_directories(opened)
+        self.dynamic_config.has_persistent_data = self._keeps_data
         if self.authorizer is not None:
             self._shared.publisher.subscribe(self.authorizer)
         self._shared.publisher.subscribe(self.why)

@@ -56,7 +56,6 @@ class Node:
         self.metadata_offset = -1  # offset of the latest metadata that the broker has applied
         self.broker: Broker
         self.client: LocalClient
-        self._has_persistent_data = False
         self._nodes = nodes
         self.config = config
         self._scope = trio.CancelScope()
@@ -75,9 +74,7 @@ class Node:
             if self.is_serving:
                 return False
             config = on_ports(self.config, self.endpoints)
-            broker = Broker(config, self._nodes.clock, files=self.files)
-            broker.dynamic_config.has_persistent_data = self._has_persistent_data
-            self._begin(broker, trio.CancelScope())
+            self._begin(Broker(config, self._nodes.clock, files=self.files), trio.CancelScope())
             try:
                 await self._nodes.nursery.start(self._run)
             except BaseException:
@@ -89,7 +86,6 @@ class Node:
 
     def adopt(self, broker: Broker, port: int, scope: trio.CancelScope) -> None:
         """Adopts a broker that is already serving inside `scope`. The task that runs it must call ended()."""
-        self._has_persistent_data = broker.dynamic_config.has_persistent_data
         self._begin(broker, scope)
         self._serves(port)
 

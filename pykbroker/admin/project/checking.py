@@ -110,7 +110,9 @@ class _Reader:
         self._open_file = open_file
 
     def read(self) -> Iterator[NewRecord]:
-        for self.count, record in enumerate(self._open_file(), 1):
+        self.count = 0
+        for record in self._open_file():
+            self.count += 1
             yield record
 
 

@@ -23,14 +23,13 @@ from pykbroker.admin.project.batches import Chunk, Destination, chunks_of, opene
 from pykbroker.admin.project.ledger import BEGUN, ENDED, End, Ledger, ends_of, ensure_compacted, identity_of, target
 from pykbroker.admin.project.schemas import with_schemas
 from pykbroker.admin.project.state import StartRecords, Warn
-from pykbroker.admin.records.flushing import flush_before_roll, flush_topic
+from pykbroker.admin.records.flushing import flush_topic
 from pykbroker.admin.records.loading import limits_of
 from pykbroker.admin.records.sending import Batch, RecordRejected, Target, send
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import PROJECT_TOPIC
 from pykbroker.project.model import ProjectError, RecordsFile
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.record.batch import HEADER_SIZE
 from pykbroker.registry.claims import as_producer, producer_id_at
 from pykbroker.registry.store import TailPosition
 from pykbroker.serde.record import NewRecord
@@ -141,8 +140,6 @@ async def write_file(
                 if progress is not None:
                     data = as_producer(data, progress.producer_id, sequences[batch.partition])
                     sequences[batch.partition] += len(batch.indexes)
-                    if (leader := topic.leaders[batch.partition]) in cluster.brokers.ids:
-                        await cluster.brokers.call(leader, flush_before_roll, name, batch.partition, data[:HEADER_SIZE])
                 await _send(cluster, topic, batch._replace(data=data), chunk, file)
     LOG.info("%s has the %s of %s", name, words.count(sum(totals), "record"), file.path)
     return totals

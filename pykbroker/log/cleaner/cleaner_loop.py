@@ -18,7 +18,7 @@ from pykbroker.log.cleaner.state import CleaningAborted
 from pykbroker.log.cleaner.throttler import Throttler
 from pykbroker.log.directory import checkpoints
 from pykbroker.log.held_files import HeldForNow
-from pykbroker.log.housekeeping_loop import write_checkpoint
+from pykbroker.log.housekeeping_loop import flush_sealed, write_checkpoint
 from pykbroker.log.index.sparse_index import CorruptIndex
 from pykbroker.log.log_manager import LogManager
 from pykbroker.log.unified_log import UnifiedLog
@@ -106,7 +106,11 @@ class CleanerLoop:
         generation = log.cleaning.generation
         try:
             began = self.logs.clock.monotonic()
-            await _run(Cleaning(candidate, self._config(), self._pace(log, stop)).steps())
+            cleaning = Cleaning(candidate, self._config(), self._pace(log, stop))
+            # Recovery would take a gap above the checkpointed recovery point for lost records.
+            await flush_sealed(log)
+            await write_checkpoint(self.logs, checkpoints.RECOVERY_POINT)
+            await _run(cleaning.steps())
             self.metrics.last_clean_seconds = self.logs.clock.monotonic() - began
             log.delete_old_segments(self.logs.clock.wall_ms())
             if self._has_news():

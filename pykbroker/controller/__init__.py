@@ -13,6 +13,7 @@ leader_election      leader, ISR and ELR after a change                        (
 election_rules       the topic settings that govern leader elections
 elections            elections requested by an operator                        (KIP-460)
 periodic_elections   automatic periodic elections                              (PeriodicTaskControlManager)
+longest_log/         elections that first compare the replicas' logs, after a crash of all replicas
 isr_control          ISR changes requested by leaders                          (KIP-497)
 reassignment         partition reassignments                                   (KIP-455)
 feature_control      feature levels                                            (FeatureControlManager)
@@ -27,7 +28,7 @@ activation           first records of a new leader                             (
 
 apis                 the APIs served on the controller's listener              (ControllerApis)
 
-May import layers 0–2, raft, request and pending; trio only in controller_loop. apis may also import dispatch.
+May import layers 0–2, raft, request and pending; trio only in *_loop. apis may also import dispatch.
 
 How shared_server.py, controller_server.py and broker.py compose it:
     logs.open(node_id=…, …)                       # LogManager: directories made, formatted, locked

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from pykbroker.controller.election_rules import elr_enabled, rules_of
-from pykbroker.controller.leader_election import partition_change
+from pykbroker.controller.leader_election import Postpones, partition_change
 from pykbroker.controller.new_partitions import is_active
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
@@ -43,9 +43,10 @@ def check_broker_epoch(image: MetadataImage, broker_id: int, epoch: int) -> Brok
 
 
 class ClusterControl:
-    """Builds the records for broker state changes from one image. Has no side effects."""
+    """Builds the records for broker state changes from one image. Only `postpones` has side effects."""
 
-    def __init__(self, image: MetadataImage, config: "BrokerConfig") -> None:
+    def __init__(self, image: MetadataImage, config: "BrokerConfig", postpones: Postpones | None = None) -> None:
+        self._postpones = postpones
         self._image = image
         self._config = config
         self._is_active = is_active(image)
@@ -296,6 +297,7 @@ class ClusterControl:
             is_acceptable=is_acceptable,
             rules=rules_of(self._image, self._config, topic),
             unclean_shutdown=(unclean,),
+            postpones=self._postpones,
         )
         return [] if record is None else [record]
 

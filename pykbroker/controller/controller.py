@@ -42,6 +42,8 @@ from pykbroker.raft.voter_set import to_record
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.controller.leader_election import Postpones
+    from pykbroker.controller.longest_log.election import LongestLogElections
     from pykbroker.dispatch.session import Session
     from pykbroker.protocol.message import Message
     from pykbroker.quota.quota_managers import QuotaManagers
@@ -73,6 +75,7 @@ class Controller:
     is_active: false on a standby, which rejects writes with NOT_CONTROLLER. See node/failover.py.
     voter: this node's part in elections, or None while it is the only voter. `start_elections` creates it.
     on_write: set by ControllerLoop and called when a write needs an fsync. If it is None, writes are synced inline.
+    compares_logs: set by a ControllerLoop that can query the brokers. Otherwise no election is postponed.
     leader_state: the Raft state served to other nodes.
     open_forwarded: opens a session for a forwarded request.
     """
@@ -110,6 +113,8 @@ class Controller:
         self.image = MetadataImage.empty(cluster_id)
         self.heartbeats = BrokerHeartbeats(config.broker_session_timeout_ms / 1000)
         self.on_write: Callable[[], None] | None = None
+        self.compares_logs = False
+        self._longest_log: LongestLogElections | None = None
         self.is_active = False
         self.voter: Voter | None = None
         self.start_elections: Callable[[], None]
@@ -171,6 +176,7 @@ class Controller:
         now = self.clock.monotonic()
         self.heartbeats = BrokerHeartbeats(self.config.broker_session_timeout_ms / 1000)
         self._elections = PeriodicElections(self.config, now)
+        self._longest_log = None
         self._registered_at.clear()
         if not self.image.features.metadata_version:
             formatted = read_bootstrap(os.path.dirname(os.path.abspath(self._log.directory)))
@@ -195,8 +201,11 @@ class Controller:
         self.image = self._publisher.newest
         if self._changed_at is None:
             self._changed_at = self.clock.monotonic()
+        self._wake_loop()  # a snapshot may be due
+
+    def _wake_loop(self) -> None:
         if self.on_write is not None:
-            self.on_write()  # a snapshot may be due
+            self.on_write()
 
     def check_is_active(self) -> None:
         if not self.is_active:
@@ -358,7 +367,23 @@ class Controller:
     @property
     def cluster(self) -> ClusterControl:
         """A ClusterControl for the newest image."""
-        return ClusterControl(self.image, self.config)
+        return ClusterControl(self.image, self.config, self.postpones)
+
+    @property
+    def longest_log(self) -> "LongestLogElections | None":
+        """The elections that wait for a comparison of logs, or None if this controller postpones none."""
+        if not (self.compares_logs and self.is_active and len(self.image.brokers) > 1):
+            self._longest_log = None
+        elif self._longest_log is None:
+            from pykbroker.controller.longest_log.election import LongestLogElections
+
+            self._longest_log = LongestLogElections(self.image, self.config, self.clock, self._wake_loop)
+        return self._longest_log
+
+    @property
+    def postpones(self) -> "Postpones | None":
+        """The function that postpones doubtful elections in the newest image."""
+        return None if (elections := self.longest_log) is None else partial(elections.postpones, self.image)
 
     @property
     def kraft_version(self) -> int:
@@ -471,7 +496,7 @@ class Controller:
             logger.info("Fencing broker %d: its session expired without a heartbeat", broker_id)
             self.submit(partial(self._fence, broker_id))
             self.heartbeats.remove(broker_id)
-        for decide in self._elections.due(now):
+        for decide in self._elections.due(now, lambda: self.postpones):
             self.submit(decide)
         if now >= self._token_deadline():
             from pykbroker.controller.delegation_token_control import remove_expired

@@ -3,9 +3,15 @@
 Kafka: the event queue of QuorumController, SnapshotGenerator.
 """
 
+from typing import TYPE_CHECKING
+
 import trio
 
 from pykbroker.controller.controller import Controller
+
+if TYPE_CHECKING:
+    from pykbroker.channel import Connect
+    from pykbroker.controller.longest_log.election import LongestLogElections
 
 # Minimum seconds between two deadline checks, to avoid a busy loop.
 MINIMUM_PAUSE = 0.01
@@ -22,7 +28,12 @@ class ControllerLoop:
     NoOpRecord every metadata.max.idle.interval.ms, because no other node needs one.
     """
 
-    def __init__(self, controller: Controller, *, waits_for_disk: bool = True) -> None:
+    def __init__(
+        self, controller: Controller, *, waits_for_disk: bool = True, connect: "Connect | None" = None
+    ) -> None:
+        """`connect` reaches the brokers, to compare their logs before a doubtful election."""
+        self._connect = connect
+        self._is_surveying = False
         self._waits_for_disk = waits_for_disk
         self._controller = controller
         self._wake = trio.Event()
@@ -31,10 +42,13 @@ class ControllerLoop:
     async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Runs until cancelled. An OSError from the metadata log propagates, and the node must then stop."""
         self._controller.on_write = self._on_write
+        # Data that is never synced belongs to a test, which has no power failures and should not wait.
+        self._controller.compares_logs = self._waits_for_disk and self._connect is not None
         task_status.started()
         try:
             async with trio.open_nursery() as nursery:
                 while True:
+                    self._maybe_survey(nursery)
                     await self._wait()
                     if self._controller.has_writes:
                         await self._commit()
@@ -68,6 +82,20 @@ class ControllerLoop:
         now = clock.monotonic()
         if now >= self._controller.next_deadline():
             self._controller.on_deadline(now)
+
+    def _maybe_survey(self, nursery: trio.Nursery) -> None:
+        elections = self._controller.longest_log
+        if elections is not None and elections.waiting and not self._is_surveying:
+            self._is_surveying = True
+            nursery.start_soon(self._survey, elections, name="comparison of logs")
+
+    async def _survey(self, elections: "LongestLogElections") -> None:
+        from pykbroker.controller.longest_log.survey_loop import SurveyLoop
+
+        assert self._connect is not None
+        await SurveyLoop(self._controller, elections, self._connect).run()
+        self._is_surveying = False
+        self._wake.set()  # another election may have been postponed meanwhile
 
     def _maybe_snapshot(self, nursery: trio.Nursery) -> None:
         if not self._is_snapshotting and self._controller.is_snapshot_due(self._controller.clock.monotonic()):

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from pykbroker.controller.cluster_control import check_broker_epoch
 from pykbroker.controller.election_rules import elr_enabled, may_lead, rules_of
-from pykbroker.controller.leader_election import ONLINE, UNCLEAN, partition_change
+from pykbroker.controller.leader_election import ONLINE, UNCLEAN, Postpones, partition_change
 from pykbroker.controller.new_partitions import default_directory
 from pykbroker.controller.result import ControllerResult
 from pykbroker.errors import KafkaError
@@ -30,7 +30,12 @@ Wanted = Iterable[tuple[Uuid, Uuid, int]]  # directory, topic, partition
 
 
 def assign_replicas(
-    image: MetadataImage, config: "BrokerConfig", broker_id: int, broker_epoch: int, wanted: Wanted
+    image: MetadataImage,
+    config: "BrokerConfig",
+    broker_id: int,
+    broker_epoch: int,
+    wanted: Wanted,
+    postpones: Postpones | None = None,
 ) -> ControllerResult[list[int]]:
     """Returns an error code for each assignment. Raises KafkaError: UNSUPPORTED_VERSION, STALE_BROKER_EPOCH."""
     if not allows_directories(image.features.metadata_version):
@@ -48,13 +53,15 @@ def assign_replicas(
                 others = set(possible_holders(image, partition)) - {broker_id}
                 must_wait = bool(others) or not image.brokers[broker_id].is_active
                 code = ErrorCode.REPLICA_NOT_AVAILABLE if must_wait else ErrorCode.NONE
-                records += _replace(image, config, topic, index, broker_id, DIRECTORY_LOST if must_wait else directory)
+                assigned = DIRECTORY_LOST if must_wait else directory
+                records += _replace(image, config, topic, index, broker_id, assigned, postpones)
             elif directory not in online and _would_hide_replacement(partition, broker_id, directory):
                 code = ErrorCode.REPLICA_NOT_AVAILABLE
                 recorded = partition.directory(broker_id)
-                records += _change(image, config, topic, index, broker_id, recorded, is_online=False)
+                records += _change(image, config, topic, index, broker_id, recorded, postpones, is_online=False)
             else:
-                records += _change(image, config, topic, index, broker_id, directory, is_online=directory in online)
+                is_online = directory in online
+                records += _change(image, config, topic, index, broker_id, directory, postpones, is_online=is_online)
         codes.append(code)
     return ControllerResult(records, codes)
 
@@ -89,7 +96,13 @@ def _is_empty(image: MetadataImage, partition: PartitionImage, broker_id: int) -
 
 
 def _replace(
-    image: MetadataImage, config: "BrokerConfig", topic: TopicImage, index: int, broker_id: int, directory: Uuid
+    image: MetadataImage,
+    config: "BrokerConfig",
+    topic: TopicImage,
+    index: int,
+    broker_id: int,
+    directory: Uuid,
+    postpones: Postpones | None,
 ) -> "list[Message]":
     """Returns the record that assigns an empty replica to `directory`, and removes it from the ELR.
 
@@ -109,6 +122,7 @@ def _replace(
         rules=rules_of(image, config, topic, UNCLEAN if waits_in_vain else ONLINE),
         unclean_shutdown=(broker_id,),
         directories={broker_id: directory},
+        postpones=postpones,
     )
     return [] if record is None else [record]
 
@@ -125,6 +139,7 @@ def _change(
     index: int,
     broker_id: int,
     directory: Uuid,
+    postpones: Postpones | None,
     *,
     is_online: bool,
 ) -> "list[Message]":
@@ -144,5 +159,6 @@ def _change(
         rules=rules_of(image, config, topic, ONLINE if is_online else None),
         directory_of=partial(default_directory, image),
         directories={broker_id: directory},
+        postpones=postpones,
     )
     return [] if record is None else [record]

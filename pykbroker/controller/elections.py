@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.controller.election_rules import allows_unclean, may_lead, rules_of
-from pykbroker.controller.leader_election import PREFERRED, UNCLEAN, partition_change
+from pykbroker.controller.leader_election import PREFERRED, UNCLEAN, Postpones, partition_change
 from pykbroker.controller.result import PARTITION_CHECKS_PER_YIELD, ControllerResult, Deciding
 from pykbroker.controller.topic_control import check_size
 from pykbroker.errors import KafkaError
@@ -72,13 +72,15 @@ def elect_leaders(
     return ControllerResult(elections.records, outcome)
 
 
-def balance_leaders(image: MetadataImage, config: "BrokerConfig", limit: int) -> ControllerResult[bool]:
+def balance_leaders(
+    image: MetadataImage, config: "BrokerConfig", limit: int, postpones: Postpones | None = None
+) -> ControllerResult[bool]:
     """Moves leadership back to preferred replicas that are in sync.
 
     The response is True if it stopped after `limit` elections. Kafka:
     ReplicationControlManager.maybeBalancePartitionLeaders.
     """
-    elections = _Elections(image, config, ElectionType.PREFERRED)
+    elections = _Elections(image, config, ElectionType.PREFERRED, postpones)
     for topic, index, partition in image.topics.partitions():
         if len(elections.records) >= limit:
             break
@@ -87,13 +89,15 @@ def balance_leaders(image: MetadataImage, config: "BrokerConfig", limit: int) ->
     return ControllerResult(elections.records, len(elections.records) >= limit)
 
 
-def elect_uncleanly(image: MetadataImage, config: "BrokerConfig", limit: int) -> ControllerResult[bool]:
+def elect_uncleanly(
+    image: MetadataImage, config: "BrokerConfig", limit: int, postpones: Postpones | None = None
+) -> ControllerResult[bool]:
     """Elects leaders for leaderless partitions whose topic allows unclean elections.
 
     The response is True if it stopped after `limit` elections. Kafka:
     ReplicationControlManager.maybeElectUncleanLeaders.
     """
-    elections = _Elections(image, config, ElectionType.UNCLEAN)
+    elections = _Elections(image, config, ElectionType.UNCLEAN, postpones)
     for topic, index, partition in image.topics.partitions():
         if len(elections.records) >= limit:
             break
@@ -103,7 +107,10 @@ def elect_uncleanly(image: MetadataImage, config: "BrokerConfig", limit: int) ->
 
 
 class _Elections:
-    def __init__(self, image: MetadataImage, config: "BrokerConfig", election: ElectionType) -> None:
+    def __init__(
+        self, image: MetadataImage, config: "BrokerConfig", election: ElectionType, postpones: Postpones | None = None
+    ) -> None:
+        self._postpones = postpones
         self.records: list[Message] = []
         self._image = image
         self._config = config
@@ -152,4 +159,5 @@ class _Elections:
             isr=partition.isr,
             is_acceptable=may_lead(self._image, partition),
             rules=rules_of(self._image, self._config, topic, election),
+            postpones=self._postpones,
         )

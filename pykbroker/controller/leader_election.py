@@ -42,9 +42,13 @@ class _Target(NamedTuple):
     assignment: Assignment
 
 
-class _Election(NamedTuple):
+class Election(NamedTuple):
     leader: int
     unclean: bool = False
+
+
+# Returns whether an election in a partition (topic id, index) must wait. See longest_log/.
+Postpones = Callable[[Uuid, int, Rules, Election], bool]
 
 
 def partition_change(
@@ -60,19 +64,28 @@ def partition_change(
     directory_of: Callable[[int], Uuid] = lambda _: DIRECTORY_UNASSIGNED,
     directories: Mapping[int, Uuid] | None = None,
     recovery_state: int | None = None,
+    postpones: Postpones | None = None,
 ) -> "PartitionChangeRecord | None":
     """Returns the record that sets the partition's ISR to `isr` and elects a leader, or None if nothing changes.
 
     `is_acceptable`: returns whether a broker may lead. `unclean_shutdown`: brokers that may have lost data.
     `assignment`: the new replicas (default: unchanged). `directory_of`: returns the log directory of a new replica.
     `directories`: replicas whose log directory changes. `recovery_state`: the state reported by the leader.
+    `postpones`: may leave the partition without a leader for now.
     """
     from pykbroker.protocol.persisted.metadata.partition_change_record import PartitionChangeRecord
 
     record = PartitionChangeRecord(topic_id=topic_id, partition_id=index)
     wanted = assignment or Assignment(partition.replicas, partition.removing_replicas, partition.adding_replicas)
     target = _target(partition, *completed(wanted, tuple(isr)), rules, frozenset(unclean_shutdown))
-    target = _elect(record, partition, target, is_acceptable, rules)
+    election = _election(partition, target, is_acceptable, rules)
+    if (
+        postpones
+        and election.leader not in (NO_LEADER, partition.leader)
+        and postpones(topic_id, index, rules, election)
+    ):
+        election = Election(NO_LEADER)
+    target = _elect(record, partition, target, election)
     if record.leader == NO_LEADER_CHANGE and not set(partition.replicas) <= set(target.assignment.replicas):
         # Setting the same leader again bumps the leader epoch, which fences the removed replica.
         record.leader = partition.leader
@@ -121,14 +134,7 @@ def _target(
     return _Target(isr, tuple(sorted(candidates)), assignment)
 
 
-def _elect(
-    record: "PartitionChangeRecord",
-    partition: PartitionImage,
-    target: _Target,
-    is_acceptable: Callable[[int], bool],
-    rules: Rules,
-) -> _Target:
-    election = _election(partition, target, is_acceptable, rules)
+def _elect(record: "PartitionChangeRecord", partition: PartitionImage, target: _Target, election: Election) -> _Target:
     if election.leader == partition.leader:
         return target
     record.leader = election.leader
@@ -145,7 +151,7 @@ def _elect(
 
 def _election(
     partition: PartitionImage, target: _Target, is_acceptable: Callable[[int], bool], rules: Rules
-) -> _Election:
+) -> Election:
     def is_valid(replica: int) -> bool:
         member = replica in target.isr or (not target.isr and replica in target.elr)
         return member and is_acceptable(replica)
@@ -153,19 +159,19 @@ def _election(
     replicas = target.assignment.replicas
     preferred = replicas[0]
     if rules.election == PREFERRED and is_valid(preferred):
-        return _Election(preferred)
+        return Election(preferred)
     if is_valid(partition.leader):
-        return _Election(partition.leader)
+        return Election(partition.leader)
     for replica in replicas:
         if is_valid(replica):
-            return _Election(replica)
+            return Election(replica)
     if _may_elect_last_known(partition, target, rules) and is_acceptable(partition.last_known_elr[0]):
-        return _Election(partition.last_known_elr[0], unclean=True)
+        return Election(partition.last_known_elr[0], unclean=True)
     if rules.election == UNCLEAN:
         for replica in replicas:
             if is_acceptable(replica):
-                return _Election(replica, unclean=True)
-    return _Election(NO_LEADER)
+                return Election(replica, unclean=True)
+    return Election(NO_LEADER)
 
 
 def _may_elect_last_known(partition: PartitionImage, target: _Target, rules: Rules) -> bool:

@@ -11,12 +11,14 @@ from pykbroker.metadata.image import MetadataImage
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.controller.leader_election import Postpones
 
 # Maximum number of elections in one batch of records. The remaining elections follow immediately in the next batch
 # (ReplicationControlManager.MAX_ELECTIONS_PER_IMBALANCE).
 MAX_ELECTIONS = 1000
 
 Decide = Callable[[MetadataImage], ControllerResult[bool]]
+_Elect = Callable[[MetadataImage, "Postpones | None"], ControllerResult[bool]]
 
 
 class _Task:
@@ -25,7 +27,7 @@ class _Task:
     A response of True from `decide` means that work remains, so the task runs again immediately.
     """
 
-    def __init__(self, decide: Decide, interval: float, now: float) -> None:
+    def __init__(self, decide: _Elect, interval: float, now: float) -> None:
         self.decide = decide
         self.interval = interval
         self.deadline = now + interval
@@ -43,26 +45,26 @@ class PeriodicElections:
     def next_deadline(self) -> float:
         return min(task.deadline for task in self._tasks)
 
-    def due(self, now: float) -> Iterator[Decide]:
+    def due(self, now: float, postpones: "Callable[[], Postpones | None]" = lambda: None) -> Iterator[Decide]:
         """Yields the elections that are due. The caller submits them one at a time."""
         for task in self._tasks:
             if task.deadline <= now:
-                yield self._rescheduling(task, now)
+                yield self._rescheduling(task, now, postpones)
 
-    def _rescheduling(self, task: _Task, now: float) -> Decide:
+    def _rescheduling(self, task: _Task, now: float, postpones: "Callable[[], Postpones | None]") -> Decide:
         def decide(image: MetadataImage) -> ControllerResult[bool]:
-            result = task.decide(image)
+            result = task.decide(image, postpones())
             task.deadline = now if result.response else now + task.interval
             return result
 
         return decide
 
-    def _elect_preferred(self, image: MetadataImage) -> ControllerResult[bool]:
+    def _elect_preferred(self, image: MetadataImage, postpones: "Postpones | None") -> ControllerResult[bool]:
         from pykbroker.controller.elections import balance_leaders
 
-        return balance_leaders(image, self._config, MAX_ELECTIONS)
+        return balance_leaders(image, self._config, MAX_ELECTIONS, postpones)
 
-    def _elect_unclean(self, image: MetadataImage) -> ControllerResult[bool]:
+    def _elect_unclean(self, image: MetadataImage, postpones: "Postpones | None") -> ControllerResult[bool]:
         from pykbroker.controller.elections import elect_uncleanly
 
-        return elect_uncleanly(image, self._config, MAX_ELECTIONS)
+        return elect_uncleanly(image, self._config, MAX_ELECTIONS, postpones)

@@ -201,7 +201,10 @@ class ControllerServer:
             self._shared.stored_image = None
 
     async def _run_controller(self, task_status: trio.TaskStatus[None]) -> None:
-        loop = ControllerLoop(self.controller, waits_for_disk=self._shared.waits_for_disk)
+        shared = self._shared
+        loop = ControllerLoop(
+            self.controller, waits_for_disk=shared.waits_for_disk, connect=lambda *to: shared.connect(*to)
+        )
         try:
             await loop.run(task_status)
         except* OSError as errors:

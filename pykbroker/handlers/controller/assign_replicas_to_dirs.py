@@ -27,7 +27,9 @@ async def handle(
     ]
 
     def decide(image: MetadataImage) -> ControllerResult[list[int]]:
-        return assign_replicas(image, controller.config, request.broker_id, request.broker_epoch, wanted)
+        return assign_replicas(
+            image, controller.config, request.broker_id, request.broker_epoch, wanted, controller.postpones
+        )
 
     results = await controller.execute(decide)
     codes = iter(results)

@@ -82,6 +82,8 @@ def _records(
         records.extend(cluster.fence(broker))
     elif state == UNFENCED and broker.fenced:
         records.extend(cluster.unfence(broker))
+        if (elections := controller.longest_log) is not None:
+            elections.unfenced(broker.id)
     elif state == CONTROLLED_SHUTDOWN and not broker.in_controlled_shutdown:
         records.extend(cluster.begin_controlled_shutdown(broker))
     if allows_directories(image.features.metadata_version):

@@ -23,6 +23,8 @@ async def handle(
             has_session = has_session and controller.heartbeats.has_heard_from(existing.id)
         records, epoch = controller.cluster.register(request, controller.next_offset, has_session=has_session)
         controller.registered(request.broker_id, controller.next_offset + len(records) - 1)
+        if existing is not None and epoch != existing.epoch and (elections := controller.longest_log) is not None:
+            elections.registered(existing.id, has_crashed=request.previous_broker_epoch != existing.epoch)
         return ControllerResult(records, epoch)
 
     return BrokerRegistrationResponse(broker_epoch=await controller.execute(decide))

@@ -1,0 +1,5 @@
+"""Elects the longest log of the latest epoch, where Kafka would elect a replica that may have lost records.
+
+election     decides which elections wait, and who wins them. Sans-I/O
+survey_loop  queries the brokers for the ends of their logs
+"""

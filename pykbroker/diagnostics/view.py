@@ -8,6 +8,7 @@ from pykbroker.state.groups import GroupView, coordinated_groups, find_group
 
 if TYPE_CHECKING:
     from pykbroker.diagnostics.starts import Start
+    from pykbroker.log.directory.saved_copies import SavedCopy
     from pykbroker.services import Services
 
 
@@ -23,6 +24,7 @@ class View:
         self.started_at = started_at
         self.incomplete_at = incomplete_at
         self.suspects: list[Start] = []  # consumers whose group is looked up after this sweep
+        self.saved_copies: list[SavedCopy] = []
 
     @cached_property
     def groups(self) -> dict[str, GroupView]:

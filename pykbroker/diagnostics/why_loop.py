@@ -1,7 +1,9 @@
 """The task that runs the rules on a broker's journal once a second, and logs their findings."""
 
 import logging
+import os
 from collections.abc import Awaitable, Callable
+from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING
 
@@ -22,6 +24,7 @@ if TYPE_CHECKING:
     from pykbroker.diagnostics.starts import Start
     from pykbroker.diagnostics.view import View
     from pykbroker.ids import Endpoint
+    from pykbroker.log.directory.saved_copies import CopyFinder, SavedCopy
     from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.services import Services
@@ -47,6 +50,7 @@ class Why:
         self._sweeping = trio.Lock()
         self._where, self._connect = where, connect
         self._suspects: list[Start] = []
+        self._finder: CopyFinder | None = None
 
     async def run(self) -> None:
         async with trio.open_nursery() as is_querying:
@@ -80,12 +84,14 @@ class Why:
     async def sweep(self) -> None:
         """Runs the rules now and reports their findings. Imports the rules when they first have something to do."""
         async with self._sweeping:
+            copies = await self._saved_copies()
             if self._diagnosis is None:
-                is_quiet = not self.journal.entries and self._is_quorum_whole()
+                is_quiet = not self.journal.entries and not copies and self._is_quorum_whole()
                 if is_quiet and not unreachable_listeners(self._broker.config):
                     return
                 self._diagnosis = await in_thread(_load_rules)
             events, view = self.journal.take(), self.view()
+            view.saved_copies = copies
             self.sampler.resume()
             turn = Turn(self._broker.clock.monotonic)
             for _ in self._diagnosis.play(events, view):
@@ -94,6 +100,21 @@ class Why:
             self._suspects = [*self._suspects, *view.suspects][-_MAX_SUSPECTS:]
             for episode in self._diagnosis.episodes.settle(view.now):
                 self._report(episode)
+
+    async def _saved_copies(self) -> "list[SavedCopy]":
+        """Returns the copies in the data directories. The rules do no I/O, so they cannot search themselves."""
+        from pykbroker.config.directories import metadata_directory
+        from pykbroker.log.directory.saved_copies import CopyFinder
+
+        finder = self._finder = self._finder or CopyFinder()
+        if finder.is_due:
+            online = (directory.path for directory in self._broker.logs.directories if directory.is_online)
+            paths = dict.fromkeys(map(os.path.abspath, (*online, metadata_directory(self._broker.config))))
+            try:
+                await in_thread(partial(finder.refresh, paths))
+            except OSError as error:
+                LOG.warning("The data directories cannot be searched for saved copies: %s", error)
+        return finder.copies
 
     def _is_quorum_whole(self) -> bool:
         quorum = self._broker.controller.quorum_view()

@@ -169,7 +169,7 @@ class DirectoryLoop:
         """Copies in rounds until the copy has almost caught up. Returns False if cancelled. Raises CopyError."""
         while await self._rest(move):
             assert move.copy is not None
-            copying = move.copy.next_round()
+            copying = move.saved_copies_round() or move.copy.next_round()
             if copying is None:
                 return True
             if await self._copy_round(move, copying) and move.copy is not None:

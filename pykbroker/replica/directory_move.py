@@ -3,13 +3,14 @@
 directory_loop does the copying and sending. Kafka: ReplicaManager.alterReplicaLogDirs, AssignmentsManager.
 """
 
+import os
 from collections.abc import Callable, Collection
 from logging import getLogger
 from typing import TYPE_CHECKING, Protocol
 
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicIdPartition, TopicPartition, Uuid
-from pykbroker.log.directory.log_copy import CopyError, LogCopy
+from pykbroker.log.directory.log_copy import CopyError, LogCopy, Round, copy_file
 from pykbroker.log.directory.log_dir import is_too_long_for_a_future
 from pykbroker.log.held_files import HeldForNow
 from pykbroker.log.log_manager import LogDirectory, LogManager
@@ -37,6 +38,28 @@ class DirectoryMove:
         self.partition = partition
         self.target = target
         self.copy: LogCopy | None = None
+
+    def saved_copies_round(self) -> Round | None:
+        """Returns a round that copies one of the log's saved copies, or None if all are copied. Raises CopyError."""
+        from pykbroker.log.directory.saved_copies import paths_in
+
+        assert self.copy is not None
+        log, target = self.copy.log, self.copy.directory
+        try:
+            done = set(map(os.path.basename, paths_in(target)))
+            missing = [name for name in map(os.path.basename, paths_in(log.directory)) if name not in done]
+        except OSError as error:
+            raise CopyError(f"{error.filename}/", error) from error
+        return (
+            Round((), self._copy_saved(f"{log.directory}/{missing[0]}", f"{target}/{missing[0]}")) if missing else None
+        )
+
+    def _copy_saved(self, source: str, target: str) -> "Iterator[int]":
+        try:
+            yield from copy_file(self.partition.log.files, source, target)
+        except CopyError as error:
+            if not (error.path == source and isinstance(error.error, FileNotFoundError)):  # the user may delete it
+                raise
 
 
 class Replicas(Protocol):

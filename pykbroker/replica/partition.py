@@ -16,6 +16,7 @@ from pykbroker.replica.transaction.guard import Verifications
 if TYPE_CHECKING:
     from pykbroker.log.validator import Checked
     from pykbroker.metadata.topics import PartitionImage
+    from pykbroker.replica.fetcher.tail_copy import TailCopy
     from pykbroker.replica.isr import InSyncReplicas, PendingPartitionChange
 
 logger = getLogger(__name__)
@@ -77,7 +78,9 @@ class Partition:
         "log",
         "low_watermark_waiters",
         "node_id",
+        "recovered_end",
         "stats",
+        "tail_copy",
         "topic_id",
         "topic_partition",
         "unclean_epoch",
@@ -105,6 +108,9 @@ class Partition:
         # Where the log ended when this broker became leader.
         self.epoch_start_offset = 0
         self.unclean_epoch: int | None = None  # the latest leader epoch that began with an unclean election
+        # The records below this offset are from before an unclean stop, and the high watermark may be too low for them.
+        self.recovered_end = 0
+        self.tail_copy: TailCopy | None = None  # the copy for which a truncation waits
         self.image = image
         self._is_alone = False
         self.in_sync: InSyncReplicas | None = None

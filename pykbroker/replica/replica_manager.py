@@ -187,6 +187,9 @@ class ReplicaManager:
         log = self.logs.create(tp, key.topic_id, config, image.directory(self.node_id))
         stats = self.stats.of(tp.topic)
         partition = self._partitions[tp] = Partition(tp, key.topic_id, self.node_id, log, image, stats)
+        directory = self.logs.directory_of(tp)
+        if directory is not None and directory.clean_epoch is None and self.logs.files.is_durable:
+            partition.recovered_end = log.log_end_offset
         self._offline.discard(tp)
         self._by_name.setdefault(tp.topic, {})[tp.partition] = partition
         return partition
@@ -196,9 +199,28 @@ class ReplicaManager:
         self._offline.discard(tp)
         self._blocked.pop(tp, None)
         partition = self._forget(tp)
-        self.logs.delete(tp)
+        is_reassigned = self._topics.by_id(key.topic_id) is not None
+        if not (is_reassigned and self._keep_saved_copies(tp)):
+            self.logs.delete(tp)
         if partition is not None:
             partition.retire()
+
+    def _keep_saved_copies(self, tp: TopicPartition) -> bool:
+        """Moves a log's saved copies to a -stray directory, without its records. Returns False if it has none."""
+        from pykbroker.log.directory.saved_copies import paths_in
+
+        if (log := self.logs.get(tp)) is None:
+            return False
+        try:
+            if not paths_in(log.directory):
+                return False
+            self.logs.truncate_fully_and_start_at(log, log.log_end_offset)
+        except OSError as error:
+            logger.error("%s", log.storage_error(error))
+        if self.logs.get(tp) is None:
+            return False  # the directory has gone offline
+        self.logs.mark_stray(tp)
+        return True
 
     def _forget(self, tp: TopicPartition) -> Partition | None:
         partition = self._partitions.pop(tp, None)

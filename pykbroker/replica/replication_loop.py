@@ -11,6 +11,7 @@ from pykbroker.replica.isr_loop import IsrLoop, Link
 if TYPE_CHECKING:
     from pykbroker.ids import Endpoint
     from pykbroker.replica.fetcher.fetcher import Fetcher
+    from pykbroker.replica.fetcher.tail_copy import TailCopy
     from pykbroker.replica.replica_manager import ReplicaManager
     from pykbroker.replica.replication import Replication
 
@@ -40,6 +41,8 @@ class ReplicationLoop:
         async with trio.open_nursery() as nursery:
 
             def start(fetcher: "Fetcher") -> None:
+                # A copy outlives its fetcher, because the next leader may lack the same records.
+                fetcher.on_copy = lambda copy: nursery.start_soon(_save, copy, name="saved copy")
                 loop = FetcherLoop(fetcher, self._where, self._connect, self._node_id)
                 nursery.start_soon(loop.run, name=f"{fetcher!r}")
 
@@ -47,3 +50,10 @@ class ReplicationLoop:
             for fetcher in self._fetchers.fetchers.values():
                 start(fetcher)
             await self._isr.run()
+
+
+async def _save(copy: "TailCopy") -> None:
+    try:
+        copy.finish(await trio.to_thread.run_sync(copy.run, trio.from_thread.check_cancelled))
+    except OSError as error:
+        copy.finish(error)

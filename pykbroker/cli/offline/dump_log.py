@@ -50,11 +50,14 @@ def _run(options: Namespace) -> int:
     return max(codes)
 
 
-def _dump(path: str, options: Namespace) -> int:
-    """Prints one file and returns the exit code for it."""
+def _dump(path: str, options: Namespace, shown: str | None = None) -> int:
+    """Prints one file and returns the exit code for it. `shown` replaces the path in the output."""
     from pykbroker.log.inspection.kinds import recognise
     from pykbroker.log.inspection.output_line import DAMAGE
 
+    shown = shown or path
+    if path.endswith(".zip"):
+        return _dump_saved_copy(path, options)
     recognised = recognise(path)
     if recognised is None and os.path.exists(native(path)):
         kind = (
@@ -62,18 +65,28 @@ def _dump(path: str, options: Namespace) -> int:
             if os.path.isdir(native(path))
             else "not the name of a Kafka data file"
         )
-        return _complain(path, kind)
+        return _complain(shown, kind)
     try:
         code = 0
-        for row in _rows(path, options):
-            print(as_json({"file": path, **row}) if options.json else escape_text(as_text(row)))
+        for row in _rows(path, options, shown):
+            print(as_json({"file": shown, **row}) if options.json else escape_text(as_text(row)))
             code |= row["row"] == DAMAGE
     except OSError as error:
-        return _complain(path, error.strerror or str(error))
+        return _complain(shown, error.strerror or str(error))
     return int(code)
 
 
-def _rows(path: str, options: Namespace) -> Iterator[Row]:
+def _dump_saved_copy(path: str, options: Namespace) -> int:
+    from pykbroker.log.directory.saved_copies import unpacked
+
+    try:
+        with unpacked(path) as members:
+            return max((_dump(each, options, f"{path}/{os.path.basename(each)}") for each in members), default=0)
+    except OSError as error:
+        return _complain(path, error.strerror or str(error))
+
+
+def _rows(path: str, options: Namespace, shown: str) -> Iterator[Row]:
     """Yields the output rows for one file. Raises OSError."""
     from pykbroker.log.inspection.kinds import recognise
     from pykbroker.log.inspection.output_line import DumpOptions
@@ -84,7 +97,7 @@ def _rows(path: str, options: Namespace) -> Iterator[Row]:
         raise FileNotFoundError(2, "no such file", path)
     if options.decode is not None:
         recognised = recognised._replace(records="" if options.decode == "none" else options.decode)
-    yield {"row": "dump", "path": path, "kind": recognised.kind.value, "size": os.stat(native(path)).st_size}
+    yield {"row": "dump", "path": shown, "kind": recognised.kind.value, "size": os.stat(native(path)).st_size}
     yield from dump(path, recognised, DumpOptions(options.records, options.offset, options.maximum))
 
 

@@ -1,15 +1,23 @@
 """Sets committed data aside before a log loses it. Kafka has no such copies, and ignores these files.
 
 A copy is an uncompressed ZIP archive in the log's directory. Its members are named like segments, and its comment is
-the reason. The broker removes a copy only with its topic.
+the reason. The broker removes a copy only with its topic, and never from a -stray directory.
 """
 
 import os
 import re
 import zlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import NamedTuple
 
+from pykbroker.ids import TopicPartition
+from pykbroker.log.directory.log_dir import (
+    STRAY_SUFFIX,
+    is_deleted_directory,
+    parse_future_directory,
+    parse_partition_directory,
+)
 from pykbroker.log.files import Files, write_all
 from pykbroker.system.paths import native
 
@@ -64,6 +72,7 @@ def save_copy(
         files.discard(temporary)
         raise
     files.fsync_directory(directory)
+    CopyFinder.latest_save = object()
     return path
 
 
@@ -84,20 +93,75 @@ def is_saved_copy(name: str) -> bool:
     return _NAME.fullmatch(name) is not None
 
 
-def copies_in(directory: str) -> list[SavedCopy]:
-    """Returns the copies in a log's directory, by offset. A missing directory has none. Raises OSError."""
+def partition_of(path: str) -> TopicPartition | None:
+    """Returns the partition in whose directory a copy is stored, or None."""
+    folder = os.path.basename(os.path.dirname(os.path.abspath(path)))
+    return parse_partition_directory(folder.rpartition(".")[0] if folder.endswith(STRAY_SUFFIX) else folder)
+
+
+def paths_in(directory: str) -> list[str]:
+    """Returns the paths of the copies in a log's directory, by offset. A missing directory has none. Raises OSError."""
     try:
         names = os.listdir(native(directory))
     except (FileNotFoundError, NotADirectoryError):
         return []
+    by_offset = sorted((int(match[1]), name) for name in names if (match := _NAME.fullmatch(name)))
+    return [os.path.join(directory, name) for _, name in by_offset]
+
+
+def copies_in(directory: str) -> list[SavedCopy]:
+    """Returns the copies in a log's directory, by offset. Raises OSError."""
     copies = []
-    for _, name in sorted((int(match[1]), name) for name in names if (match := _NAME.fullmatch(name))):
-        path = os.path.join(directory, name)
+    for path in paths_in(directory):
         try:
             copies.append(SavedCopy(path, _reason_of(path), os.stat(native(path)).st_size))
         except FileNotFoundError:
             continue  # the user has just deleted it
     return copies
+
+
+@contextmanager
+def unpacked(path: str) -> Iterator[list[str]]:
+    """Unpacks a copy into a temporary directory that is named like its own, and yields the files. Raises OSError."""
+    from tempfile import TemporaryDirectory
+    from zipfile import BadZipFile, ZipFile
+
+    with TemporaryDirectory() as temporary:
+        folder = os.path.join(temporary, os.path.basename(os.path.dirname(os.path.abspath(path))))
+        try:
+            with ZipFile(native(path)) as archive:
+                members = [archive.extract(member, folder) for member in archive.infolist()]
+        except (BadZipFile, EOFError) as error:
+            raise OSError(f"the archive is damaged: {error}") from error
+        yield members
+
+
+class CopyFinder:
+    """Keeps the list of a broker's copies current, without searching all logs again and again."""
+
+    latest_save = object()  # replaced whenever this process saves a copy
+
+    def __init__(self) -> None:
+        self.copies: list[SavedCopy] = []
+        self._searched_after: object = None
+
+    @property
+    def is_due(self) -> bool:
+        return bool(self.copies) or self._searched_after is not CopyFinder.latest_save
+
+    def refresh(self, log_dirs: Iterable[str]) -> None:
+        """Searches the directories if a copy has been saved, moved or deleted. Run it in a thread. Raises OSError."""
+        is_unchanged = self._searched_after is CopyFinder.latest_save
+        if is_unchanged and all(os.path.exists(native(copy.path)) for copy in self.copies):
+            return
+        self._searched_after = CopyFinder.latest_save
+        self.copies = [
+            copy
+            for log_dir in log_dirs
+            for name in sorted(os.listdir(native(log_dir)))
+            if "-" in name and not is_deleted_directory(name) and parse_future_directory(name) is None
+            for copy in copies_in(os.path.join(log_dir, name))
+        ]
 
 
 def _reason_of(path: str) -> str:

@@ -33,6 +33,7 @@ from pykbroker.replica.fetcher.follower import Follower, Outcome, PartitionFetch
 if TYPE_CHECKING:
     from pykbroker.ids import Uuid
     from pykbroker.protocol.message import Message
+    from pykbroker.replica.fetcher.tail_copy import TailCopy
     from pykbroker.replica.partition import Partition
 
 logger = getLogger(__name__)
@@ -106,6 +107,7 @@ class Fetcher:
         self.on_work: Callable[[], None] = _do_nothing
         self.before_append: BeforeAppend | None = None
         self.on_failed: Callable[[Partition], None] = _ignore
+        self.on_copy: Callable[[TailCopy], None] | None = None  # runs a copy in the background
         # Set by close(), to end the fetcher's loop.
         self.is_closed = False
         self.followers: dict[Key, Follower] = {}
@@ -132,9 +134,14 @@ class Fetcher:
         """Starts fetching a partition, or restarts in a new leader epoch. Raises KafkaError if truncation fails."""
         key = key_of(partition)
         self.remove([key])
-        self.followers[key] = Follower(partition, self._environment.truncation)
+        self.followers[key] = Follower(partition, self._environment.truncation, self._start_copy)
         self._changed.add(key)
         self.on_work()
+
+    def _start_copy(self, copy: "TailCopy") -> bool:
+        if self.on_copy is not None:
+            self.on_copy(copy)
+        return self.on_copy is not None
 
     def remove(self, keys: Iterable[Key]) -> None:
         for key in keys:

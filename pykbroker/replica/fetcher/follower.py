@@ -4,6 +4,7 @@ Kafka: PartitionFetchState, AbstractFetcherThread.processFetchRequest and fetchO
 KIP-101, KIP-279, KIP-595 (truncation on fetch).
 """
 
+from collections.abc import Callable
 from contextlib import AbstractContextManager
 from enum import Enum
 from logging import DEBUG, WARNING, getLogger
@@ -15,6 +16,7 @@ from pykbroker.events.journal import note
 from pykbroker.log.follower_append import NOTHING, FollowerAppendInfo, UnexpectedAppendOffset, append_as_follower
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.damage import CorruptBatch, InvalidRecord
+from pykbroker.replica.fetcher.tail_copy import TailCopy, is_lost, needs_copy
 from pykbroker.replica.list_offsets import EARLIEST, LATEST
 
 if TYPE_CHECKING:
@@ -63,6 +65,9 @@ class Follower:
     """The fetch state of one partition in one leader epoch. Times are in monotonic seconds."""
 
     __slots__ = (
+        "_awaits_copy",
+        "_is_comparable",
+        "_start_copy",
         "_truncation",
         "delayed_until",
         "fetch_offset",
@@ -74,8 +79,10 @@ class Follower:
         "partition",
     )
 
-    def __init__(self, partition: "Partition", truncation: Truncation) -> None:
-        """Starts at the log end.
+    def __init__(
+        self, partition: "Partition", truncation: Truncation, start_copy: Callable[[TailCopy], bool] = lambda _: False
+    ) -> None:
+        """Starts at the log end. `start_copy` runs a copy in the background, or returns False to have it run inline.
 
         A log without leader epochs cannot be compared with the leader's, so it is first truncated to the high
         watermark. Raises KafkaError.
@@ -83,6 +90,8 @@ class Follower:
         self.partition = partition
         self.leader_epoch = partition.leader_epoch
         self._truncation = truncation
+        self._start_copy = start_copy
+        self._awaits_copy = False  # whether the latest truncation was put off
         self.delayed_until = -inf
         # Number of records behind the leader's high watermark, or None before the first response.
         self.lag: int | None = None
@@ -90,14 +99,21 @@ class Follower:
         self.lookup: int | None = None
         self.leader_end = UNDEFINED
         log = partition.log
-        if log.leader_epochs.latest_epoch() is None and log.log_end_offset > log.high_watermark:
-            logger.info("Truncating %s to its high watermark %d", partition.topic_partition, log.high_watermark)
-            self._truncate(log.high_watermark)
+        self._is_comparable = log.leader_epochs.latest_epoch() is not None or log.log_end_offset <= log.high_watermark
+        self._make_comparable()
         self._continue_at_end()
+
+    def _make_comparable(self) -> None:
+        """Truncates a log without leader epochs to its high watermark, unless a copy is pending. Raises KafkaError."""
+        if not self._is_comparable and self._set_aside(high_watermark := self.partition.log.high_watermark):
+            logger.info("Truncating %s to its high watermark %d", self.name, high_watermark)
+            self._truncate(high_watermark)
+            self._is_comparable = True
 
     def _continue_at_end(self) -> None:
         log = self.partition.log
-        self.fetch_offset = log.log_end_offset
+        # The leader must not count records that are about to be truncated.
+        self.fetch_offset = log.log_end_offset if self._is_comparable else log.high_watermark
         epoch = log.leader_epochs.latest_epoch()
         self.last_fetched_epoch = NO_EPOCH if epoch is None else epoch
 
@@ -119,10 +135,16 @@ class Follower:
         if entry.error_code:
             return self._on_fetch_error(entry.error_code)
         try:
+            if not self._is_comparable:
+                self._make_comparable()
+                self._continue_at_end()
+                return Outcome.RETRIED
             diverging = entry.diverging_epoch
             if diverging.epoch >= 0:
                 # Ignore this response's high watermark and log start offset. The next response has them again.
                 self._truncate_diverging(diverging.epoch, diverging.end_offset)
+                if self._awaits_copy:
+                    return Outcome.RETRIED
             else:
                 self._store(entry, now_ms)
         except (CorruptBatch, InvalidRecord) as error:
@@ -205,6 +227,8 @@ class Follower:
         else:
             target = min(own_end, end_offset)
         target = min(target, log.log_end_offset)
+        if not self._set_aside(target):
+            return
         logger.info(
             "Truncating %s from %d to %d, high watermark %d: the leader's epoch %d ends at %d",
             self.name,
@@ -217,16 +241,39 @@ class Follower:
         self._truncate(target)
         self._continue_at_end()
 
+    def _set_aside(self, offset: int) -> bool:
+        """Returns whether the log may be truncated to `offset` now. Raises KafkaError KAFKA_STORAGE_ERROR.
+
+        Otherwise the records are not saved yet, and the caller must retry the request that led to the truncation.
+        """
+        partition, log = self.partition, self.partition.log
+        copy = partition.tail_copy
+        self._awaits_copy = needs_copy(partition, offset) and not (copy and copy.covers(partition, offset))
+        if not self._awaits_copy or (copy and log.clock.monotonic() < copy.busy_until):
+            return not self._awaits_copy
+        try:
+            copy = partition.tail_copy = TailCopy(partition, offset)
+        except OSError as error:
+            raise log.storage_error(error) from error
+        if log.files.is_durable and self._start_copy(copy):  # a test kit should not wait for the retry
+            return False
+        try:
+            copy.finish(copy.run())
+        except OSError as error:
+            copy.finish(error)
+        self._awaits_copy = copy.path is None
+        return not self._awaits_copy
+
     def _truncate(self, offset: int) -> None:
-        """Truncates the log to `offset`. Raises KafkaError KAFKA_STORAGE_ERROR."""
-        log = self.partition.log
-        end, committed_end = log.log_end_offset, log.high_watermark
+        """Truncates the log to `offset`, after _set_aside() has allowed it. Raises KafkaError KAFKA_STORAGE_ERROR."""
+        partition, log = self.partition, self.partition.log
+        end, committed_end, is_loss = log.log_end_offset, log.high_watermark, is_lost(partition, offset)
         try:
             self._truncation.truncate_to(log, offset)
         except OSError as error:
             raise log.storage_error(error) from error
-        # The high watermark of a follower is late, above all after a crash, so it does not reveal every loss.
-        if offset < committed_end or (offset < end and self.partition.unclean_epoch == self.leader_epoch):
+        partition.recovered_end = min(partition.recovered_end, log.log_end_offset)
+        if is_loss:
             self._report_loss(offset, end, committed_end)
 
     def _report_loss(self, start: int, end: int, committed_end: int) -> None:
@@ -279,11 +326,14 @@ class Follower:
             self.leader_end, self.lookup = offset, EARLIEST
             return Outcome.CONTINUE
         if self.lookup == LATEST:
+            if not self._set_aside(offset):
+                return Outcome.RETRIED
             logger.warning("Reset fetch offset of %s from %d to the leader's latest offset %d", self.name, end, offset)
             self._truncate(offset)
             self.lag = 0
         else:
             if offset > end:
+                # This needs no copy, because retention or a client has deleted these offsets on purpose.
                 logger.warning("Truncate %s, which ends at %d, to the leader's start offset %d", self.name, end, offset)
                 self._truncate_fully(offset)
             else:

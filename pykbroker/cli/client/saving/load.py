@@ -1,5 +1,6 @@
 """pykbroker load: restores a saved topic or a dump in any Kafka. Its rules are in pykbroker.loading."""
 
+import os
 import sys
 import time
 from argparse import Namespace
@@ -69,6 +70,11 @@ def _now() -> int:
 def _read(file: source.File, options: Namespace) -> tuple[SavedTopic, Iterable[NewRecord]]:
     if sys.stderr.isatty() and not file.seekable() and likely_tool(file.peek(1)):
         remark("The dump is loaded when it ends, so kcat and consume need -e.")
+    if os.path.isfile(options.file) and file.peek(2).startswith(b"PK"):
+        from pykbroker.cli.client.saving.saved_copy import read_copy
+
+        saved = read_copy(options.file, options.topic, warn)
+        return saved, saved.records
     try:
         return saved_topic.stream_file(
             file, options.topic, lambda text: warn(f"{source.name_of(options.file)}: {text}")

@@ -1,0 +1,73 @@
+"""Reads the records that a broker has set aside in a saved-*.zip, for `pykbroker load`."""
+
+from collections.abc import Callable, Iterator
+
+from pykbroker.errors import KafkaError
+from pykbroker.log.directory.saved_copies import partition_of, unpacked
+from pykbroker.log.inspection.batches import BadBytes, ByteFile, FoundBatch, scan
+from pykbroker.log.inspection.kinds import Kind, recognise
+from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC
+from pykbroker.record.reader import iterate_records
+from pykbroker.serde.record import NewRecord
+from pykbroker.serde.saved_topic import SavedTopic
+from pykbroker.text import words
+
+_COMMIT = b"\0\0\0\1"  # the key of a commit marker
+
+
+def read_copy(path: str, target: str | None, warn: Callable[[str], object]) -> SavedTopic:
+    """Returns the copy as a dump of the partition in whose directory it is stored. Raises OSError, ValueError."""
+    tp = partition_of(path)
+    if tp is not None and tp.topic == CLUSTER_METADATA_TOPIC:
+        raise ValueError("it holds the cluster's metadata, not the records of a topic")
+    if tp is None and target is None:
+        raise ValueError("it is not in its partition's directory, so give a topic")
+    if tp is None:
+        warn(f"{path} is not in its partition's directory, so the records may get other partitions")
+    name, index = (target or "", None) if tp is None else tp
+    return SavedTopic(name, (index or 0) + 1, {}, _Records(path, index, warn), is_dump=True)
+
+
+class _Records:
+    """The records of a copy, except those of transactions that it does not show as committed."""
+
+    def __init__(self, path: str, partition: int | None, warn: Callable[[str], object]) -> None:
+        self._path, self._partition = path, partition
+        self._skipped: set[int] = set()  # base offsets
+        ongoing: dict[int, list[int]] = {}  # base offsets by producer id
+        for batch in _batches(path):
+            if isinstance(batch, BadBytes):
+                warn(f"{path}: {words.count(batch.length, 'damaged byte')} cannot be loaded: {batch.message}")
+            elif (header := batch.header) is not None and header.is_control:
+                offsets = ongoing.pop(header.producer_id, [])
+                is_commit = any(record.key == _COMMIT for record in iterate_records(batch.data()))
+                self._skipped.update([batch.base_offset] if is_commit else [batch.base_offset, *offsets])
+            elif header is not None and header.is_transactional:
+                ongoing.setdefault(header.producer_id, []).append(batch.base_offset)
+        if ongoing:
+            self._skipped.update(offset for offsets in ongoing.values() for offset in offsets)
+            warn(
+                f"{path}: the records of {words.count(len(ongoing), 'unfinished transaction')} are not loaded. "
+                "`pykbroker dump-log --records` prints them"
+            )
+
+    def __iter__(self) -> Iterator[NewRecord]:
+        for batch in _batches(self._path):
+            if isinstance(batch, FoundBatch) and batch.base_offset not in self._skipped:
+                try:
+                    for record in iterate_records(batch.data()):
+                        timestamp = None if record.timestamp < 0 else record.timestamp
+                        yield NewRecord(record.value, record.key, record.headers, self._partition, timestamp)
+                except KafkaError as error:
+                    raise ValueError(f"the batch at offset {batch.base_offset} is invalid: {error}") from error
+
+
+def _batches(path: str) -> Iterator[FoundBatch | BadBytes]:
+    with unpacked(path) as members:
+        kinds = ((member, recognise(member)) for member in members)
+        segments = [(member, kind.base_offset) for member, kind in kinds if kind and kind.kind is Kind.SEGMENT]
+        if not segments:
+            raise ValueError("it is an archive without log segments: unpack it")
+        for member, base_offset in segments:
+            with ByteFile(member) as file:
+                yield from scan(file, base_offset)

@@ -1,0 +1,29 @@
+"""The leader's check for damage that keeps a follower from catching up. Fetch itself does not read the batches."""
+
+from weakref import WeakKeyDictionary
+
+from pykbroker.log.records.stored import check_at, report
+from pykbroker.log.unified_log import UnifiedLog
+from pykbroker.replica.fetch_read import upper_bound_offset
+from pykbroker.log.local_log import LogRead
+from pykbroker.replica.fetched_partition import FetchedPartition
+from pykbroker.replica.partition import Partition
+
+# The last fetch offset that was checked for each follower, because a throttled follower also repeats its fetch.
+_CHECKED: WeakKeyDictionary[UnifiedLog, dict[int, int]] = WeakKeyDictionary()
+
+
+def check_fetch(partition: Partition, fetched: FetchedPartition, follower_id: int) -> None:
+    """Checks a fetch below the log end before it is recorded. Raises KafkaError if its result would skip damage."""
+    log, offset = partition.log, fetched.row.fetch_offset
+    follower = None if partition.in_sync is None else partition.in_sync.followers.get(follower_id)
+    is_repeated = follower is not None and follower.log_end_offset == offset
+    own_segment = log.segments[log.segment_for(offset)].path(".log")
+    if fetched.regions[0].file.path != own_segment if fetched.regions else is_repeated:
+        try:
+            check_at(log, offset)
+        except OSError as error:
+            raise log.storage_error(error) from error
+    elif is_repeated and _CHECKED.setdefault(log, {}).get(follower_id) != offset:
+        _CHECKED[log][follower_id] = offset
+        report(log, offset, upper_bound_offset(log, LogRead(offset, list(fetched.regions), fetched.size)))

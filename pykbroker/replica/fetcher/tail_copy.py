@@ -1,0 +1,101 @@
+"""Decides whether the records that a follower must truncate may be committed, and sets them aside. Kafka does not."""
+
+from collections.abc import Callable, Iterator
+from logging import getLogger
+from typing import TYPE_CHECKING
+
+from pykbroker.log.directory.saved_copies import save_copy
+from pykbroker.log.segment import Region
+
+if TYPE_CHECKING:
+    from pykbroker.replica.partition import Partition
+
+logger = getLogger(__name__)
+CHUNK_BYTES = 2**20
+RETRY_PAUSE = 30.0  # seconds. A large copy that fails again and again would keep the disk full.
+
+
+def is_lost(partition: "Partition", offset: int) -> bool:
+    """Returns whether a truncation to `offset` removes committed records, or follows an unclean election."""
+    log = partition.log
+    # The high watermark of a follower is late, so it does not reveal every loss.
+    is_unclean = partition.unclean_epoch == partition.leader_epoch
+    return offset < log.high_watermark or (offset < log.log_end_offset and is_unclean)
+
+
+def needs_copy(partition: "Partition", offset: int) -> bool:
+    """Returns whether a truncation to `offset` removes records that may have been committed."""
+    log = partition.log
+    offset = max(offset, log.log_start_offset)
+    if offset >= log.log_end_offset:
+        return False
+    if is_lost(partition, offset):
+        return True
+    if offset >= partition.recovered_end:
+        return False
+    # The high watermark is from a checkpoint before the crash. But a leader that took over directly, and was in sync,
+    # has every committed record. Any other election follows an epoch without a leader, or needs the topic's consent.
+    is_successor = log.leader_epochs.epoch_for_offset(offset) == partition.leader_epoch - 1
+    return not is_successor or log.config.unclean_leader_election_enable
+
+
+class TailCopy:
+    """The copy of a log from one offset to its end. Only run() may be called in a thread."""
+
+    def __init__(self, partition: "Partition", offset: int) -> None:
+        """Opens the segments, so that retention and compaction cannot change what is copied. Raises OSError."""
+        log = self._log = partition.log
+        self._state = log.truncations, log.log_end_offset
+        self._start = start = max(offset, log.log_start_offset)
+        status = "were committed" if start < log.high_watermark else "may have been acknowledged"
+        self._reason = (
+            f"The leader of {partition.topic_partition}, broker {partition.image.leader}, lacked offsets {start} to "
+            f"{log.log_end_offset - 1}, which {status}."
+        )
+        self._regions: dict[str, Region] = {}
+        for segment in log.segments[log.segment_for(start) :]:
+            if (location := segment.locate(start)) is not None:
+                region = Region(segment.file, location[0], segment.size - location[0])
+                self._regions[f"{segment.base_offset:020}.log"] = region
+            if segment is not log.active:
+                segment.close_file()
+        self.path: str | None = None  # set when the copy is durable
+        self.busy_until = float("inf")  # no other copy of the partition begins before this monotonic time
+
+    def covers(self, partition: "Partition", offset: int) -> bool:
+        """Returns whether the copy has all records that a truncation to `offset` would remove now."""
+        log = partition.log
+        is_unchanged = log is self._log and (log.truncations, log.log_end_offset) == self._state
+        return self.path is not None and is_unchanged and max(offset, log.log_start_offset) >= self._start
+
+    def run(self, check_cancelled: Callable[[], None] = lambda: None) -> str:
+        """Writes the copy and returns its path. Raises OSError."""
+        members = ((name, self._chunks(region, check_cancelled)) for name, region in self._regions.items())
+        return save_copy(self._log.files, self._log.directory, self._start, members, self._reason)
+
+    def _chunks(self, region: Region, check_cancelled: Callable[[], None]) -> Iterator[bytes]:
+        end = region.position + region.length
+        for position in range(region.position, end, CHUNK_BYTES):
+            check_cancelled()
+            length = min(CHUNK_BYTES, end - position)
+            if len(chunk := self._log.files.pread(region.file.fileno(), length, position)) < length:
+                raise OSError(f"{region.file.path} has become shorter")
+            yield chunk
+
+    def finish(self, result: str | OSError) -> None:
+        """Stores and logs the result of run()."""
+        self._regions = {}
+        self.busy_until = self._log.clock.monotonic()
+        if isinstance(result, str):
+            self.path = result
+            logger.warning("%s This broker has saved the records in %s", self._reason, result)
+            return
+        self.busy_until += RETRY_PAUSE
+        logger.error(
+            "%s This broker cannot save the records in %s, so it keeps them and does not follow the leader: %s. "
+            "Free disk space or fix the error. It tries again in %g s",
+            self._reason,
+            self._log.directory,
+            result,
+            RETRY_PAUSE,
+        )

@@ -84,7 +84,7 @@ class LogManager:
         A new directory copies the id of a formatted one. The fallbacks are `cluster_id`, then `new_cluster_id()`.
         """
         for path in self._paths:
-            log_dir.prepare(path)
+            log_dir.prepare(path, self.files)
         locks = {path: DirectoryLock(path) for path in self._paths}
         by_path = {path: log_dir.read_meta_properties(self.files, path) for path in self._paths}
         known = next((properties.cluster_id for properties in by_path.values() if properties), None)

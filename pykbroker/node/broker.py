@@ -347,11 +347,6 @@ class Broker:
         if self._failure is not None:
             raise BrokerFailure(self._failure)
 
-    @property
-    def _keeps_data(self) -> bool:
-        """Whether the data is meant to survive a power failure, unlike that of a kit or of --ephemeral."""
-        return self._shared.waits_for_disk and not is_ephemeral(self.logs.directories[0].path)
-
     async def _load_logs(self) -> None:
         """Loads the logs in a thread, so that a signal can interrupt a long recovery. Raises LogDirError."""
         load = partial(self.logs.load, self.dynamic_config.log_config, self._assigned_directory)
@@ -363,7 +358,7 @@ class Broker:
         for each in self.logs.directories:
             if each.path == directory and not each.is_online:
                 raise LogDirError(f"the directory of the metadata log, {directory}, cannot be used: see above")
-        if self._keeps_data:
+        if self.dynamic_config.has_persistent_data:
             self._warn_of_unclean_shutdown()
 
     def _warn_of_unclean_shutdown(self) -> None:
@@ -389,7 +384,9 @@ class Broker:
         self._logins = logins(self._static, client_listeners(self._static), lambda: self.image)
         by_address(self._static.max_connections_per_ip_overrides)  # fail early if a name does not resolve
         self._shared.open_directories(opened)
-        self.dynamic_config.has_persistent_data = self._keeps_data
+        if not self._shared.waits_for_disk or is_ephemeral(self.logs.directories[0].path):
+            self.dynamic_config.has_persistent_data = False
+        self.dynamic_config.has_persistent_data = self.dynamic_config.has_persistent_data
         if self.authorizer is not None:
             self._shared.publisher.subscribe(self.authorizer)
         self._shared.publisher.subscribe(self.why)
@@ -425,7 +422,7 @@ class Broker:
         async with trio.open_nursery() as data:
             self._data = data
             # Housekeeping must stop before logs.shutdown(), because both write checkpoint files.
-            housekeeping = Housekeeping(self.logs, self._static, flushes_rolls=self._keeps_data)
+            housekeeping = Housekeeping(self.logs, self._static, flushes_rolls=self.dynamic_config.has_persistent_data)
             data.start_soon(housekeeping.run, name="housekeeping")
             data.start_soon(self._coordinators.run, name="coordinators")
             await data.start(self._publishing.run, name="metadata publisher")

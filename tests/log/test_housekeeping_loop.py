@@ -17,6 +17,7 @@ from pykbroker.log.housekeeping_loop import Housekeeping, Job, flush
 from pykbroker.log.unified_log import UnifiedLog
 from tests.log.test_log_manager import RECOVERY, START, WATERMARK, LogStore
 from tests.support.topic_logs import NOW, append, batch
+from tests.support.waiting import run_tasks_until
 
 BATCH_BYTES = len(batch())
 
@@ -111,6 +112,41 @@ async def test_checkpoint_fsync_does_not_block_the_event_loop(
     expected = {"recovery_points": 4, "high_watermarks": 5, "log_start_offsets": 2}[name]
     file = {"recovery_points": RECOVERY, "high_watermarks": WATERMARK, "log_start_offsets": START}[name]
     assert (store.paths[0] / file).read_text() == f"0\n1\nt 0 {expected}\n"
+
+
+async def test_rolls_share_a_prompt_flush_that_does_not_stall_retention(
+    store: LogStore, monkeypatch: pytest.MonkeyPatch, mock_clock: MockClock
+) -> None:
+    log = log_of(store)
+    disk = SlowDisk()
+    flushes: list[int] = []
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(Housekeeping(store.manager, Schedule(), flushes_rolls=True).run)
+        await run_tasks_until(lambda: log.recovery_point == 4)
+
+        def flush_job(offset: int) -> Callable[[], None]:
+            flushes.append(offset)
+            return lambda: disk.fsync(0)
+
+        monkeypatch.setattr(log, "flush_job", flush_job)
+        log.config.flush_ms = 2**63 - 1
+        for _ in range(2):
+            append(log, batch())
+        await disk.is_asked.wait()
+        for _ in range(6):
+            append(log, batch())
+        for seconds in (30, 300):
+            mock_clock.jump(seconds)
+            store.clock.advance(2 if seconds == 300 else 0)
+            await run_tasks_until(lambda: (store.paths[0] / WATERMARK).exists())
+        await run_tasks_until(lambda: log.log_start_offset == 13)
+        assert flushes == [6]
+        for _ in range(5):
+            append(log, batch())
+        disk.is_ready.set()
+        await run_tasks_until(lambda: log.recovery_point == 17)
+        nursery.cancel_scope.cancel()
+    assert flushes == [6, 17]
 
 
 async def test_delayed_checkpoint_write_does_not_overwrite_a_newer_one(store: LogStore) -> None:

@@ -7,7 +7,8 @@ import json
 import os
 import re
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from itertools import takewhile
 from pathlib import Path
 from typing import NamedTuple
 
@@ -260,9 +261,15 @@ def _capped_name(tp: TopicPartition, suffix: str) -> str:
     return tp.topic[: _MAX_NAME - len(rest)] + rest
 
 
-def prepare(directory: str) -> None:
-    """Creates the directory if it is missing. Raises LogDirError."""
+def prepare(directory: str, files: Files | None = None) -> None:
+    """Creates the directory and its parents durably, if they are missing. Raises LogDirError."""
+    files, path = files or Files(), Path(directory)
+    parents = takewhile(lambda parent: not os.path.exists(native(str(parent))), path.parents)
+    missing = [] if os.path.isdir(native(directory)) else [path, *parents]
     try:
-        Path(native(directory)).mkdir(parents=True, exist_ok=True)
+        for each in reversed(missing):
+            files.make_directory(str(each))
+            with suppress(PermissionError):  # a parent that may be written but not read cannot be synced
+                files.fsync_directory(str(each.parent))
     except OSError as error:
         raise LogDirError(f"the data directory {directory} cannot be created: {reason(directory, error)}") from None

@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from random import Random
 
 import pytest
 
@@ -12,6 +13,7 @@ from pykbroker.log.directory import log_dir
 from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError, MetaProperties
 from pykbroker.log.files import Files
 from pykbroker.system import disk_space
+from tests.crash.faulty_files import FaultyFiles
 from tests.support.topic_logs import golden_directory
 
 OURS = MetaProperties("MkU3OEVBNTcwNTJENDM2Qg", 1, Uuid.parse("PEXy-nNgToGi2RBdUPHsjQ"))
@@ -158,3 +160,10 @@ class TestCaseInsensitiveFileSystems:
         (tmp_path / "META.PROPERTIES").touch()
         monkeypatch.setattr("os.listdir", lambda _: ["meta.properties"])
         assert log_dir.is_case_insensitive(str(tmp_path))
+
+
+def test_new_directory_survives_a_power_failure(tmp_path: Path) -> None:
+    files = FaultyFiles(tmp_path, Random(1))
+    log_dir.prepare(f"{tmp_path}/a/b", files)
+    files.cut()
+    assert (tmp_path / "a" / "b").is_dir()

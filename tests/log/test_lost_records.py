@@ -1,0 +1,236 @@
+"""Recovery ends a log at a hole or at damage, sets the rest aside, and keeps the gaps that are no loss."""
+
+import os
+import shutil
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from random import Random
+from typing import Any
+from zipfile import ZipFile
+
+import pytest
+
+from pykbroker.log.directory.saved_copies import copies_in
+from pykbroker.log.follower_append import append_as_follower
+from pykbroker.log.unified_log import UnifiedLog
+from pykbroker.record.batch import iterate_batches
+from tests.crash.faulty_files import Crash, FaultyFiles
+from tests.log.cleaner.cleaners import batches, clean, committed, end_transaction, keyed, put, put_transactional
+from tests.log.test_log_manager import RECOVERY, TP, LogStore
+from tests.support.topic_logs import NOW, append, batch, open_log
+
+SIZE = len(batch())
+COMPACT: dict[str, Any] = {"cleanup_policy": ["compact"]}
+
+
+@pytest.fixture
+def folder(tmp_path: Path) -> Path:
+    return tmp_path / "t-0"
+
+
+def segment(folder: Path, base: int, suffix: str = ".log") -> Path:
+    return folder / f"{base:020d}{suffix}"
+
+
+def three_segments(folder: Path, **config: Any) -> UnifiedLog:
+    """Writes the offsets 0 to 8, three in each segment."""
+    log = open_log(folder, segment_bytes=3 * SIZE, **config)
+    for _ in range(9):
+        append(log, batch())
+    return log
+
+
+def flip(path: Path, position: int) -> None:
+    data = bytearray(path.read_bytes())
+    data[position] ^= 1
+    path.write_bytes(data)
+
+
+def offsets(log: UnifiedLog) -> list[int]:
+    return [header.base_offset for header, _ in batches(log)]
+
+
+def saved(folder: Path) -> dict[str, bytes]:
+    """Returns the members of all copies."""
+    members = {}
+    for copy in copies_in(str(folder)):
+        with ZipFile(copy.path) as archive:
+            members.update({name: archive.read(name) for name in archive.namelist()})
+    return members
+
+
+def saved_offsets(folder: Path) -> list[int]:
+    return sorted(header.base_offset for data in saved(folder).values() for header, _ in iterate_batches(data))
+
+
+@pytest.mark.parametrize("config", [{}, COMPACT])
+@pytest.mark.parametrize(
+    ("lose", "end"),
+    [(lambda path: os.truncate(path, SIZE), 4), (lambda path: os.truncate(path, 0), 3), (os.unlink, 3)],
+    ids=["tail", "content", "file"],
+)
+def test_log_ends_at_a_hole(
+    lose: Callable[[Path], None], end: int, config: dict[str, Any], folder: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    three_segments(folder, **config)
+    lose(segment(folder, 3))
+    log = open_log(folder, clean=False, recovery_point=3, **config)
+    assert (offsets(log), log.log_end_offset, saved_offsets(folder)) == (list(range(end)), end, [6, 7, 8])
+    (copy,) = copies_in(str(folder))
+    assert f"offsets {end} to 5 are missing" in copy.reason
+    assert copy.path in caplog.text
+
+
+def test_lost_abort_marker_does_not_expose_its_records(folder: Path) -> None:
+    log = open_log(folder)
+    put_transactional(log, 9, (b"aborted", b""))
+    size = log.size
+    end_transaction(log, 9, commit=False)
+    log.roll(NOW)
+    put_transactional(log, 9, (b"committed", b""), sequence=1)
+    end_transaction(log, 9, commit=True)
+    os.truncate(segment(folder, 0), size)
+    log = open_log(folder, clean=False)
+    log.update_high_watermark(log.log_end_offset)
+    assert [record.key for record in committed(log) if record.offset < log.last_stable_offset] == []
+
+
+@pytest.mark.parametrize("known", [{"recovery_point": 6}, {"log_start_offset": 6}, {"clean": True}])
+def test_gap_that_a_checkpoint_explains_is_kept(known: dict[str, Any], folder: Path) -> None:
+    three_segments(folder).close()
+    os.truncate(segment(folder, 3), SIZE)
+    segment(folder, 3, ".index").unlink()
+    log = open_log(folder, **{"clean": False, **known})
+    assert (log.log_end_offset, saved(folder)) == (9, {})
+
+
+def test_gap_below_the_cleaners_checkpoint_is_kept(tmp_path: Path) -> None:
+    store = LogStore(tmp_path, segment_bytes=3 * SIZE)
+    store.create(batches=9)
+    os.truncate(segment(tmp_path / "t-0", 3), SIZE)
+    (tmp_path / "cleaner-offset-checkpoint").write_text("0\n1\nt 0 6\n")
+    assert [log.log_end_offset for log in store.restart(clean=False).all()] == [9]
+
+
+@pytest.mark.parametrize("keys", [b"abcbef", b"aaaaaa", b"abcdae"])
+def test_compacted_log_is_kept_without_any_checkpoint(keys: bytes, folder: Path) -> None:
+    """The topic is no longer compacted either, so only the batches show why offsets are missing."""
+    log = open_log(folder, segment_bytes=3 * len(keyed((b"k", b"v"))), **COMPACT)
+    for key in keys + b"wxyz":
+        put(log, (bytes([key]), b"v"))
+    clean(log)
+    assert len(offsets(log)) < log.log_end_offset
+    assert offsets(open_log(folder, clean=False)) == offsets(log)
+
+
+@pytest.mark.parametrize("later", [10, 2**32])
+def test_follower_of_a_compacted_topic_leaves_no_hole(later: int, folder: Path) -> None:
+    log = open_log(folder, segment_bytes=SIZE)
+    for offset in (0, later):
+        append_as_follower(log, batch(base_offset=offset, leader_epoch=0), NOW)
+    assert offsets(open_log(folder, clean=False)) == [0, later]
+
+
+def test_deleted_records_are_flushed_with_the_later_ones(folder: Path) -> None:
+    """Their deletion is not checkpointed yet, so their loss would be a hole before flushed records."""
+    folder.mkdir()
+    files = FaultyFiles(folder.parent, Random(1))
+    log = three_segments(folder, files=files)
+    log.increment_log_start_offset(7)
+    log.flush()
+    files.cut()
+    assert offsets(open_log(folder, clean=False)) == list(range(9))
+
+
+@pytest.mark.parametrize("position", [9, 16, SIZE - 2], ids=["length", "magic", "value"])
+@pytest.mark.parametrize("base", [0, 6])
+def test_records_after_a_flipped_bit_are_set_aside(base: int, position: int, folder: Path) -> None:
+    three_segments(folder)
+    flip(segment(folder, base), SIZE + position)
+    before = b"".join(path.read_bytes() for path in sorted(folder.glob("*.log")))
+    log = open_log(folder, clean=False)
+    assert log.log_end_offset == base + 1
+    assert b"".join([*(data for _, data in batches(log)), *saved(folder).values()]) == before
+
+
+@pytest.mark.parametrize(("recovery_point", "is_saved"), [(8, False), (9, True)])
+def test_torn_tail_is_saved_only_if_it_was_flushed(recovery_point: int, is_saved: bool, folder: Path) -> None:
+    three_segments(folder)
+    os.truncate(segment(folder, 6), 3 * SIZE - 5)
+    log = open_log(folder, clean=False, recovery_point=recovery_point)
+    assert (log.log_end_offset, bool(saved(folder))) == (8, is_saved)
+
+
+@pytest.mark.parametrize("base", [3, 6])
+def test_zeros_after_a_whole_segment_are_no_loss(base: int, folder: Path) -> None:
+    three_segments(folder)
+    os.truncate(segment(folder, base), 9000)
+    assert (offsets(open_log(folder, clean=False)), saved(folder)) == (list(range(9)), {})
+
+
+def damage_old_segment(folder: Path) -> None:
+    flip(segment(folder, 0), 2 * SIZE - 2)
+    segment(folder, 0, ".index").unlink()
+
+
+@pytest.mark.parametrize(
+    ("damage", "end"), [(damage_old_segment, 1), (lambda folder: os.truncate(segment(folder, 6), SIZE), 7)]
+)
+def test_broker_that_has_lost_records_does_not_claim_a_clean_shutdown(
+    damage: Callable[[Path], None], end: int, tmp_path: Path
+) -> None:
+    store = LogStore(tmp_path, segment_bytes=3 * SIZE)
+    store.create(batches=9)
+    store.manager.shutdown(5)
+    damage(tmp_path / str(TP))
+    assert store.start().previous_broker_epoch() == -1
+    assert (tmp_path / RECOVERY).read_text() == f"0\n1\nt 0 {end}\n"
+    assert store.restart().previous_broker_epoch() == 5
+
+
+def after_each_interruption(folder: Path, recovery_point: int) -> list[UnifiedLog]:
+    """Cuts the power at each file operation of a recovery in turn. Returns the logs of the next starts."""
+    logs = []
+    for calls in range(1, 1000):
+        copy = Path(shutil.copytree(folder, folder.parent / str(calls) / folder.name))
+        files = FaultyFiles(copy.parent, Random(calls))
+        files.plan("power", calls)
+        with suppress(Crash):
+            open_log(copy, clean=False, recovery_point=recovery_point, files=files, segment_index_bytes=120)
+        files.cut()
+        logs.append(open_log(copy, clean=False, recovery_point=recovery_point))
+        if not files.is_over:
+            break
+    return logs
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("damage", "recovery_point"), [(damage_old_segment, 9), (lambda folder: os.truncate(segment(folder, 0), SIZE), 0)]
+)
+def test_second_power_failure_loses_nothing_more(
+    damage: Callable[[Path], None], recovery_point: int, folder: Path
+) -> None:
+    three_segments(folder, segment_index_bytes=120).close()
+    damage(folder)
+    for log in after_each_interruption(folder, recovery_point):
+        assert offsets(log) == [0]
+        assert saved_offsets(Path(log.directory))[-6:] == [3, 4, 5, 6, 7, 8]
+
+
+@pytest.mark.slow
+def test_power_failure_while_an_old_index_is_rebuilt_exposes_no_aborted_record(folder: Path) -> None:
+    log = open_log(folder, segment_index_bytes=120)
+    put_transactional(log, 9, (b"aborted", b""))
+    end_transaction(log, 9, commit=False)
+    log.roll(NOW)
+    log.close()
+    segment(folder, 0, ".txnindex").write_bytes(b"damaged")
+    for log in after_each_interruption(folder, 2):
+        assert committed(log) == []
+
+
+def test_records_of_a_killed_broker_are_flushed_if_flush_messages_requires_it(folder: Path) -> None:
+    three_segments(folder)
+    assert open_log(folder, clean=False, flush_messages=1).recovery_point == 9

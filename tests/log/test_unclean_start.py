@@ -1,0 +1,56 @@
+"""What a whole broker does for a power failure: only persistent data gets prompt flushes and the warning."""
+
+from pathlib import Path
+
+import pytest
+import trio.testing
+
+from pykbroker.ids import TopicPartition
+from pykbroker.log.directory.log_dir import CLEAN_SHUTDOWN, EPHEMERAL_PREFIX
+from pykbroker.log.files import Files
+from pykbroker.node.unsynced_files import UnsyncedFiles
+from tests.node.test_broker import create, produce, running_on
+from tests.support.topic_logs import NOW
+
+pytestmark = pytest.mark.slow
+WARNING = "log.flush.interval.messages=1 prevents that"
+KINDS = [("kept", Files, True), ("kit", UnsyncedFiles, False), (f"{EPHEMERAL_PREFIX}x", Files, False)]
+
+
+@pytest.mark.parametrize(("name", "files", "is_persistent"), KINDS)
+async def test_only_persistent_data_is_flushed_after_a_roll(
+    name: str, files: type[Files], is_persistent: bool, tmp_path: Path
+) -> None:
+    async with running_on(tmp_path / name, files(), {}) as (broker, client):
+        await create(client, "t")
+        await produce(client, "t", b"v")
+        log = broker.logs.get(TopicPartition("t", 0))
+        assert log is not None
+        log.roll(NOW)
+        await trio.testing.wait_all_tasks_blocked()
+        assert (log.running_flush is not None or log.recovery_point == 1) == is_persistent
+
+
+@pytest.mark.parametrize(
+    ("name", "files", "settings", "warns"),
+    [
+        *((name, files, {}, is_persistent) for name, files, is_persistent in KINDS),
+        ("flushed", Files, {"log_flush_interval_messages": "1"}, False),
+    ],
+)
+async def test_start_warns_only_if_an_unclean_shutdown_can_have_lost_records(
+    name: str,
+    files: type[Files],
+    settings: dict[str, str],
+    warns: bool,
+    tmp_path: Path,
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    for topic in ("first", "second"):
+        async with running_on(tmp_path / name, files(), settings) as (_, client):
+            await create(client, topic)
+            await produce(client, topic, b"v")
+    assert "unclean" not in caplog.text
+    (tmp_path / name / "data" / CLEAN_SHUTDOWN).unlink()
+    async with running_on(tmp_path / name, files(), settings):
+        assert caplog.text.count(WARNING) == warns

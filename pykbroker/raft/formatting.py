@@ -103,7 +103,7 @@ class Formatter(NamedTuple):
         fresh = self._fresh(files, ignore_formatted=ignore_formatted)
         for directory in sorted(fresh, key=lambda path: (path != self.metadata_directory, path)):
             yield self._kind(directory), directory
-            prepare(directory)
+            prepare(directory, files)
             if self.is_controller and directory == self.metadata_directory:
                 voters = self._voters_record()
                 with as_log_dir_error(directory):

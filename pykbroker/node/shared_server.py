@@ -225,7 +225,7 @@ class SharedServer:
         managers = [self.logs]
         folder = self.config.metadata_log_dir
         if folder is not None and folder not in log_directories(self.config):
-            managers.append(LogManager([folder], clock=self.clock))
+            managers.append(LogManager([folder], clock=self.clock, files=self.logs.files))
         known = [cluster_id for manager in managers if (cluster_id := manager.known_cluster_id()) is not None]
         self.is_new = not known
         self.cluster_id = known[0] if known else self.told_cluster_id or str(Uuid.random())

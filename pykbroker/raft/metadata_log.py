@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from pykbroker.log.unified_log import UnifiedLog
     from pykbroker.protocol.embedded.voters import VotersRecord
     from pykbroker.protocol.message import Message
+    from pykbroker.raft.damage.lost_end import LostEnd
     from pykbroker.raft.voter_set import VoterSet
     from pykbroker.record.batch import BatchHeader, Buffer
 
@@ -29,6 +30,7 @@ logger = getLogger(__name__)
 READ_BYTES = 1024 * 1024
 # KafkaRaftClient.MAX_BATCH_SIZE_BYTES
 MAX_BATCH_BYTES = 8 * 1024 * 1024
+LOST_END_FILE = "lost-end"
 
 
 class LoadedBatch(NamedTuple):
@@ -61,6 +63,8 @@ class MetadataLog:
         self._has_snapshot_voters = False
         # The epoch and the value of the newest LeaderChange record that was read or appended.
         self.leader_change = (-1, b"")
+        # Set while the log lacks records that this voter has acknowledged.
+        self.lost_end: LostEnd | None = None
         self._log = log
         self._clock = clock
         self._last_timestamp = 0
@@ -92,6 +96,16 @@ class MetadataLog:
     def last_timestamp(self) -> int:
         """Returns the timestamp of the last batch in ms, for use in a snapshot header."""
         return self._last_timestamp
+
+    @property
+    def acknowledged_end(self) -> tuple[int, int]:
+        """The (epoch, end offset) that a candidate's log must reach to get this node's vote."""
+        return max((self.last_epoch, self.end_offset), self.lost_end.position if self.lost_end else (0, 0))
+
+    def note_leader_commit(self, offset: int) -> None:
+        """Ends `lost_end` once the log has all that the leader has committed. Raises OSError."""
+        if self.lost_end is not None and self.lost_end.is_recovered(offset, self.durable_end):
+            self.lost_end = None
 
     # The quorum
 
@@ -382,4 +396,6 @@ class MetadataLog:
         if self._is_closed:
             return
         self._is_closed = True
+        if not self.is_durable:
+            self.sync_job()()  # the next start takes the producer snapshot of close() as proof of a sync
         self._log.close()

@@ -1,7 +1,7 @@
 """Opens the metadata log, and creates it in a new log directory (KafkaMetadataLog.createLog, Formatter)."""
 
 import os
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from pykbroker.config.topic_config import TopicConfig
@@ -13,6 +13,7 @@ from pykbroker.metadata.features import KRAFT_VERSION, default_levels, highest_m
 from pykbroker.metadata.image import METADATA_VERSION
 from pykbroker.raft import snapshot
 from pykbroker.raft.formatting import write_bootstrap
+from pykbroker.raft.metadata_log import LOST_END_FILE
 from pykbroker.raft.replicated_log import ReplicatedLog
 from pykbroker.system.paths import native
 
@@ -67,6 +68,17 @@ def describe_missing_log(folder: str, log_dirs: Iterable[str]) -> str | None:
     return None
 
 
+def check_for_damage(
+    folder: str, files: "Files", log_dirs: Sequence[str], *, voter_id: int | None = None, has_other_voters: bool = False
+) -> None:
+    """Keeps the opening of a damaged log from destroying committed metadata. See damage.repair.prepare."""
+    directory = os.path.join(folder, str(METADATA_PARTITION))
+    if os.path.exists(native(os.path.join(directory, "partition.metadata"))) or has_records(folder):
+        from pykbroker.raft.damage.repair import prepare
+
+        prepare(directory, files, log_dirs, voter_id=voter_id, has_other_voters=has_other_voters)
+
+
 def open_metadata_log(
     folder: str,
     *,
@@ -87,7 +99,12 @@ def open_metadata_log(
         levels = default_levels(first_metadata_version(config))
         levels[KRAFT_VERSION] = int(voters is not None)
         write_bootstrap(folder, levels, clock.wall_ms(), files, voters=voters)
-    return ReplicatedLog(_load(_ensure_directory(folder, files), files, clock, config), clock)
+    log = ReplicatedLog(_load(_ensure_directory(folder, files), files, clock, config), clock)
+    if os.path.exists(native(os.path.join(log.directory, LOST_END_FILE))):
+        from pykbroker.raft.damage.lost_end import LostEnd
+
+        log.lost_end = LostEnd(log.directory, files)
+    return log
 
 
 def first_metadata_version(config: "BrokerConfig") -> int:

@@ -160,7 +160,15 @@ def read_requested_partition(
             return FetchedPartition(entry, entry.partition, error.code, aborted=[])
         if partition is not None and error.code in _UNEXPECTED:
             partition.stats.failed_fetches += 1
+            report_damage(partition.log, entry.fetch_offset)
         return FetchedPartition(entry, entry.partition, error.code, must_respond=True)
+
+
+def report_damage(log: UnifiedLog, offset: int) -> None:
+    """Informs `why` if a read from `offset` has failed because of a damaged batch."""
+    from pykbroker.log.records.stored import report
+
+    report(log, offset)
 
 
 def read_partition(
@@ -230,6 +238,10 @@ def _as_leader(
     if is_first:
         log = partition.log
         try:
+            if entry.fetch_offset < log.log_end_offset and params.replica_id not in partition.isr:
+                from pykbroker.replica.fetcher.stuck_follower import check_fetch
+
+                check_fetch(partition, fetched, params.replica_id)
             partition.follower_fetched(
                 params.replica_id,
                 entry.fetch_offset,

@@ -14,7 +14,7 @@ from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.pending import Pending, Turn, compute, long_poll
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.share_fetch import PartitionData
-from pykbroker.replica.fetch_read import FetchParams, read_partition
+from pykbroker.replica.fetch_read import FetchParams, read_partition, report_damage
 from pykbroker.replica.fetched_partition import FetchedPartition, FetchEntry
 from pykbroker.share.acquire import AcquireRequest, acquire
 from pykbroker.share.fetched_records import read_records
@@ -275,6 +275,7 @@ class DelayedShareFetch:
             return data, 0
         except KafkaError as error:
             LOG.warning("Records of %s from offset %d on cannot be read: %s", share.key.partition, offset, error)
+            report_damage(led.partition.log, offset)
             data.error_code = error.code
             return data, 0
         request = AcquireRequest(params.member_id, max_records, params.batch_size, params.is_record_limit, offset)

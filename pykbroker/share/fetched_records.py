@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import NamedTuple, Protocol
 
 from pykbroker.errors import KafkaError
+from pykbroker.log.records.stored import offsets_of
 from pykbroker.log.segment import Region
 from pykbroker.protocol.messages.share_fetch import AcquiredRecords
 from pykbroker.record.batch import (
@@ -122,6 +123,9 @@ def _find_batches(data: bytearray, batches: list[Batch], *, with_markers: bool) 
 
 def _batch(data: bytearray, position: int, size: int, *, with_markers: bool) -> Batch:
     """Parses the offsets of the batch at `position`. Raises KafkaError if it is corrupt."""
+    if offsets_of(data, position, size) is None:
+        # A member could not read the batch, and its records would be archived after the last delivery attempt.
+        raise CorruptBatch("A batch has a wrong checksum")
     if data[position + MAGIC_OFFSET] == CURRENT_MAGIC and size >= HEADER_SIZE:
         header = unpack_header(data, position)
         is_abort = with_markers and header.is_control and _is_abort_marker(data, position)

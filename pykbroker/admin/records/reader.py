@@ -4,12 +4,15 @@ from bisect import bisect_left, bisect_right
 from typing import NamedTuple
 
 from pykbroker.admin.records.scanner import Hit, Query, Scanner
+from pykbroker.errors import KafkaError
 from pykbroker.log.index.transaction_index import AbortedTransaction
 from pykbroker.log.local_log import LogRead
+from pykbroker.log.records.stored import check_at, sound_prefix
 from pykbroker.log.segment import FIND_CHUNK, BatchAt, LogSegment
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.network.file_region import read_region
 from pykbroker.pending import in_thread
+from pykbroker.record.damage import CorruptBatch
 from pykbroker.replica.fetch_read import POSITION
 
 COMMITTED, ABORTED, OPEN = "committed", "aborted", "open"
@@ -41,28 +44,46 @@ class PartitionReader:
         if low >= high:
             scanner.skip(scanner.low, scanner.high)
             return Piece([], {})
-        if scanner.oldest_first:
-            read = log.read(low, self._piece_bytes, upper_bound=self._batch_end(high), min_one_batch=True)
-        else:
-            read = self._piece_before(low, high)
+        check_at(log, low if scanner.oldest_first else high - 1)
+        try:
+            end = self._batch_end(high)
+            if scanner.oldest_first:
+                read = log.read(low, self._piece_bytes, upper_bound=end, min_one_batch=True)
+            else:
+                read = self._piece_before(low, high)
+        except CorruptBatch:  # the reader fails only when it reaches the damage
+            end, read = high, self._one_batch(low if scanner.oldest_first else high - 1)
         self._piece_bytes = min(4 * self._piece_bytes, _MAX_PIECE_BYTES)
 
-        def scan() -> list[Hit]:
-            return scanner.scan(b"".join(map(read_region, read.segments)), query)
+        def scan() -> list[Hit] | None:
+            data = b"".join(map(read_region, read.segments))
+            size = sound_prefix(data, end)
+            return scanner.scan(data[:size], query) if scanner.oldest_first or size == len(data) else None
 
         before = scanner.position
         # Small reads skip the worker thread, which would cost more than it saves. A waiting operation makes such a read
         # after every append.
         hits = scan() if query is None and read.size <= _FIRST_PIECE_BYTES else await in_thread(scan)
+        if hits is None:
+            # The piece has damage, so approach it in smaller pieces. check_at() has verified the last batch.
+            self._piece_bytes = read.size // 2
+            read = self._one_batch(high - 1)
+            hits = await in_thread(scan) or []
         # The scanner has not moved, because compaction has removed all records of this range.
         if scanner.position == before:
             scanner.skip(read.offset, high - 1)
         return Piece(hits, self._transactions_of(hits))
 
+    def _one_batch(self, offset: int) -> LogRead:
+        return self._log.read(offset, 0, upper_bound=self._log.log_end_offset, min_one_batch=True)
+
     def next_timestamp(self) -> int:
         """Estimates the timestamp of the next record from the header of its batch, without reading the batch."""
         scanner = self.scanner
-        batch = self._batch_at(scanner.low if scanner.oldest_first else scanner.high - 1)
+        try:
+            batch = self._batch_at(scanner.low if scanner.oldest_first else scanner.high - 1)
+        except KafkaError:  # read() names the damaged file
+            batch = None
         if batch is None or batch.header is None or (scanner.oldest_first and batch.header.has_delete_horizon):
             return -1 if scanner.oldest_first else 2**62  # unknown, so this partition is read first
         return batch.header.base_timestamp if scanner.oldest_first else batch.header.max_timestamp

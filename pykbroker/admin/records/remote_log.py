@@ -13,8 +13,9 @@ from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
-from pykbroker.record.batch import iterate_batches
+from pykbroker.record.batch import crc_is_valid, iterate_batches
 from pykbroker.record.control import ControlType, control_type_of
+from pykbroker.record.damage import CorruptBatch
 from pykbroker.record.reader import BatchRecord, iterate_records
 from pykbroker.state.lag import MAX_SKIPPED_BATCHES, EndSearch
 from pykbroker.state.model import Offsets
@@ -103,6 +104,12 @@ def _records_of(fetched: Any, offset: int, end: int) -> tuple[list[BatchRecord],
     upcoming = sorted(fetched.aborted_transactions or (), key=lambda transaction: -transaction.first_offset)
     aborted: set[int] = set()  # producer ids
     for header, at in iterate_batches(data):
+        if not crc_is_valid(data, at, header):
+            if reached > offset:
+                break  # the next read begins with this batch
+            raise CorruptBatch(
+                f"the leader's batch at offset {header.base_offset} is damaged: run `pykbroker check-dir`"
+            )
         while upcoming and upcoming[-1].first_offset < header.next_offset:
             aborted.add(upcoming.pop().producer_id)
         if header.is_control:

@@ -50,6 +50,12 @@ def _parser() -> ArgumentParser:
         "--whole-node", action="store_true", help="report a missing metadata log as a defect: the node has no other DIR"
     )
     parser.added_in("0.5", "--whole-node")
+    parser.add_argument(
+        "--repair",
+        action="store_true",
+        help="first correct flipped bits, and truncate the metadata log at other damage; save the old files",
+    )
+    parser.added_in("0.6", "--repair")
     return parser
 
 
@@ -63,12 +69,22 @@ def _run(options: Namespace) -> int:
             for path in paths:
                 _refuse_other(path)
                 locks.enter_context(ReadLock(path))
+            if options.repair:
+                _repair(paths, is_json=options.json)
             return _check(paths, options)
     except LogDirError as error:
         print(f"pykbroker check-dir: {error}", file=sys.stderr)
     except OSError as error:
         print(f"pykbroker check-dir: {plain(str(error.filename))}: {error.strerror}", file=sys.stderr)
     return MISUSED
+
+
+def _repair(paths: list[str], *, is_json: bool) -> None:
+    from pykbroker.log.files import Files
+    from pykbroker.raft.damage.offline import repair_directories
+
+    for change in repair_directories(paths, Files()):
+        print(as_json({"repaired": change}) if is_json else escape_text(f"repaired: {change}"))
 
 
 def _refuse_other(path: str) -> None:

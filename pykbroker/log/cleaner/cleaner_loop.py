@@ -4,6 +4,7 @@ The slow jobs of a cleaning run in a thread. The steps between them run on the e
 """
 
 from collections.abc import Callable
+from contextlib import suppress
 from logging import getLogger
 from threading import Event
 from typing import TYPE_CHECKING
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
     from pykbroker.log.cleaner.cleaning import CleanerConfig, Steps
 
 logger = getLogger(__name__)
+_CHECK_BYTES = 64 * 1024
 # A throttled thread sleeps in slices of this length, so that it notices a changed rate.
 MAX_PAUSE_SECONDS = 0.5
 
@@ -127,6 +129,7 @@ class CleanerLoop:
             log.cleaning.is_uncleanable = True
             logger.warning("Cannot clean %s, marking it as uncleanable: %s", log.topic_partition, error)
             drop_traceback(error)
+            await _report_damage(log)
         except Exception:
             log.cleaning.is_uncleanable = True
             logger.exception("Cleaning of %s failed, marking it as uncleanable", log.topic_partition)
@@ -164,6 +167,17 @@ async def _run(steps: "Steps") -> None:
             job = steps.send(result)
         except StopIteration:
             return
+
+
+async def _report_damage(log: UnifiedLog) -> None:
+    """Informs `why` of the first damaged batch, if there is one."""
+    from pykbroker.log.records.stored import offset_after, read_sound
+
+    offset = log.log_start_offset
+    with suppress(KafkaError):  # read_sound() has reported the damage, or else the log is gone
+        while offset < log.active.base_offset and (data := read_sound(log, offset, _CHECK_BYTES)):
+            offset = offset_after(data)
+            await trio.lowlevel.checkpoint()
 
 
 async def _set_when_cancelled(stop: Event) -> None:

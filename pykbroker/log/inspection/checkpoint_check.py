@@ -43,6 +43,9 @@ class Checkpoints:
     def is_cleaned(self, tp: TopicPartition) -> bool:
         return tp in self._files[CLEANER_OFFSET]
 
+    def lists(self, tp: TopicPartition) -> bool:
+        return any(tp in lines for lines in self._files.values())
+
     def _offset(self, name: str, tp: TopicPartition) -> int:
         line = self._files[name].get(tp)
         return 0 if line is None else line.offset

@@ -23,3 +23,5 @@ class ClusterFacts(NamedTuple):
     topics: Mapping[str, TopicFacts]
     directory_ids: tuple[Uuid, ...]
     broker_epoch: int
+    # The topics that the metadata log has created and deleted.
+    deleted_ids: frozenset[Uuid] = frozenset()

@@ -116,6 +116,7 @@ class DirectoryCheck:
             0,
             may_be_compacted=False,
             is_left_open=True,
+            snapshot_end=recovery_point,
         )
         return check_partition(place, self._report, [*self._readers, replay])
 
@@ -130,6 +131,10 @@ class DirectoryCheck:
             self._try(name, tp, None, is_clean=False)
         others = self.unread.union(self.contents.futures.values())
         self._checkpoints.compare(self.results, others, facts)
+
+    def has_had(self, tp: TopicPartition) -> bool:
+        """Returns whether a checkpoint shows that the partition was once created here."""
+        return self._checkpoints.lists(tp)
 
     def _try(
         self, name: str, tp: TopicPartition, facts: ClusterFacts | None, *, is_clean: bool
@@ -164,7 +169,10 @@ class DirectoryCheck:
     def _compare(self, place: PartitionToCheck, result: PartitionResult, facts: ClusterFacts) -> None:
         tp = place.topic_partition
         topic = facts.topics.get(tp.topic)
-        if topic is None or tp.partition not in topic.replicas:
+        if result.topic_id in facts.deleted_ids:
+            message = "its topic was deleted while the broker stopped; the next start renames it to -stray"
+            self._report.note("leftover", place.directory, message)
+        elif topic is None or tp.partition not in topic.replicas:
             severity = Severity.DEFECT if self.is_clean else Severity.RECOVERY
             message = "the partition is not in the metadata log: the next start renames it to -stray"
             self._report.add(severity, "stray", place.directory, message)

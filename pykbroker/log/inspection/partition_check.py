@@ -8,6 +8,7 @@ from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.log import leader_epochs
 from pykbroker.log.directory import partition_metadata
 from pykbroker.log.directory.leftovers import DELETED, DIGITS, INDEXES, LEFTOVER_SUFFIXES, SWAP, base_offset_of
+from pykbroker.log.directory.saved_copies import copies_in, is_saved_copy
 from pykbroker.log.files import Files
 from pykbroker.log.inspection.epoch_check import EpochCheck
 from pykbroker.log.inspection.producer_check import ProducerCheck
@@ -25,7 +26,7 @@ from pykbroker.log.recovery import segment_offsets
 from pykbroker.system.paths import native
 
 _SNAPSHOT = re.compile(r"[0-9]{20}\.snapshot")
-_METADATA_FILES = re.compile(r"[0-9]{20}-[0-9]{10}\.checkpoint|quorum-state")
+_METADATA_FILES = re.compile(r"[0-9]{20}-[0-9]{10}\.checkpoint|quorum-state|lost-end")
 _PARTLY_WRITTEN = ".checkpoint.part"
 
 
@@ -33,6 +34,7 @@ class PartitionToCheck(NamedTuple):
     """A partition to check, with its checkpointed offsets (0 if there is no entry).
 
     `may_be_compacted` allows offset gaps. `is_left_open` means that a clean shutdown does not close the last segment.
+    `snapshot_end` is set for the metadata log, and is the end of its newest snapshot, or 0.
     """
 
     directory: str
@@ -42,6 +44,7 @@ class PartitionToCheck(NamedTuple):
     log_start_offset: int
     may_be_compacted: bool
     is_left_open: bool = False
+    snapshot_end: int | None = None
 
 
 class PartitionResult(NamedTuple):
@@ -70,6 +73,9 @@ def check_partition(place: PartitionToCheck, report: Report, readers: list[Batch
         # After a crash, the checkpointed log start offset may be too low. The leader epoch file is updated as soon as
         # the log start offset moves, so the offset in its first entry is more recent.
         epochs_from = max(log_start, epoch_lines[0].start_offset)
+    if place.snapshot_end is not None:
+        # No checkpoint has the start of the metadata log, which trimming moves to a snapshot's end inside a segment.
+        epochs_from = max(log_start, min(place.snapshot_end, epoch_lines[0].start_offset if epoch_lines else 2**63))
     epochs = EpochCheck(f"{place.directory}/{leader_epochs.FILE_NAME}", epoch_lines, epochs_from, report)
     if not bases:
         if place.is_clean:
@@ -137,6 +143,8 @@ def _name_leftovers(place: PartitionToCheck, names: list[str], bases: set[int], 
     if deleted:
         message = f"{len(deleted)} files were replaced or deleted; the next start removes them: {deleted[0]} …"
         report.note("leftover", place.directory, message)
+    for copy in copies_in(place.directory):
+        report.note("saved copy", copy.path, f"{copy.size} bytes that were set aside. {copy.reason}".rstrip())
     for name in names:
         if name.endswith(DELETED):
             continue
@@ -147,7 +155,7 @@ def _name_leftovers(place: PartitionToCheck, names: list[str], bases: set[int], 
         elif name.endswith(INDEXES) and base_offset_of(name) is not None and len(name) > DIGITS:
             if base_offset_of(name) not in bases:
                 report.add(orphans, "orphan", path, "an index without its segment: the .log file is missing")
-        elif not _is_expected(name):
+        elif not (_is_expected(name) or is_saved_copy(name)):
             report.note("unknown file", path, "not a file that Kafka writes here")
 
 

@@ -14,6 +14,7 @@ from pykbroker.log.inspection.text_files import FlawedFile
 from pykbroker.log.log_manager import METADATA_DIRECTORY
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.raft import snapshot
+from pykbroker.raft.damage.survey import Survey
 from pykbroker.raft.inspection.metadata_replay import MetadataReplay
 from pykbroker.raft.inspection.quorum_file import find_problem, path_of, read_quorum_state
 from pykbroker.raft.inspection.snapshot_check import KIND, check_snapshot
@@ -108,6 +109,7 @@ class DataCheck:
             image = check_snapshot(f"{folder}/{snapshot_id.file_name}", snapshot_id, self._report)
             if image is not None and snapshot_id != snapshot.BOOTSTRAP_ID:
                 images[snapshot_id] = image
+        defects = self._report.counts[Severity.DEFECT]
         replay = MetadataReplay(folder, images, self._report)
         # The log was flushed up to the newest snapshot.
         recovery_point = snapshots[-1].end_offset if snapshots else 0
@@ -115,12 +117,24 @@ class DataCheck:
         self.metadata_result = result
         self._check_ends(directory, folder, snapshots, result)
         self._check_quorum_state(directory, folder, result)
+        if self._report.counts[Severity.DEFECT] == defects:
+            self._check_loss(folder)
         image = replay.finish(result.end_offset)
         if image is None:
             self._report.defect("metadata log", folder, "it cannot be replayed: topics are not checked against it")
             return
-        self.facts = facts_of(image, self._node_id())
+        self.facts = facts_of(image, self._node_id())._replace(
+            deleted_ids=frozenset(replay.topic_ids.difference(topic.id for topic in image.topics))
+        )
         self._compare_registration()
+
+    def _check_loss(self, folder: str) -> None:
+        """Reports what looks like the torn tail of a crash, but has lost committed records."""
+        survey = Survey(folder, Files())
+        is_voter = self._node_id() in survey.voters()
+        loss = survey.loss([directory.path for directory in self.directories], is_synced=is_voter)
+        if (flaw := loss or survey.wrong_epoch) is not None:
+            self._report.defect("metadata log", flaw.path, flaw.problem, position=flaw.position, offset=flaw.offset)
 
     def _check_ends(
         self, directory: DirectoryCheck, folder: str, snapshots: list[snapshot.SnapshotId], result: PartitionResult
@@ -184,8 +198,13 @@ class DataCheck:
         for name, topic in facts.topics.items():
             for partition, replicas in topic.replicas.items():
                 tp = TopicPartition(name, partition)
-                if node_id in replicas and tp not in stored:
-                    path = f"{self.directories[0].path}/{tp}"
+                if node_id not in replicas or tp in stored:
+                    continue
+                path = f"{self.directories[0].path}/{tp}"
+                if self.is_clean and not any(directory.has_had(tp) for directory in self.directories):
+                    message = "the broker stopped before it created this partition; the next start creates it"
+                    self._report.note("missing", path, message)
+                else:
                     message = "the metadata log assigns this partition to this broker, but its directory is missing"
                     self._report.add(severity, "missing", path, message)
 

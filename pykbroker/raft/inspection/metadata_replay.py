@@ -10,6 +10,7 @@ from pykbroker.metadata.delta import MetadataDelta, ReplayError
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.metadata_records import parse_record
+from pykbroker.protocol.persisted.metadata.topic_record import TopicRecord
 from pykbroker.raft.inspection.snapshot_check import KIND
 from pykbroker.raft.snapshot import SnapshotId
 from pykbroker.record.reader import iterate_records
@@ -28,6 +29,8 @@ class MetadataReplay:
         self._next_offset = -1
         self._epoch = -1
         self._to_pass = list(self._snapshots)
+        # The topics that the log or a snapshot has ever had.
+        self.topic_ids = {topic.id for image in snapshots.values() for topic in image.topics}
 
     def take(self, path: str, batch: FoundBatch) -> None:
         if self._next_offset == -1 and batch.base_offset == 0:
@@ -54,6 +57,8 @@ class MetadataReplay:
 
     def _replay(self, record: Message) -> None:
         """Raises ReplayError."""
+        if isinstance(record, TopicRecord):
+            self.topic_ids.add(record.topic_id)
         if self._delta is not None:
             self._delta.replay(record)
 

@@ -2,10 +2,10 @@
 
 from weakref import WeakKeyDictionary
 
+from pykbroker.log.local_log import LogRead
 from pykbroker.log.records.stored import check_at, report
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.replica.fetch_read import upper_bound_offset
-from pykbroker.log.local_log import LogRead
 from pykbroker.replica.fetched_partition import FetchedPartition
 from pykbroker.replica.partition import Partition
 

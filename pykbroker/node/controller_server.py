@@ -16,7 +16,7 @@ from pykbroker.log.directory.log_dir import as_log_dir_error, is_case_insensitiv
 from pykbroker.network.socket_server import BoundListener
 from pykbroker.node.shared_server import as_start_error, logins
 from pykbroker.raft.control import Quorum
-from pykbroker.raft.opening import describe_missing_log, is_fresh, open_metadata_log
+from pykbroker.raft.opening import check_for_damage, describe_missing_log, is_fresh, open_metadata_log
 from pykbroker.raft.replicated_log import MetadataLost
 from pykbroker.raft.single_voter import NotTheOnlyVoter
 from pykbroker.raft.voter_set import to_record
@@ -89,6 +89,14 @@ class ControllerServer:
         self._missing_log = describe_missing_log(directory.path, (each.path for each in shared.logs.directories))
         if self._missing_log and self._creates_cluster:
             raise MetadataLost(self._missing_log)
+        log_dirs = [each.path for each in shared.logs.directories]
+        check_for_damage(
+            directory.path,
+            shared.logs.files,
+            log_dirs,
+            voter_id=shared.node_id,
+            has_other_voters=self._has_other_voters,
+        )
         log = self._log = open_metadata_log(
             directory.path,
             files=shared.logs.files,

@@ -12,6 +12,7 @@ from math import inf
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from pykbroker.errors import KafkaError
+from pykbroker.events.damage import DamageFetched
 from pykbroker.events.journal import note
 from pykbroker.log.follower_append import NOTHING, FollowerAppendInfo, UnexpectedAppendOffset, append_as_follower
 from pykbroker.protocol.error_codes import ErrorCode
@@ -154,6 +155,7 @@ class Follower:
                 self.fetch_offset,
                 error,
             )
+            note(DamageFetched(self.partition.topic_partition, self.partition.image.leader, self.fetch_offset))
             return Outcome.RETRIED
         except KafkaError as error:
             logger.error("Cannot replicate %s from offset %d: %s", self.name, self.fetch_offset, error)
@@ -173,6 +175,8 @@ class Follower:
             return Outcome.CONTINUE
         if code == ErrorCode.FENCED_LEADER_EPOCH:
             return Outcome.FENCED
+        if code == ErrorCode.CORRUPT_MESSAGE:
+            note(DamageFetched(self.partition.topic_partition, self.partition.image.leader, self.fetch_offset))
         # These two errors are normal during a leader change, while the brokers' metadata differs.
         level = DEBUG if code in (ErrorCode.UNKNOWN_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER) else WARNING
         logger.log(level, "The leader of %s returned error code %d, retrying", self.name, code)

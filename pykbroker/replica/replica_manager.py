@@ -16,13 +16,12 @@ from pykbroker.metadata.local_changes import LocalChanges, local_changes
 from pykbroker.metadata.topics import EMPTY_TOPICS, TopicsImage
 from pykbroker.pending import Pending
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.record.batch import ATTRIBUTES_OFFSET, TRANSACTIONAL_BIT, iterate_frames, parse_header
+from pykbroker.record.batch import ATTRIBUTES_OFFSET, TRANSACTIONAL_BIT, parse_header
 from pykbroker.replica.directory_move import ReplicaDirectories
 from pykbroker.replica.partition import HighWatermarkListener, Partition
 from pykbroker.replica.topic_stats import BrokerTopicStats
 from pykbroker.replica.transaction.markers import append_marker, committed
 from pykbroker.replica.transaction.verifications import check_verified, forget_verification
-from pykbroker.system import read_at
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.shard import Marker
@@ -370,16 +369,11 @@ class ReplicaManager:
         """Returns whole batches from `offset` on, at least one, or b"" at the log end. Raises KafkaError."""
         partition = self.partition(tp)
         partition.check_leader()
-        log = partition.log
-        read = log.read(offset, max_bytes, upper_bound=log.log_end_offset, min_one_batch=True)
-        try:
-            data = b"".join(read_at(region.file.fileno(), region.length, region.position) for region in read.segments)
-        except OSError as error:
-            raise log.storage_error(error) from error
-        end = 0
-        for position, size in iterate_frames(data):
-            end = position + size
-        return data[:end]
+        if offset == partition.log.log_end_offset:
+            return b""
+        from pykbroker.log.records.stored import read_sound
+
+        return read_sound(partition.log, offset, max_bytes)
 
     def leads(self, tp: TopicPartition) -> bool:
         partition = self._partitions.get(tp)

@@ -48,6 +48,7 @@ class MetadataDelta:
     deleted_topics: the deleted topics as they were in `base`.
     changed_configs: (resource type, name) pairs.
     changed_parts: names of the changed parts of the image ("features", "brokers", "acls", …).
+    is_replacement: whether a snapshot has replaced `base`, so that no record says why something is gone.
     """
 
     def __init__(self, base: MetadataImage) -> None:
@@ -56,6 +57,7 @@ class MetadataDelta:
         self.deleted_topics: dict[Uuid, TopicImage] = {}
         self.changed_configs: set[tuple[int, str]] = set()
         self.changed_parts: set[str] = set()
+        self.is_replacement = False
         self._producer_ids = base.producer_ids
         self._parts: dict[str, CopyOnWrite[Any, Any]] = {
             "features": CopyOnWrite(base.features.finalized),
@@ -389,6 +391,7 @@ def full_delta(image: MetadataImage) -> MetadataDelta:
 def replacement_delta(before: MetadataImage, image: MetadataImage) -> MetadataDelta:
     """Returns the delta from `before` to `image`, which was loaded from a snapshot. Do not replay records into it."""
     delta = MetadataDelta(before)
+    delta.is_replacement = True
     old, new = before.topics.ids, image.topics.ids
     delta.changed_topics.update(topic_id for topic_id, topic in new.items() if old.get(topic_id) != topic)
     delta.deleted_topics.update((topic_id, topic) for topic_id, topic in old.items() if topic_id not in new)

@@ -64,14 +64,17 @@ class ReplicaManager:
 
     # Metadata updates
 
-    def apply(self, changes: LocalChanges, image: "MetadataImage") -> "Steps":
-        """Creates, updates and deletes the partitions in `changes`, yielding after each one."""
+    def apply(self, changes: LocalChanges, image: "MetadataImage", *, keeps_logs: bool = False) -> "Steps":
+        """Creates, updates and deletes the partitions in `changes`, yielding after each one.
+
+        If `keeps_logs`, the logs of deleted partitions are renamed to -stray.
+        """
         self._topics = image.topics
         self.logs.on_retry = lambda: self._retry_blocked(image)
         if self.replication is not None:
             self.replication.see(image)
         for deleted in changes.deleted:
-            self._delete(deleted)
+            self._delete(deleted, keeps_log=keeps_logs)
             yield None
         yield from self._forget_earlier((*changes.leaders, *changes.followers))
         for partitions in (changes.leaders, changes.followers):
@@ -88,7 +91,8 @@ class ReplicaManager:
             return
         changes = local_changes(delta, delta.base, image, self.node_id)
         yield None
-        yield from self.apply(changes, image)
+        # A snapshot may come from controllers that have lost metadata. Only a record proves a deletion.
+        yield from self.apply(changes, image, keeps_logs=delta.is_replacement)
         for resource_type, name in delta.changed_configs:
             if resource_type == TOPIC_RESOURCE and name in self._by_name:
                 self.update_topic_config(name)
@@ -193,13 +197,15 @@ class ReplicaManager:
         self._by_name.setdefault(tp.topic, {})[tp.partition] = partition
         return partition
 
-    def _delete(self, key: TopicIdPartition) -> None:
+    def _delete(self, key: TopicIdPartition, *, keeps_log: bool) -> None:
         tp = key.topic_partition
         self._offline.discard(tp)
         self._blocked.pop(tp, None)
         partition = self._forget(tp)
         is_reassigned = self._topics.by_id(key.topic_id) is not None
-        if not (is_reassigned and self._keep_saved_copies(tp)):
+        if keeps_log and self.logs.get(tp) is not None:
+            self.logs.mark_stray(tp)
+        elif not (is_reassigned and self._keep_saved_copies(tp)):
             self.logs.delete(tp)
         if partition is not None:
             partition.retire()

@@ -386,7 +386,6 @@ class Broker:
         self._shared.open_directories(opened)
         if not self._shared.waits_for_disk or is_ephemeral(self.logs.directories[0].path):
             self.dynamic_config.has_persistent_data = False
-        self.dynamic_config.has_persistent_data = self.dynamic_config.has_persistent_data
         if self.authorizer is not None:
             self._shared.publisher.subscribe(self.authorizer)
         self._shared.publisher.subscribe(self.why)

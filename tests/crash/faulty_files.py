@@ -8,6 +8,7 @@ the names of its last fsync and a prefix of the later changes.
 import errno
 import os
 import shutil
+from collections.abc import Callable
 from pathlib import Path
 from random import Random
 from typing import Literal
@@ -81,6 +82,39 @@ def _apply(names: dict[str, Node], change: "dict[str, Node | None]") -> None:
             names[name] = node
 
 
+def write_survivor(folder: Folder, path: Path, random: Random, keep: Callable[[], float]) -> None:
+    """Creates `path` with what a power failure leaves of `folder`.
+
+    For each file and directory, `keep` returns the least share of its unsynced changes that survives.
+    """
+    path.mkdir()
+    for name, node in folder.after(_some(len(folder.pending), random, keep())).items():
+        if isinstance(node, Folder):
+            write_survivor(node, path / name, random, keep)
+        else:
+            (path / name).write_bytes(_survivor(node, random, keep()))
+
+
+def _survivor(content: Content, random: Random, keep: float) -> bytes:
+    count = _some(len(content.pending), random, keep)
+    data = content.after(count)
+    if count == len(content.pending) or isinstance(content.pending[count], int):
+        return bytes(data)
+    position, piece = content.pending[count]
+    torn = piece[: random.randrange(len(piece) + 1)] if keep else b""
+    if torn and random.random() < 0.3:
+        torn = bytes(len(torn))  # the length reached the disk, but the blocks did not
+    data += bytes(max(position - len(data), 0)) if torn else b""
+    data[position : position + len(torn)] = torn
+    return bytes(data)
+
+
+def _some(count: int, random: Random, keep: float) -> int:
+    if keep in (0.0, 1.0):
+        return int(count * keep)
+    return min(count, random.randrange(int(count * keep), count + 1))
+
+
 class FaultyFiles(Files):
     """Treats the initial contents of `root` as durable. No operation fails until plan() is called."""
 
@@ -109,33 +143,7 @@ class FaultyFiles(Files):
         self.is_dead = True
         keep = self._random.choice((0.0, 0.0, 0.5, 0.9, 1.0))
         shutil.rmtree(self.root)
-        self._write(self._tree, self.root, keep)
-
-    def _write(self, folder: Folder, path: Path, keep: float) -> None:
-        path.mkdir()
-        for name, node in folder.after(self._some(len(folder.pending), keep)).items():
-            if isinstance(node, Folder):
-                self._write(node, path / name, keep)
-            else:
-                (path / name).write_bytes(self._survivor(node, keep))
-
-    def _survivor(self, content: Content, keep: float) -> bytes:
-        count = self._some(len(content.pending), keep)
-        data = content.after(count)
-        if count == len(content.pending) or isinstance(content.pending[count], int):
-            return bytes(data)
-        position, piece = content.pending[count]
-        torn = piece[: self._random.randrange(len(piece) + 1)] if keep else b""
-        if torn and self._random.random() < 0.3:
-            torn = bytes(len(torn))  # the length reached the disk, but the blocks did not
-        data += bytes(max(position - len(data), 0)) if torn else b""
-        data[position : position + len(torn)] = torn
-        return bytes(data)
-
-    def _some(self, count: int, keep: float) -> int:
-        if keep in (0.0, 1.0):
-            return int(count * keep)
-        return min(count, self._random.randrange(int(count * keep), count + 1))
+        write_survivor(self._tree, self.root, self._random, lambda: keep)
 
     # Fault injection
 

@@ -89,9 +89,9 @@ async def _restore_lost(
         LOG.info("Cannot check whether %s still has all records of %s: %s", name, records.file.path, error)
         return None
     progress = _progress(identity, ends)
-    if (lost := records.record_count - sum(progress.written)) <= 0:
+    if sum(progress.written) >= records.record_count:
         return None
-    loss = f"{name} has lost {words.count(lost, 'record')}"
+    loss = f"{name} has lost records"
     if ledger.get(identity, BEGUN) != _plan(records, ends) or _has_foreign_records(ends, progress):
         return f"is only partly loaded, because {loss} and has changed since"
     LOG.warning("Completing the load of %s, because %s, as after a power failure", records.file.path, loss)

@@ -264,10 +264,10 @@ class Partition:
     def on_flushed(self, info: LogAppendInfo) -> None:
         """Makes an append visible to consumers after its required flush has finished."""
         if self.is_leader:
-            self._appended(info.num_bytes)
+            self._appended(info.num_bytes, self.log.recovery_point)  # later appends wait for their own flush
 
-    def _appended(self, size: int) -> None:
-        has_moved = self._advance_high_watermark()
+    def _appended(self, size: int, limit: int | None = None) -> None:
+        has_moved = self._advance_high_watermark(limit)
         if self.in_sync is not None:
             for waiter in list(self.end_waiters):
                 waiter.on_append(self, size)
@@ -287,14 +287,14 @@ class Partition:
         """Returns whether the ISR is below min.insync.replicas, even if a proposed new member is counted."""
         return self.in_sync is not None and self.in_sync.is_maximal_under_min(self.log.config.min_insync_replicas)
 
-    def _advance_high_watermark(self) -> bool:
-        """Advances the leader's high watermark, and returns whether it moved.
+    def _advance_high_watermark(self, limit: int | None = None) -> bool:
+        """Advances the leader's high watermark, at most to `limit`, and returns whether it moved.
 
         It does not move while the ISR is smaller than min.insync.replicas (KIP-966).
         """
         log = self.log
-        end = log.log_end_offset
-        if log.high_watermark == end:
+        end = log.log_end_offset if limit is None else limit
+        if log.high_watermark >= end:
             return False
         if self.in_sync is not None:
             if self.is_under_min_isr:

@@ -3,8 +3,12 @@
 All callers that arrive while a flush is running share the next flush.
 """
 
+from collections.abc import Iterable
+from contextlib import suppress
+
 import trio
 
+from pykbroker.errors import KafkaError
 from pykbroker.log.flushing import RunningFlush
 from pykbroker.log.unified_log import UnifiedLog
 
@@ -24,6 +28,15 @@ async def flush_appended(log: UnifiedLog) -> None:
             await log.running_flush.wait()  # another waiter started this flush, and it covers our append too
         else:
             await _flush(log, log.log_end_offset)
+
+
+async def flush_overdue(logs: Iterable[UnifiedLog]) -> None:
+    """Does the flushes that flush.messages required of a broker that was killed, before clients read the records."""
+    for log in logs:
+        if log.log_end_offset - log.recovery_point >= log.config.flush_messages:
+            with suppress(KafkaError):  # the error is logged, and the log's directory is offline
+                await flush_appended(log)
+            await trio.lowlevel.checkpoint()
 
 
 async def flush_below(log: UnifiedLog, offset: int) -> None:

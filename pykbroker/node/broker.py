@@ -31,6 +31,7 @@ from pykbroker.events.journal import JOURNAL
 from pykbroker.ids import DIRECTORY_UNASSIGNED, Endpoint, TopicPartition, Uuid
 from pykbroker.log.cleaner.cleaner_loop import CleanerLoop
 from pykbroker.log.directory.log_dir import LogDirError, is_ephemeral
+from pykbroker.log.flush_loop import flush_overdue
 from pykbroker.log.housekeeping_loop import Housekeeping
 from pykbroker.log.log_manager import LogManager
 from pykbroker.metadata.publisher_loop import PublisherLoop
@@ -354,6 +355,8 @@ class Broker:
             load()  # a newly formatted directory has no logs to recover, so no thread is needed
         else:
             await trio.to_thread.run_sync(load, abandon_on_cancel=True)
+        if self.dynamic_config.has_persistent_data:
+            await flush_overdue(list(self.logs.all()))
         directory = self._shared.metadata_directory.path
         for each in self.logs.directories:
             if each.path == directory and not each.is_online:

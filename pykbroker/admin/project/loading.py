@@ -50,7 +50,6 @@ async def load_once(cluster: Cluster, files: Mapping[str, StartRecords], warn: W
     await ensure_compacted(cluster, PROJECT_TOPIC, warn)
     ledger = Ledger(cluster)
     await ledger.refresh()
-    await cluster.brokers.call_all(flush_topic, PROJECT_TOPIC)  # a start that was killed may not have flushed its note
     for name, records in files.items():
         if problem := await _load(cluster, ledger, name, records, warn):
             warn(f"{records.file.path} {problem}. To load it, delete the topic and start again")

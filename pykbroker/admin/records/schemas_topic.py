@@ -15,7 +15,6 @@ import trio
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call
-from pykbroker.admin.records.flushing import flush_topic
 from pykbroker.admin.records.read import read_led_partitions
 from pykbroker.admin.records.remote_log import RemoteLog
 from pykbroker.admin.records.remote_partitions import log_at
@@ -169,7 +168,6 @@ def compaction_request(topic: str) -> IncrementalAlterConfigsRequest:
 async def read_tail(local: LocalBroker, position: TailPosition) -> TopicView:
     """Reads a few thousand records from `position` on."""
     broker = local.broker
-    await flush_topic(local, TOPIC)  # a broker that was killed may have left records that are only in the page cache
     view = TopicView(str(broker.cluster_id), len(broker.image.brokers))
     if (image := broker.image.topics.get(TOPIC)) is None:
         return view

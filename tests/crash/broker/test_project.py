@@ -3,7 +3,6 @@
 import pytest
 
 from pykbroker.admin.project import apply, loading
-from pykbroker.admin.records import flushing
 from pykbroker.admin.schemas import register_schema, registry_of
 from pykbroker.log.flushing import FlushJob
 from pykbroker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC
@@ -68,7 +67,7 @@ async def test_a_loss_is_only_reported_if_a_client_has_written_since(disk, tmp_p
     assert "is only partly loaded, because seeded has lost records" in caplog.text
 
 
-async def test_the_registry_flushes_what_a_killed_broker_has_left_before_it_serves_that(disk, tmp_path):
+async def test_a_schema_that_a_killed_broker_has_left_is_flushed_before_it_is_served(disk, tmp_path):
     with pytest.MonkeyPatch.context() as patch:
         async with running(disk) as client:
             await register_schema(client.cluster, "first", schema_with("a"))
@@ -86,6 +85,5 @@ async def test_the_registry_flushes_what_a_killed_broker_has_left_before_it_serv
 
 def test_a_kit_does_not_flush_its_schemas(monkeypatch):
     with KafkaBroker() as kafka:
-        monkeypatch.setattr(flushing, "flush_appended", None)
         monkeypatch.setattr("pykbroker.handlers.broker.produce.flush_appended", None)
         assert kafka.register_schema("orders-value", schema_with("n")) == 1

@@ -11,6 +11,7 @@ import trio
 
 from pykbroker.controller_link.remote_loop import RemoteControllerLink
 from pykbroker.log.directory.log_dir import as_log_dir_error
+from pykbroker.node.saved_metadata import SavedMetadata
 from pykbroker.node.shared_server import StartError
 from pykbroker.raft.metadata_loader import MetadataLoader
 from pykbroker.raft.observer import Observer
@@ -36,6 +37,7 @@ class ObserverServer:
         self._timeout = timeout
         self._observer: Observer
         self._loop: ObserverLoop
+        self._saved: SavedMetadata
         self._is_started = False
         self.link: RemoteControllerLink
 
@@ -56,6 +58,7 @@ class ObserverServer:
             config=shared.config,
             checks_origin=True,
         )
+        self._saved = SavedMetadata(self._observer, log, shared.publisher)
         self._loop = ObserverLoop(
             self._observer,
             MetadataLoader(log, shared.publisher),
@@ -87,11 +90,15 @@ class ObserverServer:
         except FATAL as error:
             raise StartError(str(error)) from error
         if not self._is_started:
+            hint = self._observer.describe_loss() or (
+                "Is the controller running, and do controller.quorum.bootstrap.servers or controller.quorum.voters "
+                "name its controller listener?"
+            )
             raise StartError(
                 f"No metadata came from a controller within {timeout:g} s (initial.broker.registration.timeout.ms); "
-                f"the last attempt: {self._observer.last_failure}. Is the controller running, and do "
-                "controller.quorum.bootstrap.servers or controller.quorum.voters name its controller listener?"
+                f"the last attempt: {self._observer.last_failure}. {hint}"
             )
+        system.start_soon(self._saved.run, name="saved metadata")
 
     async def _observe(self, task_status: trio.TaskStatus[None]) -> None:
         try:

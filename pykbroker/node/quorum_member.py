@@ -16,6 +16,7 @@ from pykbroker.metadata.delta import MetadataDelta
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.node import replaced_voters
 from pykbroker.node.failover import Failover
+from pykbroker.node.saved_metadata import SavedMetadata
 from pykbroker.node.shared_server import StartError
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -88,6 +89,7 @@ class QuorumMember:
         self._missing_log = missing_log
         self._voter.may_begin_log = missing_log is None
         self._failover = Failover(controller, self._voter, log, shared.publisher)
+        self._saved = SavedMetadata(self._voter, log, shared.publisher)
         self._loop = VoterLoop(self._voter, shared.connect, shared.clock, self._on_polled)
         self.link = RemoteControllerLink(
             node_id=shared.node_id,
@@ -153,6 +155,12 @@ class QuorumMember:
     def start(self, system: trio.Nursery) -> None:
         system.start_soon(self._run, name="elections")
         system.start_soon(self._register, name="controller registration")
+        system.start_soon(self._review_copies, name="saved metadata")
+
+    async def _review_copies(self) -> None:
+        while not self._failover.is_current:
+            await self._polled.wait()
+        await self._saved.run()
 
     async def wait_for_metadata(self) -> None:
         """Waits until a leader is elected and this node has replayed its metadata. Raises StartError."""

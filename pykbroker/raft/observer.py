@@ -25,10 +25,10 @@ from pykbroker.protocol.messages.fetch import (
     ReplicaState,
 )
 from pykbroker.raft import quorum_state
-from pykbroker.raft.origin import OriginCheck, SplitCluster
+from pykbroker.raft.origin import Advice, OriginCheck, SplitCluster
 from pykbroker.raft.quorum_state import QuorumState
 from pykbroker.raft.quorum_view import NO_LEADER, QuorumView
-from pykbroker.raft.replicated_log import ReplicatedLog, SnapshotDownload
+from pykbroker.raft.replicated_log import MetadataLost, ReplicatedLog, SnapshotDownload
 from pykbroker.raft.snapshot import SnapshotId
 from pykbroker.raft.voter_set import Address
 from pykbroker.text.addresses import host_and_port
@@ -47,9 +47,9 @@ _UNKNOWN_VALUE: Final = -1
 # Errors which mean that our view of the leader or its epoch differs from the controller's.
 _LEADERSHIP_ERRORS = (ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_LEADER_EPOCH)
 _CONTROLLERS_BEHIND = (
-    "The controllers respond, but their epoch is older than this node's metadata, so they have lost their data. "
-    "Restore their directories."
+    "The controllers respond, but their epoch is older than this node's metadata, so they have lost their data."
 )
+_CONTROLLERS_REPLACED = "The controllers respond, but now belong to another cluster."
 
 
 class RaftRequest(NamedTuple):
@@ -71,7 +71,8 @@ class Observer:
     """The observer's state machine.
 
     `leader` is the active controller's address, if known, and `on_leader` is called when it changes. `is_accepted` is
-    true once a leader has served a fetch.
+    true once a leader has served a fetch. `on_saved` is called with the high watermark when this node has saved its
+    metadata as a precaution, and has since caught up with the leader.
     """
 
     def __init__(
@@ -97,8 +98,11 @@ class Observer:
         self.leader_id = NO_LEADER
         self.leader: Address | None = None
         self.on_leader: Callable[[], None] = _nothing
+        self.on_saved: Callable[[int], None] = _nothing
+        self.advice = Advice(log, node_id, cluster_id, voters)
         self.is_accepted = False
         self.last_failure = "no request was sent yet"
+        self._is_broker = True  # false for a controller
         self._node_id = node_id
         self._cluster_id = cluster_id
         self._directory_id = directory_id
@@ -118,7 +122,7 @@ class Observer:
         self._fetch_timeout = config.controller_quorum_fetch_timeout_ms / 1000
         # The last error of each controller whose latest request failed.
         self._unreachable: dict[Address, str] = {}
-        self._behind: set[Address] = set()  # the controllers whose epoch is older than this node's last record
+        self._lost: dict[Address, str] = {}  # the controllers that seem to have lost their data, with the evidence
         self._contact_at = float("inf")  # the time of the last response from a leader
         self._is_in_contact = False
 
@@ -130,10 +134,21 @@ class Observer:
         view = QuorumView(
             self.leader_id if has_leader else NO_LEADER, self.epoch, 0 if has_leader else silence, voters, failed
         )
+        return view._replace(misconfigured=(loss,)) if (loss := self.describe_loss()) else view
+
+    def describe_loss(self) -> str:
+        """Returns what a broker's user must do if a majority of the controllers has lost its data, or else nothing."""
         # A majority has voted in the epoch of every record, so it can only be behind if it has lost its state.
-        if len(self._behind.intersection(voters.values())) >= view.majority:
-            return view._replace(misconfigured=(_CONTROLLERS_BEHIND,))
-        return view
+        controllers = list(self._voter_addresses().values()) or self._controllers
+        count = len(self._lost.keys() & controllers)
+        if self._is_broker and 2 * count > len(controllers) and 2 * count > len(self.advice.voters()):
+            return f"{max(self._lost.values())} {self.advice.after_empty_start()}"
+        return ""
+
+    @property
+    def has_new_copy(self) -> bool:
+        """Whether this node has saved its metadata, and has not caught up with the leader since."""
+        return self._origin is not None and self._origin.has_new_copy
 
     def _voter_addresses(self) -> Mapping[int, Address | None]:
         recorded = self._log.quorum.voter_set
@@ -175,6 +190,8 @@ class Observer:
                 self._on_fetch(cast(FetchResponse, response), request, now)
         except SplitCluster as error:
             self._on_split(error, now)
+        except MetadataLost as error:
+            raise self.advice.explain(error) from error
         except (KafkaError, MalformedFrame) as error:
             if isinstance(error, KafkaError) and error.code == ErrorCode.KAFKA_STORAGE_ERROR:
                 raise
@@ -255,9 +272,9 @@ class Observer:
         entry = entries[0]
         nodes = {node.node_id: (node.host, node.port) for node in response.node_endpoints}
         if 0 <= entry.current_leader.leader_epoch < self._log.last_epoch:
-            self._behind.add(where)
+            self._note_loss(where, _CONTROLLERS_BEHIND)
         else:
-            self._behind.discard(where)
+            self._lost.pop(where, None)
         has_news = self._learn(entry.current_leader.leader_id, entry.current_leader.leader_epoch, nodes, now)
         if entry.error_code in _LEADERSHIP_ERRORS and has_news:
             self._failures, self._retry_at = 0, now
@@ -269,7 +286,7 @@ class Observer:
         if self._origin is not None and request.is_probe:
             self._origin.on_probe(entry)
             self._failures = 0
-        elif self._origin is None or self._origin.admits(entry):
+        elif self._origin is None or self._origin.admits(entry, is_broker=self._is_broker):
             self._follow(entry, now)
         return None
 
@@ -284,6 +301,9 @@ class Observer:
             if entry.records:
                 self._log.append_as_follower(bytearray(entry.records), self.epoch)
             self._log.commit(entry.high_watermark)
+            if self._origin is not None and self.has_new_copy and 0 <= entry.high_watermark <= self._log.end_offset:
+                self._origin.has_new_copy = False
+                self.on_saved(entry.high_watermark)
         self._on_response(now)
 
     def _on_snapshot(self, response: "FetchSnapshotResponse", where: Address, now: float) -> None:
@@ -312,15 +332,27 @@ class Observer:
         return None
 
     def _on_error(self, code: int, where: Address, now: float) -> None:
-        if code == ErrorCode.INCONSISTENT_CLUSTER_ID and not self.is_accepted:
-            raise WrongCluster(
-                f"The controller at {_text(where)} belongs to another cluster than this node's data, whose cluster.id "
-                f"is {self._cluster_id}. Point controller.quorum.bootstrap.servers (or .voters) to the right "
-                "controllers, or give this node an empty directory."
-            )
+        if code == ErrorCode.INCONSISTENT_CLUSTER_ID:
+            if not self.is_accepted:
+                raise self._wrong_cluster(where)
+            self._note_loss(where, _CONTROLLERS_REPLACED)
         reason = f"{_text(where)}: the controller returned {error_of(code).name}"
         self._unreachable[where] = reason
         self._failed(reason, now)
+
+    def _wrong_cluster(self, where: Address) -> WrongCluster:
+        restore = f"{self.advice.after_empty_start()} " if self._is_broker and self._log.end_offset else ""
+        return WrongCluster(
+            f"The controller at {_text(where)} belongs to another cluster than this node's data, whose cluster.id is "
+            f"{self._cluster_id}. If that is the wrong controller, correct controller.quorum.bootstrap.servers (or "
+            f".voters). {restore}To join the other cluster without this node's topics, give it an empty directory."
+        )
+
+    def _note_loss(self, where: Address, evidence: str) -> None:
+        was_known = bool(self.describe_loss())
+        self._lost[where] = evidence
+        if not was_known and (loss := self.describe_loss()):
+            LOG.error("%s", loss)
 
     def _learn(self, leader_id: int, epoch: int, nodes: Mapping[int, Address], now: float) -> bool:
         """Stores the reported leader and epoch if they are newer than ours, and returns whether they were."""
@@ -341,13 +373,13 @@ class Observer:
         """Raises SplitCluster if the epoch has another leader already (KafkaRaftClient.hasConsistentLeader)."""
         if epoch == self.epoch and leader_id >= 0 and self.leader_id not in (NO_LEADER, leader_id):
             evidence = f"The metadata quorum has two leaders in epoch {epoch}, nodes {self.leader_id} and {leader_id}"
-            raise SplitCluster(evidence, self._log)
+            raise SplitCluster(evidence)
 
     def _on_split(self, error: SplitCluster, now: float) -> None:
         """Forgets the other log's epoch, with which this node's own leader would reject it, and raises `error`."""
         self.epoch, self.leader_id, self.leader = self._log.last_epoch, NO_LEADER, None
         quorum_state.write(self._log.directory, self._state(), self._log.files)
-        raise error
+        raise self.advice.explain(error)
 
     def _doubt_origin(self) -> None:
         if self._origin is not None:
@@ -380,7 +412,7 @@ class Observer:
             LOG.info("The controllers are responding again")
         self._failures, self._silent_since, self._has_warned = 0, None, False
         self.is_accepted, self._retry_at = True, now
-        self._behind.clear()
+        self._lost.clear()
         self._contact_at, self._is_in_contact = now, True
         # A follower hears nothing of the other voters, so what it last saw of them is out of date.
         self._unreachable.clear()
@@ -410,7 +442,7 @@ class Observer:
             self._download = None
 
 
-def _nothing() -> None:
+def _nothing(*_: object) -> None:
     return
 
 

@@ -61,8 +61,7 @@ class ReplicatedLog(MetadataLog):
         if self.start_offset > self.high_watermark:
             raise MetadataLost(
                 f"{self.directory} starts at offset {self.start_offset}, but no snapshot in it covers the "
-                "earlier offsets. Delete "
-                "it: it is only a copy of the controllers' log."
+                "earlier offsets. If a controller has the whole log, move this directory away, and the node copies it."
             )
         if newest is not None:
             self._note_snapshot(newest, snapshot.read_quorum(self.snapshot_path(newest)))
@@ -122,7 +121,7 @@ class ReplicatedLog(MetadataLog):
         if offset < max(self.high_watermark, self.applied):
             raise MetadataLost(
                 f"The controller's metadata ends at offset {offset}, this node has committed metadata up to "
-                f"{self.high_watermark}: {self._how_to_follow()}"
+                f"{self.high_watermark}: the log in {self.directory} is newer, so the controllers have lost metadata"
             )
         self._log.truncate_to(offset)
         self._forget_from(self.end_offset)
@@ -145,16 +144,9 @@ class ReplicatedLog(MetadataLog):
         if snapshot_id.end_offset < committed:
             raise MetadataLost(
                 f"The controller's snapshot ends at offset {snapshot_id.end_offset}, this node has committed metadata "
-                f"up to {committed}: {self._how_to_follow()}"
+                f"up to {committed}: the log in {self.directory} is newer, so the controllers have lost metadata"
             )
         return SnapshotDownload(self, snapshot_id)
-
-    def _how_to_follow(self) -> str:
-        return (
-            "the controllers have lost metadata, or belong to another cluster. Restore their directories if you can. "
-            f"To follow them anyway, and lose every topic that they lack, stop this node and delete {self.directory}. "
-            "Back it up first, because it may be the last copy of the metadata."
-        )
 
     def install(self, snapshot_id: SnapshotId) -> None:
         """Empties the log and restarts it at the end offset of a downloaded snapshot. Raises OSError."""

@@ -93,13 +93,13 @@ class Voter(Observer):
             rng=self._rng,
             checks_origin=checks_origin,
         )
-        self.local = local
+        self.local, self._is_broker = local, False
         self.role = Role.UNATTACHED
         self.changes: VoterChanges | None = None
         self.previous_leader = (NO_LEADER, now)
         self.may_begin_log = True
         self.election_errors: dict[int, int] = {}  # the error code in each voter's last response
-        self._split: SplitCluster | None = None
+        self._split: Exception | None = None
         self._replicas = state
         state.static_voters = static_voters(voters, self._listener)
         self._messages = QuorumMessages(state.cluster_id, local)
@@ -318,7 +318,7 @@ class Voter(Observer):
 
     def _on_split(self, error: SplitCluster, now: float) -> None:
         """Makes the next poll() fail. Forgets the leader, which may be that of the other log, so a restart works."""
-        self._split = error
+        self._split = self.advice.explain(error)
         self.leader_id, self.leader = NO_LEADER, None
         if not self.is_voter:  # only a voter can make its own quorum adopt a higher epoch
             self.epoch = max(self._vote_epoch, self._log.last_epoch)

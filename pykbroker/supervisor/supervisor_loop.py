@@ -15,7 +15,7 @@ from pykbroker.config.sources.environment import CLUSTER_ID, SETTINGS_REPORTED_V
 from pykbroker.log.directory import log_dir
 from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError
 from pykbroker.node.controller_node import ControllerNode
-from pykbroker.node.shared_server import BrokerFailure, StartError
+from pykbroker.node.shared_server import BrokerFailure, StartError, as_start_error
 from pykbroker.node.stop_signals import stop_signals
 from pykbroker.observability.line_writer import say
 from pykbroker.pending import Pending
@@ -24,6 +24,7 @@ from pykbroker.supervisor import socket_path
 from pykbroker.supervisor.findings import Findings
 from pykbroker.supervisor.launcher import Launched, Launcher
 from pykbroker.supervisor.lines import HAS_SUPERVISOR, IS_LOADING, marked, ready_address
+from pykbroker.supervisor.lost_controller import describe_lost_controller
 from pykbroker.supervisor.port_file import HANDSHAKE_TIMEOUT, Handshake
 from pykbroker.supervisor.predecessors_loop import wait_for_end
 from pykbroker.supervisor.status import status
@@ -132,6 +133,9 @@ class SupervisorLoop:
         """
         refusal: StartError | None = None
         with _owned(self._plan.directory, self._command) as (listener, handshake), stop_signals() as signals:
+            with as_start_error():
+                if loss := describe_lost_controller(self._plan):
+                    raise StartError(loss)
             async with trio.open_nursery() as nursery:
                 self.nursery = nursery
                 try:

@@ -102,7 +102,7 @@ def test_committed_records_are_never_truncated(tmp_path: Path) -> None:
     log = open_log(tmp_path)
     log.append_as_follower(bytearray(batch(0, "a") + batch(1, "b")), 1)
     log.commit(2)
-    with pytest.raises(MetadataLost, match=r"stop this node and delete .*__cluster_metadata-0\. Back it up first"):
+    with pytest.raises(MetadataLost, match=r"up to 2: .*__cluster_metadata-0 is newer, so the controllers have lost"):
         log.truncate(1, 1)
 
 

@@ -4,8 +4,6 @@ A note suggests --kafka-timing if a member has just missed its group's short fir
 """
 
 import os
-from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 
 import trio
@@ -15,14 +13,12 @@ from pykbroker.admin.operation import broker_call
 from pykbroker.config.directories import metadata_directory
 from pykbroker.config.sources.hosts import VOLUME_NOTE_VARIABLE
 from pykbroker.errors import KafkaError, MalformedFrame
-from pykbroker.ids import Uuid
+from pykbroker.log.directory.saved_copies import copies_in
 from pykbroker.log.directory.stored_partitions import STRAY_ADVICE, partitions_with_records
 from pykbroker.log.log_manager import METADATA_DIRECTORY
 from pykbroker.metadata.image import MetadataImage
-from pykbroker.protocol.metadata_records import FRAME_VERSION, parse_record
-from pykbroker.protocol.persisted.metadata.remove_topic_record import RemoveTopicRecord
-from pykbroker.record.batch import iterate_batches
-from pykbroker.record.reader import iterate_records
+from pykbroker.node.saved_metadata import deleted_in
+from pykbroker.raft.origin import PRECAUTION
 from pykbroker.state.groups import GroupView, coordinated_groups, subscribed_topics
 from pykbroker.text import words
 
@@ -74,7 +70,7 @@ def describe_strays(log_dirs: list[str], image: MetadataImage, metadata_log: Pat
             topic = None if stray.topic_id is None else image.topics.by_id(stray.topic_id)
             if topic is None or stray.partition not in topic.partitions:
                 unknown.append(stray)
-        deleted = set(_deleted_topics(metadata_log)) if unknown else set()
+        deleted = deleted_in(metadata_log) if unknown else set()
     except (OSError, KafkaError, MalformedFrame) as error:
         return f"The data directories cannot be searched for stray partitions: {error}."
     if not (paths := [stray.path for stray in unknown if stray.topic_id not in deleted]):
@@ -85,13 +81,22 @@ def describe_strays(log_dirs: list[str], image: MetadataImage, metadata_log: Pat
     )
 
 
-def _deleted_topics(metadata_log: Path) -> Iterator[Uuid]:
-    """Reads the files, because only the event loop may use the open log."""
-    prefix = bytes((FRAME_VERSION, RemoveTopicRecord.API_KEY))
-    for segment in metadata_log.glob("*.log"):
-        with suppress(FileNotFoundError):  # retention has deleted the segment
-            data = segment.read_bytes()
-            batches = (at for header, at in iterate_batches(data) if not header.is_control)
-            for value in (record.value or b"" for at in batches for record in iterate_records(data, at)):
-                if value[: len(prefix)] == prefix and isinstance(removal := parse_record(value)[0], RemoveTopicRecord):
-                    yield removal.topic_id
+@broker_call(timeout=15.0)
+async def saved_metadata(local: LocalBroker) -> str | None:
+    log = Path(metadata_directory(local.broker.config), METADATA_DIRECTORY)
+    return await trio.to_thread.run_sync(describe_saved_metadata, log)
+
+
+def describe_saved_metadata(metadata_log: Path) -> str | None:
+    """Reports the copies of metadata that the broker keeps. This is only a note, for the same reason as for strays."""
+    try:
+        copies = copies_in(str(metadata_log))
+    except OSError as error:
+        return f"{metadata_log} cannot be searched for saved metadata: {error}."
+    if not copies:
+        return None
+    return (
+        f"The broker has set metadata aside in {', '.join(copy.path for copy in copies)}. "
+        f"{copies[-1].reason or PRECAUTION} Its log says what the cluster lacks. If nothing is missing, delete the "
+        "copy to end this report."
+    )

@@ -18,7 +18,13 @@ from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import AsyncFunction, broker_call
 from pykbroker.supervisor.merging import EventFields, Merger
 from pykbroker.web.diagnostics.cluster_state import ClusterState, cluster_state
-from pykbroker.web.diagnostics.notes import early_rebalance_note, rebalanced_early, stray_partitions, unused_volume
+from pykbroker.web.diagnostics.notes import (
+    early_rebalance_note,
+    rebalanced_early,
+    saved_metadata,
+    stray_partitions,
+    unused_volume,
+)
 from pykbroker.web.diagnostics.obstacles import fault_notes, group_notes
 from pykbroker.web.diagnostics.status import status
 from pykbroker.web.diagnostics.tail import Tail
@@ -143,7 +149,8 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
     if early := [group for groups in by_coordinator.values() for group in groups]:
         notes.append(early_rebalance_note(early))
     if set(absent).isdisjoint(cluster.brokers.ids):
-        notes += (await cluster.brokers.call_all(stray_partitions)).values()
+        for note in (stray_partitions, saved_metadata):
+            notes += (await cluster.brokers.call_all(note)).values()
     if obstacles:
         result["obstacles"] = obstacles
     if any(notes):

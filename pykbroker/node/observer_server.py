@@ -16,7 +16,7 @@ from pykbroker.node.shared_server import StartError
 from pykbroker.raft.metadata_loader import MetadataLoader
 from pykbroker.raft.observer import Observer
 from pykbroker.raft.observer_loop import FATAL, ObserverLoop
-from pykbroker.raft.opening import open_observer_log
+from pykbroker.raft.opening import check_for_damage, open_observer_log
 from pykbroker.raft.snapshot_generator import SnapshotGenerator
 from pykbroker.raft.voter_set import Address
 
@@ -46,6 +46,7 @@ class ObserverServer:
         shared = self._shared
         directory = shared.metadata_directory
         with as_log_dir_error(directory.path):
+            check_for_damage(directory.path, shared.logs.files, [each.path for each in shared.logs.directories])
             log = open_observer_log(directory.path, files=shared.logs.files, clock=shared.clock, config=shared.config)
         opened.callback(shared.close_metadata, log.close)
         self._observer = Observer(

@@ -356,7 +356,7 @@ class Voter(Observer):
     def _may_stand(self) -> bool:
         if self._is_stopping or self._required_leader not in (NO_LEADER, self.local.id):
             return False
-        if not (self.may_begin_log or self._log.end_offset):
+        if self._log.lost_end is not None or not (self.may_begin_log or self._log.end_offset):
             return False
         # A voter whose removal is not committed may have the only log that the remaining voters can elect.
         return self.is_voter or is_voter(self._log.previous_voters, self.local.id, self.local.directory_id)
@@ -550,7 +550,7 @@ class Voter(Observer):
         """Returns whether the vote is granted. Raises KafkaError(INVALID_VOTER_KEY), OSError."""
         self._learn(NO_LEADER, request.replica_epoch, {}, now)
         self._check_key(VoterNode(voter_id, request.voter_directory_id))
-        is_up_to_date = (request.last_offset_epoch, request.last_offset) >= (self._log.last_epoch, self._log.end_offset)
+        is_up_to_date = (request.last_offset_epoch, request.last_offset) >= self._log.acknowledged_end
         if self.role is Role.LEADER or self._required_leader not in (NO_LEADER, request.replica_id):
             return False
         if request.pre_vote:

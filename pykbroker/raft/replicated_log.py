@@ -87,6 +87,7 @@ class ReplicatedLog(MetadataLog):
         """Applies the leader's high watermark. A newly elected leader may send a negative one, which is ignored."""
         if offset >= 0:
             self.committed_end = offset
+            self.note_leader_commit(offset)
             self._raise_high_watermark(offset)
 
     def _raise_high_watermark(self, offset: int) -> None:

@@ -225,6 +225,8 @@ class QuorumMember:
         self._polled = trio.Event()
 
     def _explain(self, view: QuorumView) -> str:
+        if self._log.lost_end is not None:
+            return self._log.lost_end.advice()
         if (required := self._voter.required_leader) not in (NO_LEADER, self._shared.node_id):
             return (
                 f"Node {required} was the only controller, so it must win the first election. If its data is lost, "

@@ -9,6 +9,7 @@ from trio.testing import MockClock
 
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicIdPartition, TopicPartition, Uuid
+from pykbroker.log.directory.saved_copies import CopyFinder, save_copy
 from pykbroker.log.log_manager import LogDirectory
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -117,6 +118,19 @@ async def test_a_rejected_assignment_is_retried(
     await advance_until(lambda: not controller.refusals and bool(controller.assignments))
     await advance_until(lambda: loop._directories.misplaced(controller.stand.metadata()) == {})
     assert trio.current_time() - start >= 2 * RETRY_PAUSE
+
+
+async def test_saved_copies_move_with_their_log(
+    stand: TwoDirectories, loop: DirectoryLoop, nursery: trio.Nursery, autojump_clock: MockClock
+) -> None:
+    save_copy(stand.logs.files, stand.partition("t").log.directory, 0, [("0.log", [b"records"])], "A reason.")
+    finder, paths = CopyFinder(), [stand.one.path, stand.two.path]
+    finder.refresh(paths)
+    nursery.start_soon(loop.run)
+    stand.directories.alter(T0, stand.two.path)
+    await advance_until(lambda: place(stand) is stand.two)
+    finder.refresh(paths)
+    assert [(Path(copy.path).parent, copy.reason) for copy in finder.copies] == [(Path(paths[1], "t-0"), "A reason.")]
 
 
 async def test_a_move_is_reported_to_the_controller_before_it_completes(

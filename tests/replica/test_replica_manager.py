@@ -9,6 +9,8 @@ from pykbroker.config.topic_config import TopicConfig
 from pykbroker.coordinator.partition_writer import PartitionWriter
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicIdPartition, TopicPartition, Uuid
+from pykbroker.log.directory.saved_copies import CopyFinder, partition_of, save_copy
+from pykbroker.log.directory.stored_partitions import holds_records
 from pykbroker.metadata.delta import MetadataDelta
 from pykbroker.metadata.local_changes import LocalChanges
 from pykbroker.metadata.publisher import MetadataPublisher
@@ -54,6 +56,22 @@ def test_partitions_follow_the_metadata_image(stand: MemoryBroker) -> None:
     assert list(stand.replicas) == []
     assert stand.replicas.name_of(topic_id) is None
     assert code_of(stand) == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+
+
+def test_saved_copies_outlive_a_reassignment_but_not_their_topic(stand: MemoryBroker) -> None:
+    topic_id = stand.create("t")
+    stand.create("deleted")
+    for partition in stand.replicas:
+        partition.append(batch(), 1, stand.clock.wall_ms())
+        save_copy(stand.logs.files, partition.log.directory, 0, [("0.log", [b"records"])], "A reason.")
+    stand.delete("deleted")
+    reassigned = LocalChanges({}, {}, {TopicIdPartition(topic_id, *T0)}, set())
+    deque(stand.replicas.apply(reassigned, stand.image), 0)
+    finder = CopyFinder()
+    finder.refresh(directory.path for directory in stand.logs.directories)
+    [copy] = finder.copies
+    assert partition_of(copy.path) == T0
+    assert not holds_records(os.path.dirname(copy.path))
 
 
 def test_remote_and_unknown_partitions_get_different_errors(stand: MemoryBroker) -> None:

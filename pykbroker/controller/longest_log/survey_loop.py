@@ -8,7 +8,7 @@ gets a diverging epoch if the log has reached the request's last fetched epoch, 
 import socket
 from collections.abc import Iterable
 from itertools import groupby
-from logging import getLogger
+from logging import INFO, WARNING, getLogger
 from typing import TYPE_CHECKING
 
 import trio
@@ -76,13 +76,13 @@ class SurveyLoop:
         try:
             ends = await self._query(broker, epochs)
         except ConfigError as error:
-            self._warn(broker, error)
+            self._log_failure(broker, error)
             ends = dict.fromkeys(epochs)
         except (NodeUnreachable, MalformedFrame) as error:
-            self._warn(broker, error)
+            self._log_failure(broker, error, INFO)  # a Kafka broker opens its port only after it is unfenced
         else:
             if None in ends.values():
-                self._warn(broker, "it denies this controller's principal Describe or Read on the topics")
+                self._log_failure(broker, "it denies this controller's principal Describe or Read on the topics")
         for key, end in ends.items():
             self._elections.report(key, epochs[key], (broker.id, broker.epoch), end)
         if len(ends) < len(epochs):
@@ -90,10 +90,10 @@ class SurveyLoop:
         self._busy.discard(broker.id)
         self._reported.set()
 
-    def _warn(self, broker: "BrokerRegistration", reason: object) -> None:
+    def _log_failure(self, broker: "BrokerRegistration", reason: object, level: int = WARNING) -> None:
         if broker.id not in self._failed:
             self._failed.add(broker.id)
-            LOG.warning("Cannot compare the logs of broker %d before an election: %s", broker.id, reason)
+            LOG.log(level, "Cannot compare the logs of broker %d before an election: %s", broker.id, reason)
 
     async def _query(self, broker: "BrokerRegistration", epochs: Epochs) -> dict[TopicIdPartition, LogEnd | None]:
         """Raises ConfigError, NodeUnreachable, MalformedFrame."""

@@ -17,7 +17,7 @@ from pykbroker.events.journal import note
 from pykbroker.log.follower_append import NOTHING, FollowerAppendInfo, UnexpectedAppendOffset, append_as_follower
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.damage import CorruptBatch, InvalidRecord
-from pykbroker.replica.fetcher.tail_copy import TailCopy, is_lost, needs_copy
+from pykbroker.replica.fetcher.tail_copy import TailCopy
 from pykbroker.replica.list_offsets import EARLIEST, LATEST
 
 if TYPE_CHECKING:
@@ -60,6 +60,30 @@ class Truncation(Protocol):
 
     def truncate_fully_and_start_at(self, log: "UnifiedLog", offset: int) -> None:
         """Deletes all records of the log and restarts it at `offset`. Raises OSError."""
+
+
+def is_lost(partition: "Partition", offset: int) -> bool:
+    """Returns whether a truncation to `offset` removes committed records, or follows an unclean election."""
+    log = partition.log
+    # The high watermark of a follower is late, so it does not reveal every loss.
+    is_unclean = partition.unclean_epoch == partition.leader_epoch
+    return offset < log.high_watermark or (offset < log.log_end_offset and is_unclean)
+
+
+def needs_copy(partition: "Partition", offset: int) -> bool:
+    """Returns whether a truncation to `offset` removes records that may have been committed."""
+    log = partition.log
+    offset = max(offset, log.log_start_offset)
+    if offset >= log.log_end_offset:
+        return False
+    if is_lost(partition, offset):
+        return True
+    if offset >= partition.recovered_end:
+        return False
+    # The high watermark is from a checkpoint before the crash. But a leader that took over directly, and was in sync,
+    # has every committed record. Any other election follows an epoch without a leader, or needs the topic's consent.
+    is_successor = log.leader_epochs.epoch_for_offset(offset) == partition.leader_epoch - 1
+    return not is_successor or log.config.unclean_leader_election_enable
 
 
 class Follower:
@@ -252,11 +276,11 @@ class Follower:
         """
         partition, log = self.partition, self.partition.log
         copy = partition.tail_copy
-        self._awaits_copy = needs_copy(partition, offset) and not (copy and copy.covers(partition, offset))
+        self._awaits_copy = needs_copy(partition, offset) and not (copy and copy.covers(log, offset))
         if not self._awaits_copy or (copy and log.clock.monotonic() < copy.busy_until):
             return not self._awaits_copy
         try:
-            copy = partition.tail_copy = TailCopy(partition, offset)
+            copy = partition.tail_copy = TailCopy(log, offset, partition.image.leader)
         except OSError as error:
             raise log.storage_error(error) from error
         if log.files.is_durable and self._start_copy(copy):  # a test kit should not wait for the retry

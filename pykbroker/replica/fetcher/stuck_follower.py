@@ -14,16 +14,17 @@ _CHECKED: WeakKeyDictionary[UnifiedLog, dict[int, int]] = WeakKeyDictionary()
 
 
 def check_fetch(partition: Partition, fetched: FetchedPartition, follower_id: int) -> None:
-    """Checks a fetch below the log end before it is recorded. Raises KafkaError if its result would skip damage."""
+    """Checks a fetch below the log end before it is recorded. Raises KafkaError if it begins at a damaged batch."""
     log, offset = partition.log, fetched.row.fetch_offset
     follower = None if partition.in_sync is None else partition.in_sync.followers.get(follower_id)
     is_repeated = follower is not None and follower.log_end_offset == offset
     own_segment = log.segments[log.segment_for(offset)].path(".log")
-    if fetched.regions[0].file.path != own_segment if fetched.regions else is_repeated:
+    if is_repeated or (fetched.regions and fetched.regions[0].file.path != own_segment):
         try:
             check_at(log, offset)
         except OSError as error:
             raise log.storage_error(error) from error
-    elif is_repeated and _CHECKED.setdefault(log, {}).get(follower_id) != offset:
+    # A follower rejects the whole response if a later batch in it is damaged.
+    if is_repeated and fetched.regions and _CHECKED.setdefault(log, {}).get(follower_id) != offset:
         _CHECKED[log][follower_id] = offset
         report(log, offset, upper_bound_offset(log, LogRead(offset, list(fetched.regions), fetched.size)))

@@ -1,4 +1,4 @@
-"""Decides whether the records that a follower must truncate may be committed, and sets them aside. Kafka does not."""
+"""Sets aside the records that a follower must truncate although they may be committed. Kafka deletes them."""
 
 from collections.abc import Callable, Iterator
 from logging import getLogger
@@ -8,48 +8,24 @@ from pykbroker.log.directory.saved_copies import save_copy
 from pykbroker.log.segment import Region
 
 if TYPE_CHECKING:
-    from pykbroker.replica.partition import Partition
+    from pykbroker.log.unified_log import UnifiedLog
 
 logger = getLogger(__name__)
 CHUNK_BYTES = 2**20
 RETRY_PAUSE = 30.0  # seconds. A large copy that fails again and again would keep the disk full.
 
 
-def is_lost(partition: "Partition", offset: int) -> bool:
-    """Returns whether a truncation to `offset` removes committed records, or follows an unclean election."""
-    log = partition.log
-    # The high watermark of a follower is late, so it does not reveal every loss.
-    is_unclean = partition.unclean_epoch == partition.leader_epoch
-    return offset < log.high_watermark or (offset < log.log_end_offset and is_unclean)
-
-
-def needs_copy(partition: "Partition", offset: int) -> bool:
-    """Returns whether a truncation to `offset` removes records that may have been committed."""
-    log = partition.log
-    offset = max(offset, log.log_start_offset)
-    if offset >= log.log_end_offset:
-        return False
-    if is_lost(partition, offset):
-        return True
-    if offset >= partition.recovered_end:
-        return False
-    # The high watermark is from a checkpoint before the crash. But a leader that took over directly, and was in sync,
-    # has every committed record. Any other election follows an epoch without a leader, or needs the topic's consent.
-    is_successor = log.leader_epochs.epoch_for_offset(offset) == partition.leader_epoch - 1
-    return not is_successor or log.config.unclean_leader_election_enable
-
-
 class TailCopy:
     """The copy of a log from one offset to its end. Only run() may be called in a thread."""
 
-    def __init__(self, partition: "Partition", offset: int) -> None:
+    def __init__(self, log: "UnifiedLog", offset: int, leader: int) -> None:
         """Opens the segments, so that retention and compaction cannot change what is copied. Raises OSError."""
-        log = self._log = partition.log
+        self._log = log
         self._state = log.truncations, log.log_end_offset
         self._start = start = max(offset, log.log_start_offset)
         status = "were committed" if start < log.high_watermark else "may have been acknowledged"
         self._reason = (
-            f"The leader of {partition.topic_partition}, broker {partition.image.leader}, lacked offsets {start} to "
+            f"The leader of {log.topic_partition}, broker {leader}, lacked offsets {start} to "
             f"{log.log_end_offset - 1}, which {status}."
         )
         self._regions: dict[str, Region] = {}
@@ -62,9 +38,8 @@ class TailCopy:
         self.path: str | None = None  # set when the copy is durable
         self.busy_until = float("inf")  # no other copy of the partition begins before this monotonic time
 
-    def covers(self, partition: "Partition", offset: int) -> bool:
+    def covers(self, log: "UnifiedLog", offset: int) -> bool:
         """Returns whether the copy has all records that a truncation to `offset` would remove now."""
-        log = partition.log
         is_unchanged = log is self._log and (log.truncations, log.log_end_offset) == self._state
         return self.path is not None and is_unchanged and max(offset, log.log_start_offset) >= self._start
 

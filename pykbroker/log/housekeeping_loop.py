@@ -27,6 +27,8 @@ logger = getLogger(__name__)
 MIN_REMOVAL_INTERVAL_MS = 1000  # The interval needs a lower bound, because log.initial.task.delay.ms may be 0.
 HELD_RETRY_MS = 1000
 SPACE_CHECK_MS = 30_000
+PAUSE_PER_FLUSH_TIME = 20
+MAX_PAUSE_SECONDS = 1.0
 
 
 class Schedule(Protocol):
@@ -79,12 +81,14 @@ class RolledSegments:
         self.add_all()
         while True:
             await self._wake.wait()
-            self._wake = trio.Event()
+            self._wake, began = trio.Event(), trio.current_time()
             for tp in list(self._waiting):
                 del self._waiting[tp]
                 if (log := self._logs.get(tp)) is not None:
                     await flush_sealed(log)
                 await trio.lowlevel.checkpoint()
+            # An fsync also delays the event loop's own file operations, so frequent rolls are flushed together.
+            await trio.sleep(min((trio.current_time() - began) * PAUSE_PER_FLUSH_TIME, MAX_PAUSE_SECONDS))
 
 
 class Housekeeping:

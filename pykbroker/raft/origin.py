@@ -145,8 +145,12 @@ class OriginCheck:
         """Raises SplitCluster, OSError. A leader that has deleted the offset responds with a snapshot."""
         has_snapshot = entry.snapshot_id.end_offset >= 0
         if entry.records:
-            if not self._matches(parse_header(entry.records, 0)):
+            if not self._matches(theirs := parse_header(entry.records, 0)):
                 raise self._error(entry)
+            if not self._log.known_commit()[0] and self._log.header_at(0) not in (None, theirs):
+                # The logs differ from their first batch on. Equal epochs later on would hide that from a fetch.
+                self._log.truncate(0, 0)
+                LOG.info("Emptied the metadata log, which has nothing committed and begins unlike the leader's")
         elif has_snapshot:
             self._on_snapshot(entry)
         elif entry.high_watermark >= 0 or entry.diverging_epoch.end_offset >= 0:

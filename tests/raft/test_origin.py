@@ -61,6 +61,17 @@ def test_leader_that_has_not_committed_is_probed_again(node: ObserverNode) -> No
     assert (node.log.end_offset, node.ask().is_probe) == (4, True)
 
 
+def test_uncommitted_log_with_another_first_batch_is_not_continued(tmp_path: Path) -> None:
+    """The leader has this node's last epoch too, so an ordinary fetch would find no divergence."""
+    before = ObserverNode(tmp_path)
+    before.answer(fetched(batch(0, "a", epoch=2), batch(1, "b", epoch=3), epoch=3, high_watermark=0))
+    before.log.close()
+    node = ObserverNode(tmp_path, checks_origin=True)
+    assert node.answer(fetched(batch(0, "other", epoch=1), epoch=3)).is_probe
+    assert partition_of(node.ask()).fetch_offset == 0
+    node.log.close()
+
+
 def test_two_leaders_in_one_epoch_are_fatal(node: ObserverNode) -> None:
     node.answer(fetched(COMMITTED, epoch=4))
     with pytest.raises(SplitCluster, match="two leaders in epoch 4, nodes 100 and 101"):

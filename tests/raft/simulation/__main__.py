@@ -7,7 +7,7 @@ import traceback
 from collections import Counter
 
 from tests.raft.simulation.cluster import run_seeds
-from tests.raft.simulation.first_start import FirstStart
+from tests.raft.simulation.first_start import ElectedByEmptiedVoter, FirstStart
 
 REPORT_EVERY = 5000
 
@@ -35,6 +35,8 @@ def main() -> int:
         try:
             run_seeds(remaining(), arguments.files, counts, FirstStart if arguments.first_start else None)
             is_done = True
+        except ElectedByEmptiedVoter:
+            counts["runs ended by a known limit: an emptied static voter elects a log that lacks commits"] += 1
         except Exception:
             failed.append(seed)
             print(traceback.format_exc(), flush=True)

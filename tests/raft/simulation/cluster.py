@@ -17,7 +17,7 @@ from pykbroker.raft.control import Quorum
 from pykbroker.raft.voter import Role
 from pykbroker.raft.voter_set import VoterSet, to_record
 from tests.raft.simulation.disks import FileDisk, MemoryDisk, files_in_memory
-from tests.raft.simulation.history import History, Violation, intact
+from tests.raft.simulation.history import Durable, History, Violation, intact
 from tests.raft.simulation.network import Network, Timeline
 from tests.raft.simulation.processes import HOST, LISTENER, BrokerProcess, ControllerProcess, Machine, Process
 from tests.support.metadata_logs import config
@@ -170,6 +170,10 @@ class Cluster:
         if self._has_faults and self.rng.random() < FAULT_AFTER[event]:
             delay = self.network.latency * self.rng.choice([0, 1, 5]) * self.rng.random()
             self.timeline.at(self.timeline.now + delay, self._hit, process)
+
+    def synced(self, number: int, durable: Durable, history: History) -> None:
+        """Notes what a controller has on its disk, and which history that belongs to."""
+        history.durable[number] = durable
 
     def sync_time(self) -> float:
         if self._has_faults and self.rng.random() < self._late_sync_rate:

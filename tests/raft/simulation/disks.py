@@ -2,6 +2,7 @@
 
 import io
 import os
+import shutil
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -52,6 +53,10 @@ class MemoryDisk:
         self._log = _MemoryLog(self, start, batches)
         return batches != old.batches
 
+    def copy_from(self, other: "MemoryDisk") -> None:
+        _DIRECTORIES[self.directory] = {name: data.copy() for name, data in _DIRECTORIES[other.directory].items()}
+        self._log = _MemoryLog(self, other._log.base, list(other._log.batches))
+
 
 class FileDisk:
     """Holds real files in `folder`, without fsync."""
@@ -78,6 +83,9 @@ class FileDisk:
             data = file.read()
             synced = next((at for header, at in iterate_batches(data) if header.base_offset >= durable_end), len(data))
             return file.truncate(rng.randint(synced, len(data))) < len(data)
+
+    def copy_from(self, other: "FileDisk") -> None:
+        shutil.copytree(other.directory, self.directory, dirs_exist_ok=True)
 
 
 class _UnsyncedFiles(Files):

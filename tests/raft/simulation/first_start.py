@@ -1,8 +1,11 @@
 """One seeded run of unformatted controllers that come late, die at any step or return empty.
 
 All get the same cluster id, as in the container image, so that only the logs can tell two clusters apart.
+Each log is checked against the History of its origin. A new log gets a History of its own only after an event that can
+lead to two logs, so that a second log without such a cause is a violation.
 """
 
+import os
 from collections import Counter
 from collections.abc import Callable
 from typing import Any
@@ -15,15 +18,25 @@ from pykbroker.protocol.messages.describe_cluster import (
     DescribeClusterRequest,
     DescribeClusterResponse,
 )
+from pykbroker.raft import snapshot
+from pykbroker.raft.control import Quorum
 from pykbroker.raft.observer import RaftRequest
 from pykbroker.raft.replicated_log import MetadataLost
-from pykbroker.raft.voter import Role
+from pykbroker.raft.voter_set import VoterSet, to_record
+from pykbroker.record.batch import BatchHeader
 from tests.raft.simulation.cluster import PROGRESS_TIMEOUT, Cluster
-from tests.raft.simulation.history import Durable, History, Position, Violation
+from tests.raft.simulation.history import Durable, History, Position, Violation, intact
 from tests.raft.simulation.network import Call
 from tests.raft.simulation.processes import CLUSTER_ID, HOST, ControllerProcess, Machine
 
 SEARCH_TIMEOUT = 1.5
+
+
+class ElectedByEmptiedVoter(Violation):
+    """A known limit, which Kafka shares: a static quorum knows a voter by its id alone.
+
+    A voter that has lost its disk therefore still counts, and can give a majority to a log that lacks commits.
+    """
 
 
 class NewProcess:
@@ -64,12 +77,29 @@ class NewProcess:
 
 
 class MemberProcess(ControllerProcess):
-    """A controller whose log is traced to the node that began it. A fatal error ends the process."""
+    """A controller whose log is traced to its origin. A fatal error ends the process."""
+
+    @property
+    def history(self) -> History:
+        """Finds the history by the log's content, because a crash can undo a truncation."""
+        log, cluster = self.log, self._cluster
+        newest = log.latest_snapshot()
+        if newest is not None and newest.end_offset:
+            state = newest.end_offset, int(snapshot.read(log.snapshot_path(newest)).values[0])
+            return next(history for history in cluster.histories if history.has_state(*state))
+        return cluster.history_of(log.header_at(0))
 
     def _on_role_change(self) -> None:
-        if self.raft.role is Role.LEADER and not self._position_as_candidate.offset:
-            self._cluster.origins[self.machine] = self.machine
-        super()._on_role_change()
+        try:
+            super()._on_role_change()
+        except Violation as error:
+            electors = {number for number, is_granted in self.raft._votes.items() if is_granted}
+            intact_votes = len(electors - self._cluster.emptied)
+            if str(error).startswith("a committed record is lost") and 2 * intact_votes <= len(
+                self._cluster.static_voters
+            ):
+                raise ElectedByEmptiedVoter(str(error)) from error
+            raise
 
     def _response(self, api_key: int, request: Any) -> Any:
         if api_key == ApiKey.DESCRIBE_CLUSTER:
@@ -78,36 +108,31 @@ class MemberProcess(ControllerProcess):
 
     def serve(self, call: Call) -> None:
         if self.is_running:
-            if call.request.api_key in (ApiKey.FETCH, ApiKey.FETCH_SNAPSHOT) and not call.is_abandoned:
-                self._cluster.sources[call.sender, self.id] = (
-                    self._cluster.origins.get(self.machine),
-                    self.log.start_offset,
-                )
             super().serve(call)
 
     def on_result(self, request: RaftRequest, response: Any) -> None:
         if not self.is_running:
             return
-        cluster, end_offset, commit = self._cluster, self.log.end_offset, self.log.known_commit()[0]
+        end_offset, with_metadata = self.log.end_offset, self._cluster.with_metadata
         if response is None:
             self.raft.on_failure(request, "no response", self._timeline.now)
         else:
             self._guarded(self.raft.on_response, request, response, self._timeline.now)
-        if self.log.end_offset != end_offset and request.api_key in (ApiKey.FETCH, ApiKey.FETCH_SNAPSHOT):
-            origin, leader_start = cluster.sources[self, request.where[1]]
-            if self.machine in cluster.with_metadata and cluster.origins[self.machine] is not origin:
-                if leader_start < commit:
-                    raise Violation(f"committed metadata is given up: node {self.id} follows another log")
-                # The manual names this limit: the leader has no batch to compare.
-                cluster.counts["logs given up to a leader that has the offset only in a snapshot"] += 1
-            cluster.origins[self.machine] = origin
+        if self.log.end_offset != end_offset and with_metadata.get(self.machine, self.history) is not self.history:
+            if not self.raft.has_new_copy:
+                raise Violation(f"committed metadata is given up: node {self.id} follows another log")
+            # The manual names this limit: the leader has no batch to compare.
+            self._cluster.counts["logs saved for a leader that has the offset only in a snapshot"] += 1
+            with_metadata[self.machine] = self.history
         self.step()
 
     def step(self) -> None:
         self._guarded(super().step)
+        if self.machine in self._cluster.with_metadata:
+            return
         data = self.log.header_at(self.applied.offset - 1)
         if self.is_running and data is not None and not data.is_control and self.log.is_durable:
-            self._cluster.with_metadata[self.machine] = None
+            self._cluster.with_metadata[self.machine] = self.history
 
     def _guarded(self, action: Callable[..., None], *arguments: Any) -> None:
         try:
@@ -117,24 +142,20 @@ class MemberProcess(ControllerProcess):
             self._cluster.failed(self, error)
 
 
-class SeveralHistories(History):
-    """Checks nothing, because Raft's invariants do not hold across two logs."""
-
-    def _ignore(self, *_: object) -> None:
-        pass
-
-    voted = elected = applied = check_state = _ignore
-
-
 class FirstStart(Cluster):
-    """`origins` names the machine that began each machine's log. `with_metadata` have applied a committed record."""
+    """`with_metadata` has the history of each machine that has applied a committed record.
+
+    `history` is the first of `histories`. It also checks all votes, because those belong to a disk and not to a log.
+    """
 
     def __init__(self, seed: int, counts: Counter[str], folder: str | None = None) -> None:
         super().__init__(seed, counts, folder)
         self.network.latency = min(self.network.latency, 0.03)
-        self.origins: dict[Machine, Machine] = {}
-        self.sources: dict[tuple[MemberProcess, int], tuple[Machine | None, int]] = {}
-        self.with_metadata: dict[Machine, None] = {}
+        self.histories = [self.history]
+        self.with_metadata: dict[Machine, History] = {}
+        self._origins: dict[BatchHeader | None, History] = {None: self.history}
+        self.emptied: set[int] = set()
+        self._may_split = False
         self._with_cluster_id: set[Machine] = set()
         self._is_id_given = self.rng.random() < 0.6
         self._held: set[int] = set()
@@ -144,6 +165,7 @@ class FirstStart(Cluster):
         self._machines = {}
         for number in self._controllers:
             self._empty(number)
+        self.emptied.clear()
 
     def run(self) -> None:
         try:
@@ -157,12 +179,27 @@ class FirstStart(Cluster):
 
     # Called by the processes
 
+    def history_of(self, first: BatchHeader | None) -> History:
+        """Returns the history of the log that begins with this batch. A batch is new when its leader is elected."""
+        if first not in self._origins:
+            if self._may_split:
+                self.counts["logs with a history of their own"] += 1
+                self.histories.append(History())
+                self.histories[-1].durable = {number: _emptied(each) for number, each in self.history.durable.items()}
+            self._origins[first] = self.histories[-1]
+        return self._origins[first]
+
+    def synced(self, number: int, durable: Durable, history: History) -> None:
+        is_own = durable.position.offset or not self._may_split  # an empty log may begin another one
+        for each in self.histories:
+            each.durable[number] = durable if each is history and is_own else _emptied(durable)
+
     def decided(self, process: NewProcess, *, creates: bool, has_timed_out: bool) -> None:
         machine = self._machines[process.id]
         self._record("clusters created" if creates else "clusters joined", process.id)
         if creates and self._is_dynamic and (has_timed_out or self.network.fault_rate):
             self._record("creations that may have missed a node", process.id)
-            self.history = SeveralHistories()
+            self._may_split = True
         steps = [lambda: self._with_cluster_id.add(machine)]
         if creates or not self._is_dynamic:
             steps.append(lambda: self._format([machine]))
@@ -174,14 +211,10 @@ class FirstStart(Cluster):
             step()
 
     def failed(self, process: MemberProcess, error: MetadataLost) -> None:
-        if not isinstance(self.history, SeveralHistories):
-            raise Violation(f"a node of a sound cluster stops: {error}")
+        if len(self.histories) == 1 or not self._has_faults:
+            raise Violation(f"a node stops although there is one log: {error}")
         self._record("stops at two leaders" if "two leaders" in str(error) else "stops at another log", process.id)
         self._crash_process(process)
-        if not (self._has_faults or self._is_dynamic):
-            # As in Kafka, an emptied static voter can help to elect a log that lacks commits. One branch must go.
-            self._record("forks of a static quorum", process.id)
-            self._empty(process.id)
 
     # Starting and ending processes
 
@@ -209,8 +242,9 @@ class FirstStart(Cluster):
             self._end(number)
 
     def _empty(self, number: int) -> None:
+        self.emptied.add(number)
         machine = self._machines[number] = self._new_machine(number, joins=True)
-        self.history.durable[number] = Durable(machine.local.directory_id, Position(0, 0), {})
+        self.synced(number, Durable(machine.local.directory_id, Position(0, 0), {}), self.history)
 
     # Faults and load
 
@@ -234,7 +268,7 @@ class FirstStart(Cluster):
     def _return_empty(self) -> None:
         """Stops all nodes and empties some. Those usually start first, and may write more than the others have."""
         self._end_all()
-        self._held, self.history = set(self._controllers), SeveralHistories()
+        self._held, self._may_split = set(self._controllers), True
         emptied = self.rng.sample(self._controllers, self.rng.randint(1, len(self._controllers) - 1))
         for number in emptied:
             self._record("disks lost", number)
@@ -249,8 +283,8 @@ class FirstStart(Cluster):
         """Follows the error message's advice if there may be two logs. All nodes must then be voters of one log."""
         self._has_faults, self.network.fault_rate = False, 0
         self._heal()
-        if isinstance(self.history, SeveralHistories) and not self._keep_oldest_log():
-            return
+        if self._may_split:
+            self._keep_oldest_log()
         deadline = self.timeline.now + PROGRESS_TIMEOUT
         while not self._is_whole():
             if self.timeline.now > deadline:
@@ -259,22 +293,49 @@ class FirstStart(Cluster):
                 self._start(number)
             self._append()
             self.timeline.run_for(0.3)
-        self.counts["recoveries" if isinstance(self.history, SeveralHistories) else "sound first starts"] += 1
+        self.counts["recoveries" if self._may_split else "sound first starts"] += 1
 
-    def _keep_oldest_log(self) -> bool:
-        """Empties the nodes of other logs. Returns False if too few voters are left for an election."""
+    def _keep_oldest_log(self) -> None:
+        """Empties the nodes of other logs, and restores them if too few voters of a dynamic quorum are left."""
         self._end_all()
         self.timeline.run_for(5)  # the messages of the other logs expire
         machines = self._machines.values()
-        origin = next((self.origins[each] for each in self.with_metadata if each in machines), None)
-        kept = [each.id for each in machines if origin is not None and self.origins.get(each) is origin]
+        origin = next((history for machine, history in self.with_metadata.items() if machine in machines), None)
+        kept = [number for number in self._controllers if origin and origin.durable[number].position.offset]
         for number in self._controllers:
             (self._start if number in kept else self._empty)(number)
-        return not self._is_dynamic or self._can_do_without(())
+        if origin is None or not self._is_dynamic:
+            return
+        newest = max(kept, key=lambda number: origin.durable[number].position)
+        voters = origin.durable[newest].voters
+        if 2 * len(left := intact(voters, origin.durable)) > len(voters):
+            return
+        for number in sorted(voters.keys() - kept):
+            machine = self._machines[number]
+            machine.local = machine.local._replace(directory_id=voters[number].directory_id)
+            self.history.forget_votes(machine.local.directory_id)
+            self._with_cluster_id.add(machine)
+            self._record("voters formatted again" if left else "voters restored from a copy", number)
+            if left:
+                self._format_as_voter(machine, voters)
+            else:
+                machine.disk.copy_from(self._machines[newest].disk)
+                origin.restart_from(origin.durable[newest].position)
+
+    def _format_as_voter(self, machine: Machine, voters: VoterSet) -> None:
+        """Does what `format --initial-controllers` does."""
+        content = snapshot.render([], epoch=0, timestamp=0, now_ms=0, quorum=Quorum(1, to_record(voters.values())))
+        path = os.path.join(machine.disk.directory, snapshot.BOOTSTRAP_ID.file_name)
+        machine.disk.files.write_atomically(path, b"".join(content))
 
     def _is_whole(self) -> bool:
         running = self.network.running.values()
         voters = [each for each in running if isinstance(each, MemberProcess) and each.raft.is_voter]
-        ends = {(self.origins.get(each.machine), each.applied) for each in voters}
+        ends = {(each.history, each.applied) for each in voters}
         has_metadata = all(each.machine in self.with_metadata for each in voters)
         return len(voters) == len(self._controllers) and len(ends) == 1 and has_metadata and bool(self._leaders())
+
+
+def _emptied(durable: Durable) -> Durable:
+    """Returns what a node of another log is to this one: it has none of the records, and may vote for any node."""
+    return Durable(durable.directory_id, Position(0, 0), {})

@@ -44,6 +44,20 @@ class History:
         if (first := self._votes.setdefault((directory_id, epoch), candidate)) != candidate:
             raise Violation(f"two votes in one epoch: node {node_id} voted for {first} and {candidate} in {epoch}")
 
+    def forget_votes(self, directory_id: Uuid) -> None:
+        """Allows new votes of a directory id that was given to an empty disk."""
+        self._votes = {key: candidate for key, candidate in self._votes.items() if key[0] != directory_id}
+
+    def restart_from(self, copy: Position) -> None:
+        """Forgets what happened after `copy`, when every voter has lost its log and gets a copy that ends there."""
+        self.committed = min(self.committed, copy)
+        self._batches = {offset: batch for offset, batch in self._batches.items() if offset < copy.offset}
+        self._voters = {offset: voters for offset, voters in self._voters.items() if offset <= copy.offset}
+        self._elections = {epoch: winner for epoch, winner in self._elections.items() if epoch <= copy.epoch}
+
+    def has_state(self, offset: int, checksum: int) -> bool:
+        return self._checksums.get(offset) == checksum
+
     def elected(self, node_id: int, epoch: int, position: Position) -> None:
         if epoch in self._elections:
             raise Violation(f"two leaders in one epoch: {self._elections[epoch][0]} and {node_id} in {epoch}")
@@ -55,13 +69,15 @@ class History:
         """Checks a batch that is below a node's high watermark, and commits it if it is new."""
         if self._batches.setdefault(offset, batch) != batch:
             raise Violation(f"logs differ below the high watermark: node {node_id} at offset {offset}")
+        if offset not in self._checksums:
+            raise Violation(f"logs differ below the high watermark: node {node_id} has a batch at offset {offset}")
         if end.offset > self.committed.offset:
             self._checksums[end.offset] = crc32(batch, self._checksums[offset])
             self.committed = end
 
     def check_state(self, node_id: int, offset: int, checksum: int, voters: VoterSet) -> None:
         """Checks the state that a node has built from a snapshot and the batches below `offset`."""
-        if self._checksums.get(offset) != checksum or self._voters.setdefault(offset, voters) != voters:
+        if not self.has_state(offset, checksum) or self._voters.setdefault(offset, voters) != voters:
             raise Violation(f"logs differ below the high watermark: node {node_id} has another state at {offset}")
 
     def check_commit_is_safe(self) -> None:
@@ -81,6 +97,8 @@ class History:
 
     def _has_all_commits(self, position: Position) -> bool:
         while position.epoch > self.committed.epoch:
+            if position.epoch not in self._elections:
+                raise Violation(f"two logs are mixed: this one has had no leader in epoch {position.epoch}")
             position = self._elections[position.epoch][1]
         return position >= self.committed
 

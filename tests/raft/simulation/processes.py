@@ -31,7 +31,7 @@ from pykbroker.raft.voter import Role, Voter
 from pykbroker.raft.voter_set import Listener, VoterNode
 from pykbroker.record.builder import SimpleRecord, build_batch
 from tests.raft.simulation.disks import FileDisk, MemoryDisk
-from tests.raft.simulation.history import Durable, Position, Violation
+from tests.raft.simulation.history import Durable, History, Position, Violation
 from tests.raft.simulation.network import Call
 
 if TYPE_CHECKING:
@@ -79,6 +79,11 @@ class Process:
         self._timer = inf
         self._told_high_watermark = 0
 
+    @property
+    def history(self) -> History:
+        """The history that this node's log is checked against."""
+        return self._cluster.history
+
     def step(self) -> None:
         """Does everything that is due after an event."""
         raise NotImplementedError
@@ -125,9 +130,10 @@ class Process:
 
     def _apply(self) -> None:
         """Applies and checks what is newly below the high watermark."""
-        log, history = self.log, self._cluster.history
+        log = self.log
         if log.high_watermark == self.applied.offset:
             return
+        history = self.history
         if log.high_watermark < self.applied.offset:
             raise Violation(f"the high watermark went back: node {self.id} has {log.high_watermark}")
         newest, committed = log.latest_snapshot(), history.committed
@@ -145,12 +151,12 @@ class Process:
     def _apply_batches(self, data: bytes) -> None:
         if not data:
             raise Violation(f"a committed record is lost: node {self.id} has none at {self.applied.offset}")
-        at = 0
+        at, history = 0, self.history
         while at < len(data):
             offset, length, epoch, delta = _HEADER.unpack_from(data, at)
             batch = data[at : at + 12 + length]
             self.applied = Position(epoch, offset + delta + 1)
-            self._cluster.history.applied(self.id, offset, self.applied, batch)
+            history.applied(self.id, offset, self.applied, batch)
             self._checksum = crc32(batch, self._checksum)
             at += len(batch)
 
@@ -227,7 +233,7 @@ class ControllerProcess(Process):
         self._is_woken = self._is_syncing = self._awaits_news = False
         # The requests that wait for a response, with the response to send if a fetch times out.
         self._waiting: dict[Call, Message | None] = {}
-        cluster.history.durable[self.id] = self._durable()
+        cluster.synced(self.id, self._durable(), self.history)
 
     def end(self) -> None:
         super().end()
@@ -245,7 +251,7 @@ class ControllerProcess(Process):
             cluster.history.voted(self.id, raft.local.directory_id, raft.epoch, self.id)
             cluster.note("candidacies", self)
         elif raft.role is Role.LEADER:
-            cluster.history.elected(self.id, raft.epoch, self._position_as_candidate)
+            self.history.elected(self.id, raft.epoch, self._position_as_candidate)
             cluster.note("elections", self)
         if raft.role is not Role.LEADER:
             self._position_as_candidate = Position(self.log.last_epoch, self.log.end_offset)
@@ -261,16 +267,17 @@ class ControllerProcess(Process):
         self._set_timer(raft.next_deadline())
         if not self._is_syncing and self.log.durable_end < self.log.end_offset:
             self._is_syncing = True
-            self._timeline.at(now + self._cluster.sync_time(), self._on_synced, self.log.sync_job(), self._durable())
+            done_at = now + self._cluster.sync_time()
+            self._timeline.at(done_at, self._on_synced, self.log.sync_job(), self._durable(), self.history)
 
     def _durable(self) -> Durable:
         position = Position(self.log.last_epoch, self.log.end_offset)
         return Durable(self.machine.local.directory_id, position, self.state.voters)
 
-    def _on_synced(self, job: Any, durable: Durable) -> None:
+    def _on_synced(self, job: Any, durable: Durable, history: History) -> None:
         if self.is_running:
             self._is_syncing = False
-            self._cluster.history.durable[self.id] = durable
+            self._cluster.synced(self.id, durable, history)
             self.log.synced(job())
             self.state.update_high_watermark()
             self.step()

@@ -4,7 +4,7 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from itertools import pairwise
 from logging import getLogger
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from pykbroker import system
 from pykbroker.errors import KafkaError, MalformedFrame
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from pykbroker.log.unified_log import UnifiedLog
     from pykbroker.protocol.embedded.voters import VotersRecord
     from pykbroker.protocol.message import Message
-    from pykbroker.raft.damage.lost_end import LostEnd
     from pykbroker.raft.voter_set import VoterSet
     from pykbroker.record.batch import BatchHeader, Buffer
 
@@ -41,6 +40,16 @@ class LoadedBatch(NamedTuple):
     timestamp: int
     records: "list[Message]"
     is_snapshot: bool = False
+
+
+class LostRecords(Protocol):
+    """See damage.lost_end.LostEnd."""
+
+    position: tuple[int, int]
+
+    def is_recovered(self, committed_end: int, durable_end: int) -> bool: ...
+
+    def advice(self) -> str: ...
 
 
 class MetadataLog:
@@ -64,7 +73,7 @@ class MetadataLog:
         # The epoch and the value of the newest LeaderChange record that was read or appended.
         self.leader_change = (-1, b"")
         # Set while the log lacks records that this voter has acknowledged.
-        self.lost_end: LostEnd | None = None
+        self.lost_end: LostRecords | None = None
         self._log = log
         self._clock = clock
         self._last_timestamp = 0

@@ -49,6 +49,10 @@ _READER_TIMEOUT: Final = 0.02  # seconds that a replay waits for the readers of 
 _STORE_ERRORS: Final = (KafkaError, StoreUnavailable, OSError)  # TimeoutError is an OSError
 
 
+def _is_damage(error: Exception | None) -> bool:
+    return isinstance(error, KafkaError) and error.code == ErrorCode.CORRUPT_MESSAGE
+
+
 class Registry:
     """The registry of the topic in `store`. All methods except request() raise RegistryError.
 
@@ -130,19 +134,20 @@ class Registry:
                     # The calls that have waited for a failed refresh do not wait for one timeout each.
                     if self._doubt is None or refreshes == self._refreshes or not self._is_loaded:
                         await self._refresh(began + STORE_TIMEOUT)
-                    state, position, doubt, is_shared = self._state, self._position, self._doubt, self._view.is_shared
+                    state, position, doubt = self._state, self._position, self._doubt
+                    is_partial = self._view.is_shared or _is_damage(doubt)  # the topic may have more than the state
                     self._readers[finished] = state
                 try:
                     result = await in_thread(partial(function, state))
-                    if doubt is None or not is_shared or may_be_old(result):
+                    if doubt is None or not is_partial or may_be_old(result):
                         return result, position
                 except RegistryError as error:
-                    if doubt is None or error.code == Code.NOT_FOUND or not (is_shared or error.status == 404):
+                    if doubt is None or error.code == Code.NOT_FOUND or not (is_partial or error.status == 404):
                         raise
                 finally:
                     del self._readers[finished]
                     finished.set()
-            if not is_shared or self._clock() >= began + DOUBT_TIMEOUT:
+            if not is_partial or _is_damage(doubt) or self._clock() >= began + DOUBT_TIMEOUT:
                 raise self._store_error("read", doubt) from doubt
             await trio.sleep(_RETRY_DELAY)
 
@@ -199,7 +204,7 @@ class Registry:
             if self._view.doubt or not has_leader:
                 doubt = StoreUnavailable(self._view.doubt or "it has no leader")
         except _STORE_ERRORS as error:
-            if not self._is_loaded:
+            if not (self._is_loaded or _is_damage(error)):
                 raise self._store_error("read", error) from error
             doubt = error
         if doubt is not None and self._doubt is None:

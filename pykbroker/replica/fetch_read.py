@@ -164,11 +164,11 @@ def read_requested_partition(
         return FetchedPartition(entry, entry.partition, error.code, must_respond=True)
 
 
-def report_damage(log: UnifiedLog, offset: int) -> None:
-    """Informs `why` if a read from `offset` has failed because of a damaged batch."""
+def report_damage(log: UnifiedLog, offset: int, last: int | None = None) -> None:
+    """Informs `why` if the batch at `offset`, or a later one up to `last`, is damaged."""
     from pykbroker.log.records.stored import report
 
-    report(log, offset)
+    report(log, offset, last)
 
 
 def read_partition(
@@ -239,9 +239,12 @@ def _as_leader(
         log = partition.log
         try:
             if entry.fetch_offset < log.log_end_offset and params.replica_id not in partition.isr:
-                from pykbroker.replica.fetcher.stuck_follower import check_fetch
+                from pykbroker.replica.fetcher.stuck_follower import is_newly_stuck
 
-                check_fetch(partition, fetched, params.replica_id)
+                # A follower rejects the whole response if any batch in it is damaged.
+                if is_newly_stuck(partition, fetched, params.replica_id):
+                    read = LogRead(entry.fetch_offset, list(fetched.regions), fetched.size)
+                    report_damage(log, read.offset, upper_bound_offset(log, read))
             partition.follower_fetched(
                 params.replica_id,
                 entry.fetch_offset,

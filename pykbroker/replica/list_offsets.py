@@ -88,14 +88,14 @@ def segment_offsets(partition: Partition, timestamp: int, *, limit: int, replica
 def _find(log: UnifiedLog, timestamp: int) -> TimestampOffset | None:
     if timestamp in (LATEST_TIERED, EARLIEST_PENDING_UPLOAD):
         return None  # These timestamps refer to tiered storage, which this broker does not have.
+    from pykbroker.log.records.stored import check_at
+
     try:
         found = log.offset_of_max_timestamp() if timestamp == MAX_TIMESTAMP else log.offset_for_timestamp(timestamp)
-        if found is not None:
-            from pykbroker.log.records.stored import check_at
-
-            # A damaged timestamp may have selected this batch, or have made the search pass the one before it.
-            check_at(log, found.offset)
-            check_at(log, found.offset - 1)
+        # A damaged timestamp may have selected this batch, or have made the search pass the one before it.
+        offset = log.log_end_offset if found is None else found.offset
+        check_at(log, offset)
+        check_at(log, offset - 1)
         return found
     except OSError as error:
         raise log.storage_error(error) from error

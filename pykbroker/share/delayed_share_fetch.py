@@ -278,6 +278,8 @@ class DelayedShareFetch:
             report_damage(led.partition.log, offset)
             data.error_code = error.code
             return data, 0
+        if (damaged := records.first_damaged()) is not None:
+            report_damage(led.partition.log, max(offset, damaged.base_offset))
         request = AcquireRequest(params.member_id, max_records, params.batch_size, params.is_record_limit, offset)
         acquired, count = acquire(share, request, records, self._manager.clock.monotonic())
         if acquired:

@@ -60,6 +60,10 @@ class FetchedRecords:
         self.batches = batches
         self.aborted = list(aborted)
 
+    def first_damaged(self) -> Batch | None:
+        """Returns the first batch with a wrong checksum. As in Kafka, it is still sent, and the member rejects it."""
+        return next((each for each in self.batches if offsets_of(self._data, each.position, each.size) is None), None)
+
     def slice(self, acquired: list[AcquiredRecords]) -> memoryview:
         """Returns the bytes of the batches from the first to the last acquired record (maybeSliceFetchRecords)."""
         first, last = acquired[0].first_offset, acquired[-1].last_offset
@@ -123,9 +127,6 @@ def _find_batches(data: bytearray, batches: list[Batch], *, with_markers: bool) 
 
 def _batch(data: bytearray, position: int, size: int, *, with_markers: bool) -> Batch:
     """Parses the offsets of the batch at `position`. Raises KafkaError if it is corrupt."""
-    if offsets_of(data, position, size) is None:
-        # A member could not read the batch, and its records would be archived after the last delivery attempt.
-        raise CorruptBatch("A batch has a wrong checksum")
     if data[position + MAGIC_OFFSET] == CURRENT_MAGIC and size >= HEADER_SIZE:
         header = unpack_header(data, position)
         is_abort = with_markers and header.is_control and _is_abort_marker(data, position)

@@ -10,7 +10,7 @@ from pykbroker.protocol.metadata_records import frame_record
 from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
 from pykbroker.raft import snapshot
 from pykbroker.raft.metadata_log import MetadataLog
-from pykbroker.raft.opening import open_metadata_log
+from pykbroker.raft.opening import check_for_damage, open_metadata_log
 from pykbroker.raft.single_voter import become_leader
 from pykbroker.raft.snapshot import SnapshotId
 from tests.crash.models import expect
@@ -36,6 +36,7 @@ class MetadataModel:
         """Opens the log after a crash and checks it. Raises Broken, Crash or OSError."""
         config = BrokerConfig()
         config.__dict__.update(internal_metadata_log_segment_bytes=700)
+        check_for_damage(str(self.folder), files, [str(self.folder)], voter_id=1)  # no crash may look like damage
         self.log = open_metadata_log(str(self.folder), files=files, clock=clock, config=config)
         loaded = list(self.log.load())
         found = [record.name for batch in loaded for record in batch.records if isinstance(record, ConfigRecord)]

@@ -7,17 +7,22 @@ import pytest
 
 from pykbroker.cli.offline import check_dir
 from pykbroker.log.directory.saved_copies import copies_in
+from pykbroker.log.files import Files
 from pykbroker.node.broker import Broker, StartError
+from pykbroker.protocol.messages import vote
 from pykbroker.protocol.messages.alter_partition_reassignments import (
     AlterPartitionReassignmentsRequest,
     ReassignablePartition,
     ReassignableTopic,
 )
 from pykbroker.protocol.messages.create_topics import CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest
+from pykbroker.raft.damage.lost_end import LostEnd
+from pykbroker.raft.voter import Role
 from pykbroker.record.batch import iterate_frames
 from tests.log.inspection.checking import Inspected, flip
 from tests.node.recovering_cluster import BROKER, OTHER_BROKER, Cluster, cluster_in, find
 from tests.node.test_broker import config_of, create, fetched, produce, running
+from tests.node.test_failover import Member
 from tests.node.test_observer_server import client_of
 from tests.raft.damage.test_repair import content
 from tests.support.metadata_logs import PARTITION
@@ -105,3 +110,20 @@ async def test_a_new_follower_reveals_its_leaders_damage(
         await cluster.start(BROKER)
         await await_isr(cluster, *holders, OTHER_BROKER)
         assert path.read_bytes() == (cluster.data(OTHER_BROKER) / "t-0" / SEGMENT).read_bytes() == sound
+
+
+def test_a_voter_that_has_lost_records_does_not_stand_and_rejects_a_shorter_log(tmp_path: Path) -> None:
+    (tmp_path / PARTITION).mkdir()
+    LostEnd(str(tmp_path / PARTITION), Files()).extend((1, 9))
+    member = Member(tmp_path)
+    member.campaign()
+    assert member.voter.role is Role.UNATTACHED
+    requests = [vote.PartitionData(0, 2, 2, last_offset_epoch=1, last_offset=end) for end in (8, 9)]
+    assert [member.voter.on_vote(1, request, member.now) for request in requests] == [False, True]
+    member.controller.close()
+    # The way out if no leader can be elected.
+    Path(find(r"delete (\S+) and start it again", member.log.lost_end.advice())).unlink()
+    member = Member(tmp_path)
+    member.campaign()
+    assert member.voter.role is Role.LEADER
+    member.controller.close()

@@ -19,6 +19,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
 from pykbroker.pending import give_way, in_turns
 from pykbroker.record.builder import decode_header_name
+from pykbroker.record.damage import CorruptBatch
 from pykbroker.serde.record import Record, name_bytes
 
 # Offset, key, value, headers and timestamp. Header names are bytes, because JSON strings cannot hold invalid UTF-8.
@@ -94,7 +95,12 @@ async def partitions_led_by(local: LocalBroker, leader: int, topic: str) -> list
 async def _read_rows(reader: PartitionReader, max_work: int, *, committed: bool) -> list[_Row]:
     rows: list[_Row] = []
     while not reader.scanner.is_done and reader.scanner.work < max_work:
-        hits, transactions = await reader.read()
+        try:
+            hits, transactions = await reader.read()
+        except CorruptBatch:
+            if not rows:
+                raise
+            break  # the caller gets the sound records, and the error with its next read
         rows += [
             (offset, key, value, [(name_bytes(name), data) for name, data in headers] if headers else [], timestamp)
             for (offset, timestamp, key, value, headers, _), _ in hits

@@ -57,7 +57,7 @@ class PartitionReader:
 
         def scan() -> list[Hit] | None:
             data = b"".join(map(read_region, read.segments))
-            size = sound_prefix(data, end)
+            size = sound_prefix(data, -1 if scanner.oldest_first else end)
             return scanner.scan(data[:size], query) if scanner.oldest_first or size == len(data) else None
 
         before = scanner.position

@@ -297,13 +297,14 @@ class Cleaner:
         fd = self._files.open(segment.path, os.O_RDONLY)
         try:
             position = segment.position
-            wanted = self._chunk_size
+            wanted, least = self._chunk_size, segment.base_offset
             while position < segment.size:
                 chunk = self._files.pread(fd, min(wanted, segment.size - position), position)
                 self._pace(len(chunk))
                 taken = 0
                 while (size := batch_length_at(chunk, taken)) is not None and taken + size <= len(chunk):
                     yield chunk[taken : taken + size], size
+                    least = _next_offset(segment, chunk, taken, least)
                     taken += size
                 if not taken:
                     # The batch is larger than the chunk, so read again with exactly the batch's size.
@@ -355,6 +356,19 @@ class _Output:
     def discard(self) -> None:
         for segment in self.segments:
             segment.discard()
+
+
+def _next_offset(segment: SourceSegment, data: bytes, position: int, least: int) -> int:
+    """Returns the offset after a batch. Raises CorruptBatch if its offsets, which no checksum covers, are misplaced.
+
+    A wrong offset would make an old record of a key pass for the latest one.
+    """
+    if data[position + MAGIC_OFFSET] < CURRENT_MAGIC:
+        return least
+    header = parse_header(data, position)
+    if header.base_offset < least or header.last_offset >= segment.next_base:
+        raise CorruptBatch(f"The batch at offset {header.base_offset} of {segment.path} is out of order")
+    return header.next_offset
 
 
 def checked_header(data: bytes) -> BatchHeader:

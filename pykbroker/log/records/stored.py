@@ -31,7 +31,7 @@ def offsets_of(data: Buffer, position: int, size: int) -> tuple[int | None, int]
 def sound_prefix(data: Buffer, end_offset: int = -1) -> int:
     """Returns the size of the leading batches that are sound.
 
-    A batch after a gap counts only if the next batch or `end_offset` confirms its offsets, or if it is the first.
+    A batch after a gap counts only if it is the first, ends before `end_offset`, or the next batch confirms it.
     """
     confirmed = seen = 0
     last: int | None = None
@@ -40,7 +40,7 @@ def sound_prefix(data: Buffer, end_offset: int = -1) -> int:
             offsets = offsets_of(data, position, size)
             if offsets is None or (last is not None and (offsets[1] if offsets[0] is None else offsets[0]) <= last):
                 break
-            is_expected = last is None or offsets[0] in (None, last + 1) or offsets[1] + 1 == end_offset
+            is_expected = last is None or offsets[0] in (None, last + 1) or offsets[1] < end_offset
             confirmed = position + size if is_expected else seen
             seen, last = position + size, offsets[1]
     except KafkaError:  # check_at() reports the invalid header when the reader gets there

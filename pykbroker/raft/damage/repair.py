@@ -7,6 +7,7 @@ from logging import getLogger
 from pykbroker.log.directory.saved_copies import save_copy
 from pykbroker.log.files import Files, sync_path
 from pykbroker.log.leader_epochs import FILE_NAME as LEADER_EPOCHS
+from pykbroker.log.recovery import segment_offsets
 from pykbroker.raft import quorum_state
 from pykbroker.raft.damage.flaws import Flaw
 from pykbroker.raft.damage.lost_end import UNKNOWN, LostEnd
@@ -48,9 +49,10 @@ def prepare(
         survey = Survey(directory, files)
     if survey.covered or survey.bad_snapshots:
         _drop_redundant(survey, files)
-    elif survey.segments:
-        # Recovery writes a producer snapshot at the log's end, which the next survey takes as proof of a sync.
-        sync_path(files, survey.path_of(survey.segments[-1]))
+    # Recovery writes a producer snapshot at the log's end, which the next survey takes as proof of a sync.
+    for base in segment_offsets(os.listdir(native(directory))):
+        sync_path(files, survey.path_of(base))
+    files.fsync_directory(directory)
 
 
 def _refusal(survey: Survey, loss: Flaw, log_dirs: Sequence[str], *, has_peers: bool) -> str:

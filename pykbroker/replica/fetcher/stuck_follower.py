@@ -2,10 +2,8 @@
 
 from weakref import WeakKeyDictionary
 
-from pykbroker.log.local_log import LogRead
-from pykbroker.log.records.stored import check_at, report
+from pykbroker.log.records.stored import check_at
 from pykbroker.log.unified_log import UnifiedLog
-from pykbroker.replica.fetch_read import upper_bound_offset
 from pykbroker.replica.fetched_partition import FetchedPartition
 from pykbroker.replica.partition import Partition
 
@@ -13,8 +11,11 @@ from pykbroker.replica.partition import Partition
 _CHECKED: WeakKeyDictionary[UnifiedLog, dict[int, int]] = WeakKeyDictionary()
 
 
-def check_fetch(partition: Partition, fetched: FetchedPartition, follower_id: int) -> None:
-    """Checks a fetch below the log end before it is recorded. Raises KafkaError if it begins at a damaged batch."""
+def is_newly_stuck(partition: Partition, fetched: FetchedPartition, follower_id: int) -> bool:
+    """Returns whether a fetch below the log end is the first repetition of the follower's previous one.
+
+    Call it before the fetch is recorded. Raises KafkaError if the fetch begins at a damaged batch.
+    """
     log, offset = partition.log, fetched.row.fetch_offset
     follower = None if partition.in_sync is None else partition.in_sync.followers.get(follower_id)
     is_repeated = follower is not None and follower.log_end_offset == offset
@@ -24,7 +25,7 @@ def check_fetch(partition: Partition, fetched: FetchedPartition, follower_id: in
             check_at(log, offset)
         except OSError as error:
             raise log.storage_error(error) from error
-    # A follower rejects the whole response if a later batch in it is damaged.
     if is_repeated and fetched.regions and _CHECKED.setdefault(log, {}).get(follower_id) != offset:
         _CHECKED[log][follower_id] = offset
-        report(log, offset, upper_bound_offset(log, LogRead(offset, list(fetched.regions), fetched.size)))
+        return True
+    return False

@@ -12,11 +12,14 @@ import pytest
 import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
+from pykbroker.events.damage import BatchDamaged
+from pykbroker.events.journal import JOURNAL, Journal
 from pykbroker.ids import TopicPartition
 from pykbroker.log.cleaner.cleaner_loop import CleanerLoop
 from pykbroker.log.housekeeping_loop import Housekeeping
 from pykbroker.log.unified_log import UnifiedLog
 from tests.log.cleaner.cleaners import CleanerSettings, put, records
+from tests.log.inspection.checking import flip
 from tests.log.test_housekeeping_loop import Schedule
 from tests.log.test_log_manager import LogStore
 from tests.support.topic_logs import NOW
@@ -251,6 +254,17 @@ async def test_corrupt_log_is_marked_uncleanable_and_other_logs_are_cleaned(
     ]
     assert damage(log, 0) == data
     assert store.failed == []
+
+
+async def test_a_damaged_offset_stops_the_cleaning_and_is_reported(store: LogStore) -> None:
+    log = fill(store)
+    path = Path(log.segments[0].path(".log"))
+    flip(path, 6)
+    journal = Journal(store.manager.clock)
+    JOURNAL.set(journal)
+    await clean_once(CleanerLoop(store.manager, CleanerSettings))
+    assert log.cleaning.is_uncleanable
+    assert [event for _, event in journal.entries] == [BatchDamaged(log.topic_partition, str(path), 0, 0)]
 
 
 async def test_unexpected_exception_marks_the_log_uncleanable(

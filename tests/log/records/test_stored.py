@@ -6,6 +6,7 @@ import pytest
 
 from pykbroker.admin.records.reader import PartitionReader
 from pykbroker.admin.records.scanner import Scanner
+from pykbroker.log.follower_append import append_as_follower
 from pykbroker.log.records.stored import offset_after, read_sound
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.record.batch import iterate_batches
@@ -66,8 +67,19 @@ async def test_a_reader_stops_at_a_flipped_bit(tmp_path: Path, reader: str) -> N
             offsets: list[int] = []
             with pytest.raises(CorruptBatch, match=f"offset {damaged} of t-0 .*{path.name}, byte {damaged % 3 * SIZE}"):
                 await read_into(offsets, log, reader)
-            assert offsets == expected[: len(offsets)] and damaged not in offsets, (damaged, byte)
+            assert offsets == expected[: len(offsets)], (damaged, byte)
+            assert damaged not in offsets
             assert byte < 17 or len(offsets) == expected.index(damaged), (damaged, byte)
             flip(path, damaged % 3 * SIZE + byte, bit)
     await read_into(offsets := [], log, reader)
     assert offsets == expected
+
+
+async def test_the_gaps_of_a_compacted_log_are_no_damage(tmp_path: Path) -> None:
+    log = open_log(tmp_path / "t-0", segment_bytes=2 * SIZE)
+    for offset in (1, 3, 6, 8):
+        append_as_follower(log, build_batch([(None, b"v", [], NOW)], base_offset=offset, leader_epoch=0), NOW, 0)
+    log.update_high_watermark(COUNT)
+    for reader in ("load", "forwards", "backwards"):
+        await read_into(offsets := [], log, reader)
+        assert sorted(offsets) == [1, 3, 6, 8]

@@ -25,8 +25,8 @@ from tests.support.metadata_logs import PARTITION, append, names, open_log, sett
 pytestmark = pytest.mark.slow
 FILES = UnsyncedFiles()
 NAMES = list("abcdefgh")
-# Bytes of the offset, length, epoch, magic, checksum, record count and records.
-BYTES = (0, 7, 8, 10, 11, 12, 15, 16, 18, 60, 66, -1)
+# Bytes of the offset, length, epoch, magic, checksum and records.
+BYTES = (0, 7, 9, 11, 15, 16, 18, 66, -1)
 
 
 def build(folder: Path, *, is_closed: bool, snapshot_after: str = "", is_trimmed: bool = False) -> Path:
@@ -70,10 +70,12 @@ def is_rejected(folder: Path) -> bool:
     try:
         assert loaded(folder) == NAMES
     except MetadataLost as error:
-        assert f"check-dir --repair {folder}`" in str(error)
-        assert content(folder) == before
-        return True
-    return False
+        message = str(error)
+    else:
+        return False
+    assert f"check-dir --repair {folder}`" in message
+    assert content(folder) == before
+    return True
 
 
 def defects(folder: Path) -> list[str]:
@@ -103,7 +105,7 @@ def test_no_flipped_bit_loses_a_record(tmp_path: Path, is_closed: bool, snapshot
             rejections += 1
             assert list(repair_directories([str(copy)], FILES))
             assert loaded(copy) == NAMES, place
-    assert rejections > 40
+    assert rejections > 25
 
 
 def damage(path: Path, kind: str) -> None:

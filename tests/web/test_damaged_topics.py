@@ -1,0 +1,35 @@
+"""The registry and the HTTP API's readers with a damaged batch."""
+
+import pytest
+
+from pykbroker.cli.offline import check_dir
+from pykbroker.record.batch import iterate_frames
+from tests.log.inspection.checking import flip
+from tests.registry.memory import record
+from tests.support import http_broker
+from tests.support.http_broker import served
+from tests.web.test_registry import register, send
+
+pytestmark = pytest.mark.slow
+SCHEMAS = [record({"name": name, "type": "int"}) for name in ("first", "second", "third")]
+
+
+def test_a_damaged_schema_is_not_served_and_its_id_is_not_reissued(tmp_path, monkeypatch):
+    monkeypatch.setattr(http_broker, "COMMAND", [part for part in http_broker.COMMAND if part != "--ephemeral"])
+    options = ("--data-dir", str(tmp_path))
+    with served(*options) as api:
+        assert [register(f"{api.url}/registry", f"s{number}", SCHEMAS[number]) for number in (0, 1)] == [1, 2]
+    path = tmp_path / "_schemas-0" / f"{0:020}.log"
+    flip(path, path.read_bytes().index(b"second"))
+    position = list(iterate_frames(path.read_bytes()))[-1][0]
+    with served(*options) as api:
+        assert send(f"{api.url}/registry", "GET /schemas/ids/1")[0] == 200
+        for request in ("GET /schemas/ids/2", "GET /subjects"):
+            status, body = send(f"{api.url}/registry", request)
+            assert status == 500
+            assert f"{path}, byte {position}" in body["message"]
+        assert register(f"{api.url}/registry", "s2", SCHEMAS[2]) == 50001
+        assert "is damaged" in str(api.ask("/api/records", {"topic": "_schemas"}))
+    assert check_dir.main(["--repair", str(tmp_path)]) == 0
+    with served(*options) as api:
+        assert "second" in send(f"{api.url}/registry", "GET /schemas/ids/2")[1]["schema"]

@@ -13,7 +13,7 @@ from trio.testing import MockClock
 from pykbroker.ids import TopicPartition
 from pykbroker.log.directory.offset_checkpoints import CheckpointWrite, OffsetCheckpoints
 from pykbroker.log.files import Files
-from pykbroker.log.housekeeping_loop import Housekeeping, Job, flush
+from pykbroker.log.housekeeping_loop import MAX_PAUSE_SECONDS, Housekeeping, Job, flush
 from pykbroker.log.unified_log import UnifiedLog
 from tests.log.test_log_manager import RECOVERY, START, WATERMARK, LogStore
 from tests.support.topic_logs import NOW, append, batch
@@ -144,6 +144,10 @@ async def test_rolls_share_a_prompt_flush_that_does_not_stall_retention(
         for _ in range(5):
             append(log, batch())
         disk.is_ready.set()
+        await run_tasks_until(lambda: log.running_flush is None)
+        await trio.testing.wait_all_tasks_blocked()
+        assert flushes == [6], "a slow flush is followed by a pause"
+        mock_clock.jump(MAX_PAUSE_SECONDS)
         await run_tasks_until(lambda: log.recovery_point == 17)
         nursery.cancel_scope.cancel()
     assert flushes == [6, 17]

@@ -6,6 +6,7 @@ import pytest
 import trio.testing
 
 from pykbroker.ids import TopicPartition
+from pykbroker.log.directory.checkpoints import RECOVERY_POINT
 from pykbroker.log.directory.log_dir import CLEAN_SHUTDOWN, EPHEMERAL_PREFIX
 from pykbroker.log.files import Files
 from pykbroker.node.unsynced_files import UnsyncedFiles
@@ -54,3 +55,19 @@ async def test_start_warns_only_if_an_unclean_shutdown_can_have_lost_records(
     (tmp_path / name / "data" / CLEAN_SHUTDOWN).unlink()
     async with running_on(tmp_path / name, files(), settings):
         assert caplog.text.count(WARNING) == warns
+
+
+async def test_why_names_the_copy_of_the_records_after_a_hole(tmp_path: Path) -> None:
+    async with running_on(tmp_path, UnsyncedFiles(), {}) as (broker, client):
+        await create(client, "t")
+        log = broker.logs.get(TopicPartition("t", 0))
+        assert log is not None
+        for _ in range(3):
+            await produce(client, "t", b"v")
+            log.roll(NOW)
+    for path in (tmp_path / "data" / CLEAN_SHUTDOWN, tmp_path / "data" / RECOVERY_POINT, log.segments[1].path(".log")):
+        Path(path).unlink()
+    async with running_on(tmp_path, UnsyncedFiles(), {}) as (broker, client):
+        assert await produce(client, "t", b"v") == 1
+        await broker.why.sweep()
+        assert "offsets 1 to 1 are missing" in str(broker.why.open_events())

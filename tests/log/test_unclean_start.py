@@ -66,7 +66,7 @@ async def test_why_names_the_copy_of_the_records_after_a_hole(tmp_path: Path) ->
             await produce(client, "t", b"v")
             log.roll(NOW)
     for path in (tmp_path / "data" / CLEAN_SHUTDOWN, tmp_path / "data" / RECOVERY_POINT, log.segments[1].path(".log")):
-        Path(path).unlink()
+        Files().unlink(str(path))
     async with running_on(tmp_path, UnsyncedFiles(), {}) as (broker, client):
         assert await produce(client, "t", b"v") == 1
         await broker.why.sweep()

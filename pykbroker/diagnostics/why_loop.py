@@ -114,7 +114,12 @@ class Why:
                 await in_thread(partial(finder.refresh, paths))
             except OSError as error:
                 LOG.warning("The data directories cannot be searched for saved copies: %s", error)
-        return finder.copies
+        if not finder.copies:
+            return []
+        from pykbroker.raft.origin import is_precaution
+
+        # An ordinary restart can leave these, so `why` only adds a note about them.
+        return [copy for copy in finder.copies if not is_precaution(copy)]
 
     def _is_quorum_whole(self) -> bool:
         quorum = self._broker.controller.quorum_view()

@@ -17,7 +17,7 @@ from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.directory.saved_copies import copies_in
 from pykbroker.metadata.snapshot_records import image_to_records
 from pykbroker.protocol.metadata_records import parse_record
-from pykbroker.raft.origin import PRECAUTION
+from pykbroker.raft.origin import is_precaution
 from pykbroker.record.batch import iterate_batches
 from pykbroker.record.reader import iterate_records
 from pykbroker.system.paths import native
@@ -99,9 +99,7 @@ def find_losses(directory: str, image: "MetadataImage") -> dict[str, str]:
     losses = {}
     known = _Contents(image_to_records(image)).items
     deleted: set[Hashable] | None = None
-    for copy in reversed(copies_in(directory)):
-        if copy.reason not in (PRECAUTION, ""):  # releases up to 0.5.0 stored no reason
-            continue
+    for copy in filter(is_precaution, reversed(copies_in(directory))):
         try:
             contents = _Contents(_records_of_copy(copy.path))
             missing = {item for item in contents.items - known if item[0] not in contents.deleted}

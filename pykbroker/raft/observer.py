@@ -188,10 +188,8 @@ class Observer:
                 self._on_snapshot(cast("FetchSnapshotResponse", response), request.where, now)
             else:
                 self._on_fetch(cast(FetchResponse, response), request, now)
-        except SplitCluster as error:
-            self._on_split(error, now)
         except MetadataLost as error:
-            raise self.advice.explain(error) from error
+            self._on_split(error, now)
         except (KafkaError, MalformedFrame) as error:
             if isinstance(error, KafkaError) and error.code == ErrorCode.KAFKA_STORAGE_ERROR:
                 raise
@@ -375,7 +373,7 @@ class Observer:
             evidence = f"The metadata quorum has two leaders in epoch {epoch}, nodes {self.leader_id} and {leader_id}"
             raise SplitCluster(evidence)
 
-    def _on_split(self, error: SplitCluster, now: float) -> None:
+    def _on_split(self, error: Exception, now: float) -> None:
         """Forgets the other log's epoch, with which this node's own leader would reject it, and raises `error`."""
         self.epoch, self.leader_id, self.leader = self._log.last_epoch, NO_LEADER, None
         quorum_state.write(self._log.directory, self._state(), self._log.files)

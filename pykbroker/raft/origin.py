@@ -5,15 +5,17 @@ epochs and offsets again. A follower therefore fetches one of its committed batc
 If that is not possible, it saves its metadata first, and node/saved_metadata.py decides whether the copy is needed.
 """
 
+import os
 from collections.abc import Collection, Iterator, Sequence
 from logging import getLogger
 from typing import TYPE_CHECKING
 
-from pykbroker.log.directory.saved_copies import save_copy
+from pykbroker.log.directory.saved_copies import SavedCopy, save_copy
 from pykbroker.log.directory.stored_partitions import partitions_with_records
 from pykbroker.protocol.persisted.metadata.partition_record import PartitionRecord
 from pykbroker.raft import snapshot
 from pykbroker.raft.control import voters_of_leader
+from pykbroker.raft.formatting import METADATA_DIRECTORY
 from pykbroker.raft.replicated_log import MetadataLost, ReplicatedLog
 from pykbroker.raft.voter_set import as_initial_controllers
 from pykbroker.record.batch import BatchHeader, iterate_batches, parse_header
@@ -30,6 +32,11 @@ _AFTER_RESTORE = (
     "node that has run with it move __cluster_metadata-0 away. Then start all nodes, the restored one last. What "
     "clients have written since the restore may be lost."
 )
+
+
+def is_precaution(copy: SavedCopy) -> bool:
+    """Returns whether OriginCheck has written the copy. Releases up to 0.5.0 stored no reason."""
+    return copy.reason in (PRECAUTION, "") and os.path.basename(os.path.dirname(copy.path)) == METADATA_DIRECTORY
 
 
 class SplitCluster(MetadataLost):
@@ -52,7 +59,7 @@ class Advice:
             self._log.quorum.voter_set or self._static_voters or (voters_of_leader(change) if epoch >= 0 else ())
         )
 
-    def explain(self, error: MetadataLost) -> MetadataLost:
+    def explain(self, error: Exception) -> Exception:
         """Returns an error of the same type that also says how to recover."""
         has_one_voter = len(self.voters()) == 1
         parts = [f"{error}. This node stops and keeps its data."]

@@ -316,7 +316,7 @@ class Voter(Observer):
     def _begin_epoch(self, epoch: int) -> None:
         self.epoch, self.leader_id, self.leader, self._voted = epoch, NO_LEADER, None, NO_VOTE
 
-    def _on_split(self, error: SplitCluster, now: float) -> None:
+    def _on_split(self, error: Exception, now: float) -> None:
         """Makes the next poll() fail. Forgets the leader, which may be that of the other log, so a restart works."""
         self._split = self.advice.explain(error)
         self.leader_id, self.leader = NO_LEADER, None

@@ -107,7 +107,8 @@ class Cluster:
                 self.data(number).mkdir(parents=True, exist_ok=True)
                 properties = MetaProperties(self.cluster_id, number, Uuid.random())
                 write_meta_properties(Files(), str(self.data(number)), properties)
-            run = self.runs[number] = Run((ControllerNode if number in self.voters else Broker)(self._config(number)))
+            config = self._config(number)
+            run = self.runs[number] = Run((Broker if "broker" in config.process_roles else ControllerNode)(config))
             self._nursery.start_soon(run.run)
 
     async def start(self, *numbers: int) -> None:
@@ -117,7 +118,7 @@ class Cluster:
     async def ready(self, *numbers: int) -> None:
         for run in (self.runs[number] for number in numbers):
             await run_tasks_until(lambda run=run: run.address or run.outcome is not None)
-            assert run.outcome is None
+            assert run.outcome is None, run.outcome
 
     async def error_of(self, number: int) -> str:
         """Starts the node unless it runs, and returns the message with which it stops."""
@@ -183,7 +184,7 @@ class Cluster:
             shutil.copytree(find(r"\(here (.+?)\), with quorum-state", message), self.metadata(number))
             lines = find(r"the lines (version=1, cluster\.id=[\w-]+)", message).split(", ")
             lines += find(rf"(node\.id={number}\b(?: and directory\.id=[\w-]+)?)", message).split(" and ")
-            (self.data(number) / "meta.properties").write_text("\n".join(lines))
+            self.metadata(number).with_name("meta.properties").write_text("\n".join(lines))
 
     def format_as_voter(self, number: int, message: str) -> None:
         """Gives the node a metadata.log.dir, and does what `pykbroker format` does with the printed options."""

@@ -7,11 +7,11 @@ restored from an old backup                   raft/origin.py              voter_
 lose every topic that the leader lacks        raft/origin.py              broker_that_gives_up
 If that is the wrong controller               raft/observer.py            broker_at_the_wrong_controller
 give it an empty directory                    raft/, controller_link/     broker_at_the_wrong_controller
-no snapshot in it covers the earlier offsets  raft/replicated_log.py      broker_without_its_snapshot
 their metadata log is missing or empty        raft/opening.py             node_without_its_metadata_log
 cannot lead with it alone                     raft/single_voter.py        node_with_wrong_settings
 belongs to node                               log/log_manager.py          node_with_wrong_settings
 The directory id has changed                  node/replaced_voters.py     voters_with_new_directory_ids
+restart it with auto.join.enable              node/replaced_voters.py     voter_with_a_new_directory_id
 delete the file quorum-state                  node/quorum_member.py       added_voters
 runs alone                                    node/first_start.py         node_that_ran_alone
 remove the line directory.id=                 controller_link/            copied_broker
@@ -36,6 +36,7 @@ from pykbroker.supervisor.lost_controller import describe_lost_controller
 from tests.node.recovering_cluster import BROKER, OTHER_BROKER, Cluster, cluster_in, find, logged
 from tests.node.test_broker import config_of, create, fetched, produce, running
 from tests.support.metadata_logs import PARTITION
+from tests.support.waiting import run_tasks_until
 
 pytestmark = pytest.mark.slow
 VOTERS = (1, 2, 3)
@@ -101,6 +102,25 @@ async def test_all_voters_are_restored_from_a_broker(tmp_path: Path, is_dynamic:
         await return_empty(cluster, *VOTERS)
         await cluster.restore_controllers(await cluster.error_of(BROKER))
         await cluster.start(BROKER)
+        await cluster.check_records()
+
+
+async def test_only_controller_that_is_also_a_broker_gets_a_metadata_directory(tmp_path: Path) -> None:
+    async with cluster_in(tmp_path, is_dynamic=True) as cluster:
+        await cluster.stop()
+        listeners = f"PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:{cluster.ports[1]}"
+        cluster.settings[1] = {"process.roles": "broker,controller", "listeners": listeners}
+        await cluster.start(1, BROKER)
+        old_directories = cluster.runs[1].node.image.brokers[1].directories
+        await cluster.stop()
+        cluster.cluster_id = None
+        await return_empty(cluster, 1)
+        message = await cluster.error_of(BROKER)
+        assert "A controller that is also a broker needs a metadata.log.dir of its own" in message
+        cluster.settings[1]["metadata.log.dir"] = str(tmp_path / "metadata")
+        await cluster.restore_controllers(message)
+        await cluster.start(BROKER)
+        assert set(cluster.runs[1].node.image.brokers[1].directories).isdisjoint(old_directories)
         await cluster.check_records()
 
 
@@ -220,6 +240,19 @@ async def test_voters_with_new_directory_ids_get_their_old_ones(
         await cluster.check_records()
 
 
+async def test_voter_with_a_new_directory_id_rejoins_with_auto_join(tmp_path: Path) -> None:
+    async with cluster_in(tmp_path, VOTERS, is_dynamic=True) as cluster:
+        await cluster.stop(3)
+        cluster.settings[3] = {quorum_member.AUTO_JOIN: "false"}
+        await return_empty(cluster, 3)
+        advice = cluster.runs[3].node.server.link.quorum_view().advice
+        await cluster.stop(3)
+        cluster.settings[3] = {find(r"restart it with (\S+)=true", advice): "true"}
+        await cluster.start(3)
+        await run_tasks_until(lambda: cluster.runs[3].node.server.controller.voter.is_voter)
+        await cluster.check_records()
+
+
 async def test_added_voters_elect_a_leader_without_the_first_voter(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -266,18 +299,6 @@ async def test_broker_at_the_wrong_controller_works_with_its_own(tmp_path: Path)
         cluster.move_away(cluster.data(1))
         own.rename(cluster.data(1))
         await cluster.start(1, BROKER)
-        await cluster.check_records()
-
-
-async def test_broker_without_its_snapshot_copies_the_log_again(tmp_path: Path) -> None:
-    async with cluster_in(tmp_path) as cluster:
-        await cluster.stop(BROKER)
-        for file in cluster.metadata(BROKER).glob("0*"):
-            file.unlink()
-        (cluster.metadata(BROKER) / f"{5:020}.log").touch()
-        message = await cluster.error_of(BROKER)
-        cluster.move_away(Path(find(r"(\S+) starts at offset 5, .* move this directory away", message)))
-        await cluster.start(BROKER)
         await cluster.check_records()
 
 

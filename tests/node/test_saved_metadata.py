@@ -26,12 +26,19 @@ from pykbroker.record.builder import SimpleRecord, build_batch
 from pykbroker.web.diagnostics.notes import describe_saved_metadata, describe_strays
 from tests.node.recovering_cluster import BROKER, OTHER_BROKER, Cluster, cluster_in, find, logged
 from tests.node.test_observer_server import client_of
+from tests.support.metadata_logs import PARTITION
 from tests.support.waiting import run_tasks_until
 
 TOPIC = Uuid.random()
 ONE_PARTITION = [TopicRecord(name="t", topic_id=TOPIC), PartitionRecord(topic_id=TOPIC, partition_id=0)]
 SECOND_PARTITION = PartitionRecord(topic_id=TOPIC, partition_id=1)
 REMOVAL = RemoveTopicRecord(topic_id=TOPIC)
+
+
+@pytest.fixture
+def log(tmp_path: Path) -> Path:
+    (tmp_path / PARTITION).mkdir()
+    return tmp_path / PARTITION
 
 
 def segment(records: list[Message]) -> bytes:
@@ -59,28 +66,28 @@ def losses(folder: Path, *records: Message) -> dict[str, str]:
         ([AccessControlEntryRecord(id=TOPIC, principal="User:a")], [], "an ACL of User:a"),
     ],
 )
-def test_copy_is_needed_for_what_the_cluster_lacks(tmp_path: Path, own: list, current: list, loss: str) -> None:
-    path = saved(tmp_path, 1, own)
-    assert losses(tmp_path, *current) == {path: loss}
+def test_copy_is_needed_for_what_the_cluster_lacks(log: Path, own: list, current: list, loss: str) -> None:
+    path = saved(log, 1, own)
+    assert losses(log, *current) == {path: loss}
 
 
-def test_copy_is_not_needed_for_a_topic_that_a_record_deletes(tmp_path: Path) -> None:
-    path = saved(tmp_path, 1, ONE_PARTITION)
-    (tmp_path / f"{7:020}.log").write_bytes(segment([REMOVAL]))
-    assert losses(tmp_path) == {path: ""}
+def test_copy_is_not_needed_for_a_topic_that_a_record_deletes(log: Path) -> None:
+    path = saved(log, 1, ONE_PARTITION)
+    (log / f"{7:020}.log").write_bytes(segment([REMOVAL]))
+    assert losses(log) == {path: ""}
 
 
-def test_only_the_newest_copy_of_a_loss_is_needed_also_among_those_of_release_0_5(tmp_path: Path) -> None:
-    with ZipFile(old := tmp_path / "saved-9-0123abcd.zip", "w") as archive:
+def test_only_the_newest_copy_of_a_loss_is_needed_also_among_those_of_release_0_5(log: Path) -> None:
+    with ZipFile(old := log / "saved-9-0123abcd.zip", "w") as archive:
         archive.writestr(f"{0:020}.log", segment(ONE_PARTITION))
-    new = saved(tmp_path, 10, ONE_PARTITION)
-    assert losses(tmp_path) == {str(old): "", new: "topic t"}
+    new = saved(log, 10, ONE_PARTITION)
+    assert losses(log) == {str(old): "", new: "topic t"}
 
 
-def test_unreadable_copies_and_those_with_other_reasons_are_left_alone(tmp_path: Path) -> None:
-    (tmp_path / "saved-9-0123abcd.zip").write_bytes(b"no archive")
-    saved(tmp_path, 1, [REMOVAL], "The log was damaged.")
-    assert losses(tmp_path) == {}
+def test_unreadable_copies_and_those_with_other_reasons_are_left_alone(log: Path) -> None:
+    (log / "saved-9-0123abcd.zip").write_bytes(b"no archive")
+    saved(log, 1, [REMOVAL], "The log was damaged.")
+    assert losses(log) == {}
 
 
 def trim(cluster: Cluster) -> None:
@@ -160,6 +167,7 @@ async def test_serving_broker_sets_aside_what_another_log_lacks_and_gets_it_back
         await run_tasks_until(lambda: not (cluster.data(BROKER) / "kept-0").exists())
         [copy], [stray] = copies(cluster), cluster.data(BROKER).glob("kept-*-stray")
         assert str(copy) in describe_saved_metadata(cluster.metadata(BROKER))
+        assert await cluster.runs[BROKER].node.why._saved_copies() == [], "it is only a note, like the strays"
         image = cluster.runs[BROKER].node.image
         assert str(stray) in describe_strays([str(cluster.data(BROKER))], image, cluster.metadata(BROKER))
 

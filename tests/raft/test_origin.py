@@ -100,10 +100,13 @@ def test_a_stored_partition_proves_that_its_metadata_was_committed(tmp_path: Pat
     record = SimpleRecord(None, frame_record(PartitionRecord(topic_id=topic_id, partition_id=0), 0), (), 5)
     node = ObserverNode(tmp_path, checks_origin=True, config=config(log_dirs=[str(tmp_path)]))
     node.answer(fetched(batch(0, "a"), bytes(build_batch([record], base_offset=1, leader_epoch=1))))
-    diverging = fetched(diverging_epoch=EpochEndOffset(1, 1))
+    node.answer(fetched(error=ErrorCode.FENCED_LEADER_EPOCH, epoch=7))
+    node.answer(fetched(batch(0, "a"), epoch=7))
+    diverging = fetched(diverging_epoch=EpochEndOffset(1, 1), epoch=7)
     if is_stored:
         with pytest.raises(MetadataLost, match=r"lost committed metadata.*t-0"):
             node.answer(diverging)
+        assert quorum_state.read(node.log.directory).leader_epoch == 1, "the right log's leader would reject epoch 7"
     else:
         node.answer(diverging)
     assert node.log.end_offset == (2 if is_stored else 1)

@@ -15,6 +15,7 @@ import pytest
 
 from pykbroker.cli.cluster import ask
 from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError
+from pykbroker.record.builder import build_batch
 from tests.support.waiting import eventually
 from tools.oracle.cluster import free_ports
 
@@ -221,3 +222,14 @@ def test_the_directory_of_a_single_node_is_rejected(tmp_path: Path) -> None:
     done = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS, check=False)
     assert done.returncode == 2
     assert f"{tmp_path} is the data directory of a single node" in done.stderr
+
+
+def test_lost_controller_is_explained_and_no_new_one_is_made(tmp_path: Path) -> None:
+    log = tmp_path / "broker-1" / "__cluster_metadata-0"
+    log.mkdir(parents=True)
+    (log / f"{0:020}.log").write_bytes(build_batch([(None, b"record", [], 5)]))
+    log.with_name("meta.properties").write_text("version=1\ncluster.id=old\nnode.id=1\n")
+    command = [sys.executable, "-m", "pykbroker", "serve", "--brokers", "2", "--port", "0", "--data-dir", str(tmp_path)]
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS, check=False)
+    assert (ended.returncode, (tmp_path / "controller").exists()) == (2, False)
+    assert f"Copy {log} to" in ended.stderr

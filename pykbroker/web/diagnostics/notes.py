@@ -18,7 +18,7 @@ from pykbroker.log.directory.stored_partitions import STRAY_ADVICE, partitions_w
 from pykbroker.log.log_manager import METADATA_DIRECTORY
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.node.saved_metadata import deleted_in
-from pykbroker.raft.origin import PRECAUTION
+from pykbroker.raft.origin import PRECAUTION, is_precaution
 from pykbroker.state.groups import GroupView, coordinated_groups, subscribed_topics
 from pykbroker.text import words
 
@@ -88,15 +88,15 @@ async def saved_metadata(local: LocalBroker) -> str | None:
 
 
 def describe_saved_metadata(metadata_log: Path) -> str | None:
-    """Reports the copies of metadata that the broker keeps. This is only a note, for the same reason as for strays."""
+    """Reports precautionary copies of metadata. This is only a note, for the same reason as for strays."""
     try:
-        copies = copies_in(str(metadata_log))
+        copies = list(filter(is_precaution, copies_in(str(metadata_log))))
     except OSError as error:
         return f"{metadata_log} cannot be searched for saved metadata: {error}."
     if not copies:
         return None
     return (
         f"The broker has set metadata aside in {', '.join(copy.path for copy in copies)}. "
-        f"{copies[-1].reason or PRECAUTION} Its log says what the cluster lacks. If nothing is missing, delete the "
+        f"{PRECAUTION} Its log says what the cluster lacks. If nothing is missing, delete the "
         "copy to end this report."
     )

@@ -36,7 +36,7 @@ def main() -> int:
             run_seeds(remaining(), arguments.files, counts, FirstStart if arguments.first_start else None)
             is_done = True
         except ElectedByEmptiedVoter:
-            counts["runs ended by a known limit: an emptied static voter elects a log that lacks commits"] += 1
+            counts["runs ended by a known limit: emptied voters elect the wrong leader"] += 1
         except Exception:
             failed.append(seed)
             print(traceback.format_exc(), flush=True)

@@ -33,9 +33,10 @@ SEARCH_TIMEOUT = 1.5
 
 
 class ElectedByEmptiedVoter(Violation):
-    """A known limit, which Kafka shares: a static quorum knows a voter by its id alone.
+    """A known limit, which Kafka shares: a voter that has lost its disk can keep its identity.
 
-    A voter that has lost its disk therefore still counts, and can give a majority to a log that lacks commits.
+    It does so in a static quorum, or if it is formatted with its old directory id. It has forgotten its votes and its
+    records, so it can give a majority to a second leader of an epoch, or to a log that lacks commits.
     """
 
 
@@ -94,10 +95,8 @@ class MemberProcess(ControllerProcess):
             super()._on_role_change()
         except Violation as error:
             electors = {number for number, is_granted in self.raft._votes.items() if is_granted}
-            intact_votes = len(electors - self._cluster.emptied)
-            if str(error).startswith("a committed record is lost") and 2 * intact_votes <= len(
-                self._cluster.static_voters
-            ):
+            emptied = electors & self._cluster.emptied
+            if emptied and 2 * len(electors - emptied) <= len(self.state.voters):
                 raise ElectedByEmptiedVoter(str(error)) from error
             raise
 
@@ -154,7 +153,7 @@ class FirstStart(Cluster):
         self.histories = [self.history]
         self.with_metadata: dict[Machine, History] = {}
         self._origins: dict[BatchHeader | None, History] = {None: self.history}
-        self.emptied: set[int] = set()
+        self.emptied: set[int] = set()  # the voters that have kept their identity on an empty disk
         self._may_split = False
         self._with_cluster_id: set[Machine] = set()
         self._is_id_given = self.rng.random() < 0.6
@@ -242,7 +241,8 @@ class FirstStart(Cluster):
             self._end(number)
 
     def _empty(self, number: int) -> None:
-        self.emptied.add(number)
+        if not self._is_dynamic:
+            self.emptied.add(number)
         machine = self._machines[number] = self._new_machine(number, joins=True)
         self.synced(number, Durable(machine.local.directory_id, Position(0, 0), {}), self.history)
 
@@ -315,6 +315,7 @@ class FirstStart(Cluster):
             machine.local = machine.local._replace(directory_id=voters[number].directory_id)
             self.history.forget_votes(machine.local.directory_id)
             self._with_cluster_id.add(machine)
+            self.emptied.add(number)
             self._record("voters formatted again" if left else "voters restored from a copy", number)
             if left:
                 self._format_as_voter(machine, voters)

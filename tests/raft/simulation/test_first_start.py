@@ -30,7 +30,8 @@ EXPECTED = {
 USUAL_SEEDS, COUNTED_SEEDS = range(40), range(1000, 1040)
 # The seeds that must fail, each with its cause. An xfail marker would count as a skip.
 KNOWN_FAILURES = {
-    **dict.fromkeys([35, 1001, 1004, 1039], (ElectedByEmptiedVoter, "a committed record is lost")),
+    **dict.fromkeys([35, 777, 1001, 1004, 1039], (ElectedByEmptiedVoter, "a committed record is lost")),
+    775: (ElectedByEmptiedVoter, "two leaders in one epoch"),
     # Nodes that are no voters have learnt a higher epoch from another log. They wait until their own log reaches it.
     695: (Violation, "the nodes do not form one quorum"),
 }

@@ -301,7 +301,8 @@ def save(arguments: list[str]) -> int:
 def load(arguments: list[str]) -> int:
     about = (
         "Restores a topic from a file written by `pykbroker save`. Creates the topic, or appends to it.\n"
-        "Also reads the JSON dumps of `kcat -J`, rpk, kafkactl, kafka-ui and `pykbroker consume --json`."
+        "Also reads the JSON dumps of `kcat -J`, rpk, kafkactl, kafka-ui and `pykbroker consume --json`,\n"
+        "and the saved-*.zip in which a broker has set records aside."
     )
     parser = _parser("load", "FILE [TOPIC]", about, "  pykbroker load orders.kafka", uses_registry=True)
     parser.set_defaults(writes_schemas=True)  # so it does not use the registry of another cluster

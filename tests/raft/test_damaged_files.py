@@ -86,7 +86,7 @@ def test_offset_gap_after_a_power_cut_ends_the_log(
     log = open_log(tmp_path)
     assert names(log) == [["0"]]
     assert log.end_offset == 1
-    assert "gap at offset 1" in caplog.text
+    assert "ended the log at offset 1" in caplog.text
     append(log, "new")
     log.sync()
     assert names(open_log(tmp_path)) == [["0"], ["new"]]

@@ -2,6 +2,8 @@
 
 from typing import NamedTuple
 
+from pykbroker.ids import TopicPartition, Uuid
+
 
 class ReplicaTruncated(NamedTuple):
     """A follower has deleted the offsets from `start` to `end` (exclusive), because an unclean leader lacks them."""
@@ -12,3 +14,22 @@ class ReplicaTruncated(NamedTuple):
     start: int
     end: int
     committed_end: int  # the follower's high watermark; later offsets may never have been acknowledged
+
+
+class RecordsLost(NamedTuple):
+    """A replica leads without the offsets from `start` to `end` (exclusive), which it had before this start."""
+
+    partition: TopicPartition
+    topic_id: Uuid
+    start: int
+    end: int
+    is_removed: bool  # whether the partition's whole directory was missing
+
+
+class GapSkipped(NamedTuple):
+    """A read has skipped the offsets from `start` to `end` (exclusive), which are missing between two segments."""
+
+    partition: TopicPartition
+    topic_id: Uuid | None
+    start: int
+    end: int

@@ -12,12 +12,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.clock import Clock
 from pykbroker.errors import KafkaError
+from pykbroker.events.journal import note
 from pykbroker.ids import TopicPartition
 from pykbroker.log.files import Files, HeldOnOpen, OutOfDescriptors
 from pykbroker.log.flushing import RunningFlush, sync_directory
 from pykbroker.log.index.transaction_index import AbortedTransaction
 from pykbroker.log.log_config import LogConfig
-from pykbroker.log.segment import LogSegment, Region
+from pykbroker.log.segment import INT32_MAX, LogSegment, Region
 from pykbroker.log.slow_disk import SlowDiskDetector
 from pykbroker.protocol.error_codes import ErrorCode
 
@@ -68,6 +69,9 @@ class LocalLog:
         self.last_flushed = clock.monotonic()
         # Whether this start found that records were lost which the log had before.
         self.has_lost_records = False
+        self.has_set_aside = False  # whether this start has saved a part of the log in a copy
+        # The lowest offset that a read has found in a gap between two segments.
+        self._gap_seen_at: float = math.inf
         # Whether the log's directory and its partition.metadata are known to be synced.
         self.is_placed = False
         # The active segment at startup, if the log was opened from closed-logs-checkpoint (see closed_logs).
@@ -159,6 +163,8 @@ class LocalLog:
             segment = self.segments[index]
             location = segment.locate(offset, must_not_block)
             if location is None:
+                if offset < self._gap_seen_at and segment is not self.active:
+                    self._note_gap(offset, index)
                 continue
             position, size = location
             wanted = max(max_bytes, size) if min_one_batch else max_bytes
@@ -169,6 +175,16 @@ class LocalLog:
             self._keep_open(segment)
             return LogRead(offset, [region], length)
         return LogRead(offset, [], 0)
+
+    def _note_gap(self, offset: int, index: int) -> None:
+        """Records that no batch holds the offsets from `offset` to the end of the sealed segment at `index`."""
+        end = self._bases[index + 1]
+        # A follower must leave a gap if it skips more offsets than a segment can span.
+        if "compact" not in self.config.cleanup_policy and end - self._bases[index] <= INT32_MAX:
+            from pykbroker.events.replicas import GapSkipped
+
+            self._gap_seen_at = offset
+            note(GapSkipped(self.topic_partition, self.topic_id, offset, end))
 
     def prefetch_job(self, offset: int) -> Callable[[], object]:
         """Returns a job, to run in a thread, that reads the data needed to locate `offset` into the page cache.

@@ -18,6 +18,7 @@ from pykbroker.log.directory.failures import reason
 from pykbroker.log.directory.log_copy import CopyError, LogCopy
 from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError, MetaProperties
 from pykbroker.log.directory.log_directory import LogDirectory as LogDirectory
+from pykbroker.log.directory.offset_checkpoints import find_shortfalls
 from pykbroker.log.directory.partition_metadata import CorruptPartitionMetadata, write_partition_metadata
 from pykbroker.log.directory.reused_names import NameReuseJob
 from pykbroker.log.directory.set_aside import SetAside
@@ -182,10 +183,13 @@ class LogManager:
             log.cleaning.first_dirty_offset = cleaned.get(tp)
             self._register_loaded(tp, log, directory, assigned(tp))
         directory.closed.forget()
-        directory.lost.find(self.logs_in(directory), recovery_points, high_watermarks)
+        logs, stored = list(self.logs_in(directory)), (recovery_points, high_watermarks)
+        directory.lost.find(logs, *stored)
+        if (was_clean := directory.clean_epoch is not None) or self.files.is_durable:
+            directory.shortfalls = find_shortfalls(logs, (each.name for each in entries), *stored, was_clean=was_clean)
         if directory.has_lost_records:
             # With the old recovery points, the next recovery would treat newly appended records as synced.
-            directory.checkpoints.write(checkpoints.RECOVERY_POINT, self.logs_in(directory))
+            directory.checkpoints.write(checkpoints.RECOVERY_POINT, logs)
 
     def _register_loaded(self, tp: TopicPartition, log: UnifiedLog, directory: LogDirectory, assigned: Uuid) -> None:
         """Registers a loaded log. Of two copies, keeps the one in the assigned directory, or else the longer one."""

@@ -29,6 +29,20 @@ def is_hole(segments: Sequence[LogSegment]) -> bool:
     return not any(_was_compacted(segment) for segment in segments)
 
 
+def had_more(segment: LogSegment, end: int, next_base: int) -> bool:
+    """Returns whether a flushed segment's indexes list a batch in the gap from offset `end` to `next_base`.
+
+    Compaction replaces the indexes together with the segment, and truncation shortens them first. An entry counts only
+    if the file's size contradicts it too, because one damaged field of an index must not end a sound log.
+    """
+    entry = segment.offset_index.last()
+    if entry is not None and entry[1] >= max(segment.size, 1) and end <= segment.base_offset + entry[0] < next_base:
+        return True
+    # A small segment has an entry only in its time index.
+    timestamp, offset = segment.time_index.last_entry()
+    return segment.size == 0 and timestamp > 0 and end <= offset < next_base
+
+
 def _was_compacted(segment: LogSegment) -> bool:
     end, has_gap = segment.base_offset, False
     for batch in segment.valid_batches():

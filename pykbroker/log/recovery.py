@@ -8,7 +8,7 @@ from logging import getLogger
 
 from pykbroker.clock import Clock, clients_wall_ms
 from pykbroker.errors import KafkaError
-from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.ids import METADATA_TOPIC_ID, TopicPartition, Uuid
 from pykbroker.log.directory.checkpoints import CorruptCheckpoint
 from pykbroker.log.directory.leftovers import DIGITS, tidy
 from pykbroker.log.directory.partition_metadata import FILE_NAME as PARTITION_METADATA
@@ -72,7 +72,9 @@ def load_log(
     segments = [open_segment(files, directory, base, config, now_ms) for base in segment_offsets(names)]
     recovery = Recovery(files, leader_epochs, producers, log_start_offset, clients_wall_ms(clock))
     recovery.flushed_to = flushed_to
-    recovery.gaps_below = ALL_OFFSETS if was_clean else max(flushed_to, log_start_offset, compacted_to)
+    recovery.gaps_below = ALL_OFFSETS if was_clean else max(flushed_to, compacted_to)
+    # A snapshot replaces the flushed part of the metadata log, so a hole there is no reason to end that log.
+    recovery.trusts_indexes = topic_id != METADATA_TOPIC_ID
     is_placed = was_clean and bool(segments)
     if segments:
         segments = recovery.repair(segments, was_clean, recovery_point)
@@ -87,6 +89,11 @@ def load_log(
         # appended after a partial batch. Kafka either appends anyway, or crashes and recovers on the next start.
         recovery_point = segments[-1].base_offset
         segments = recovery.repair(segments, False, recovery_point)
+        end, _ = end_of(segments[-1])
+    elif is_placed and end < flushed_to and not recovery.has_set_aside:
+        # Whole batches are missing at the end, and the last segment's indexes may still list them.
+        segments = recovery.repair(segments, False, segments[-1].base_offset)
+        segments[-1].flush()
         end, _ = end_of(segments[-1])
     if end < start and was_clean and 0 < recovery_point == end:
         # The log is intact, so the checkpointed start offset must be wrong. Kafka would delete the log here.
@@ -125,6 +132,7 @@ def load_log(
         producer_state=producers,
     )
     log.is_placed = is_placed
+    log.has_set_aside = recovery.has_set_aside
     log.has_lost_records = recovery.has_set_aside or end < flushed_to
     log.rebuild_producer_state(end)
     if not was_clean:
@@ -232,6 +240,7 @@ class Recovery:
         self._now_ms = now_ms
         self.flushed_to = 0  # the checkpointed recovery point
         self.gaps_below = 0  # a gap that ends at or below this offset is not the result of a power failure
+        self.trusts_indexes = True  # whether the indexes of a flushed segment can prove a hole
         self.has_set_aside = False
 
     def repair(self, segments: list[LogSegment], was_clean: bool, recovery_point: int) -> list[LogSegment]:
@@ -251,7 +260,7 @@ class Recovery:
             else:
                 # The next start scans this segment only if an index is invalid. So cut the log first, and seal the
                 # indexes only when the aborted transactions are on disk.
-                is_last = self._cut(rest, *valid_part(segment, segment.valid_batches()))
+                is_last = self._cut(rest, *valid_part(segment, segment.valid_batches()), is_indexed=True)
                 self._reindex(segment, sync=True)
                 segment.transaction_index.flush()
                 self._files.fsync_directory(segment.directory)
@@ -282,21 +291,23 @@ class Recovery:
         self._producers.map_end_offset = end
         return size, end
 
-    def _cut(self, segments: Sequence[LogSegment], size: int, end: int) -> bool:
+    def _cut(self, segments: Sequence[LogSegment], size: int, end: int, *, is_indexed: bool = False) -> bool:
         """Truncates the first segment to its valid `size` bytes, which end at offset `end`.
 
         If records are lost there, sets the rest of the log aside and returns True. The copy comes first and the
-        truncation last, so that the next start finds the loss again if this recovery is interrupted.
+        truncation last, so that the next start finds the loss again if this recovery is interrupted. `is_indexed`
+        means that the segment still has the indexes with which it was flushed.
         """
         segment, *later = segments
         next_base = later[0].base_offset if later else end
         is_damaged = size < segment.size
-        if not is_damaged and next_base <= max(end, self.gaps_below):
+        if not is_damaged and next_base <= max(end, self._log_start_offset):
             return False
         from pykbroker.log import lost_records
 
         if not is_damaged:
-            is_loss = lost_records.is_hole(segments)
+            is_proven = is_indexed and self.trusts_indexes and lost_records.had_more(segment, end, next_base)
+            is_loss = is_proven or (next_base > self.gaps_below and lost_records.is_hole(segments))
         elif later:
             # A segment below the log start offset is never read and may not have been synced.
             is_loss = next_base != end and next_base > self._log_start_offset

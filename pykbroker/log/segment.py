@@ -558,7 +558,7 @@ class LogSegment:
     def sanity_check(self) -> None:
         """Raises CorruptIndex if an index is missing or does not fit this segment (LogSegment.sanityCheck)."""
         self.offset_index.sanity_check(self.size)
-        self.time_index.sanity_check()
+        self.time_index.sanity_check(is_segment_empty=self.size == 0)
         _ = self.transaction_index.entries
 
 

@@ -7,13 +7,14 @@ from typing import TYPE_CHECKING
 from pykbroker import verify
 from pykbroker.clock import Clock
 from pykbroker.errors import KafkaError
+from pykbroker.events.journal import note
 from pykbroker.ids import TopicIdPartition, TopicPartition, Uuid
 from pykbroker.log.held_files import HeldForNow
 from pykbroker.log.log_config import LogConfig
 from pykbroker.log.log_manager import LogManager
 from pykbroker.metadata.image import TOPIC_RESOURCE
 from pykbroker.metadata.local_changes import LocalChanges, local_changes
-from pykbroker.metadata.topics import EMPTY_TOPICS, TopicsImage
+from pykbroker.metadata.topics import EMPTY_TOPICS, NO_LEADER, TopicsImage
 from pykbroker.pending import Pending
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.batch import ATTRIBUTES_OFFSET, TRANSACTIONAL_BIT, parse_header
@@ -25,6 +26,7 @@ from pykbroker.replica.transaction.verifications import check_verified, forget_v
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.shard import Marker
+    from pykbroker.log.directory.offset_checkpoints import Shortfall
     from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.metadata.publisher import Steps
@@ -52,6 +54,8 @@ class ReplicaManager:
         self._offline: set[TopicPartition] = set()
         # Partitions that are offline until another process closes a file of an earlier log with the same name.
         self._blocked: dict[TopicPartition, tuple[TopicIdPartition, PartitionImage]] = {}
+        # The logs that this start found shorter than before, until their partitions have a leader.
+        self._shortfalls: dict[TopicPartition, Shortfall] = {}
         self._is_loaded = False
         self._topics: TopicsImage = EMPTY_TOPICS
         # Created when the first partition with other replicas appears. `on_replication` then starts its tasks.
@@ -110,9 +114,17 @@ class ReplicaManager:
             if self.node_id in partition.replicas
         }
         ids = {key.topic_partition: key.topic_id for key in wanted}
+        self._shortfalls = {
+            tp: shortfall
+            for directory in self.logs.directories
+            for tp, shortfall in directory.shortfalls.items()
+            # A log that was moved to another directory is not missing.
+            if tp in ids and self.logs.directory_of(tp) is (None if shortfall.end is None else directory)
+        }
         for log in self.logs.all():
             tp = log.topic_partition
             if tp not in ids or log.topic_id not in (None, ids[tp]):
+                self._shortfalls.pop(tp, None)
                 self.logs.mark_stray(tp)
                 yield None
         yield from self._forget_earlier(wanted)
@@ -160,6 +172,8 @@ class ReplicaManager:
         begins_to_follow = partition.apply(image, self.replication)
         if self.replication is not None:
             self._settle_fetcher(partition, self.replication, begins_to_follow)
+        if image.leader != NO_LEADER and (shortfall := self._shortfalls.pop(tp, None)) and partition.is_leader:
+            _report_loss(partition, shortfall)  # a follower copies the records again instead
 
     def _make_replication(self, cluster: "MetadataImage") -> None:
         from pykbroker.replica.replication import Replication, ReplicationSettings
@@ -201,6 +215,7 @@ class ReplicaManager:
         tp = key.topic_partition
         self._offline.discard(tp)
         self._blocked.pop(tp, None)
+        self._shortfalls.pop(tp, None)
         partition = self._forget(tp)
         is_reassigned = self._topics.by_id(key.topic_id) is not None
         if keeps_log and self.logs.get(tp) is not None:
@@ -403,6 +418,18 @@ class ReplicaManager:
         partition = self._partitions.get(tp)
         if partition is not None and callback in partition.listeners:
             partition.listeners.remove(callback)
+
+
+def _report_loss(partition: Partition, shortfall: "Shortfall") -> None:
+    """Reports the records that a new leader has lost while its broker was stopped."""
+    from pykbroker.events.replicas import RecordsLost
+
+    tp, start = partition.topic_partition, shortfall.end or 0
+    # One of several replicas may have truncated uncommitted records just before a crash.
+    end = shortfall.reached if len(partition.image.replicas) == 1 else shortfall.committed
+    if start < end:
+        logger.warning("%s had reached offset %d, but continues at %d: records are lost", tp, end, start)
+        note(RecordsLost(tp, partition.topic_id, start, end, is_removed=shortfall.end is None))
 
 
 def _ignore(_: object) -> None:

@@ -234,3 +234,64 @@ def test_power_failure_while_an_old_index_is_rebuilt_exposes_no_aborted_record(f
 def test_records_of_a_killed_broker_are_flushed_if_flush_messages_requires_it(folder: Path) -> None:
     three_segments(folder)
     assert open_log(folder, clean=False, flush_messages=1).recovery_point == 9
+
+
+@pytest.mark.parametrize("is_clean", [True, False])
+@pytest.mark.parametrize(("interval", "size", "end"), [(1, 0, 3), (1, SIZE, 4), (4096, 0, 3)])
+def test_log_ends_at_a_flushed_segment_whose_indexes_list_more(
+    interval: int, size: int, end: int, is_clean: bool, folder: Path
+) -> None:
+    three_segments(folder, index_interval_bytes=interval).close()
+    os.truncate(segment(folder, 3), size)
+    log = open_log(folder, clean=is_clean, recovery_point=9, **COMPACT)
+    assert (offsets(log), saved_offsets(folder), log.has_lost_records) == (list(range(end)), [6, 7, 8], True)
+
+
+@pytest.mark.parametrize("position", [0, 3, 4, 7], ids=["far offset", "near offset", "far position", "near position"])
+def test_flipped_bit_in_an_index_does_not_end_a_compacted_log(position: int, folder: Path) -> None:
+    log = open_log(folder, segment_bytes=3 * len(keyed((b"k", b"v"))), index_interval_bytes=1, **COMPACT)
+    for key in b"abcdecwxyz":
+        put(log, (bytes([key]), b"v"))
+    clean(log)
+    log.close()
+    kept = offsets(log)
+    assert kept[:3] == [0, 1, 3]
+    flip(segment(folder, 0, ".index"), position)
+    assert offsets(open_log(folder, clean=True, recovery_point=10)) == kept
+
+
+def test_emptied_segment_below_the_log_start_offset_is_no_loss(folder: Path) -> None:
+    three_segments(folder).close()
+    os.truncate(segment(folder, 3), 0)
+    log = open_log(folder, clean=True, recovery_point=9, log_start_offset=6)
+    assert (log.log_end_offset, saved(folder)) == (9, {})
+
+
+@pytest.mark.parametrize("suffixes", [(".swap", ".swap", ".swap"), (".swap", ".cleaned", ".cleaned")])
+def test_interrupted_swap_of_an_empty_segment_leaves_no_old_index(suffixes: tuple[str, ...], folder: Path) -> None:
+    three_segments(folder, segment_index_bytes=120).close()
+    for kind, suffix in zip((".log", ".index", ".timeindex"), suffixes, strict=True):
+        segment(folder, 3, kind + suffix).touch()
+    assert {log.log_end_offset for log in after_each_interruption(folder, 9)} == {9}
+
+
+def test_indexes_forget_the_batches_that_a_closed_log_has_lost(folder: Path) -> None:
+    log = open_log(folder)
+    put_transactional(log, 9, (b"aborted", b""))
+    size = log.size
+    end_transaction(log, 9, commit=False)
+    log.close()
+    os.truncate(segment(folder, 0), size)
+    active = open_log(folder, clean=True, recovery_point=2).active
+    assert (active.transaction_index.entries, active.time_index.last_entry()[1]) == ([], 0)
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_log_that_was_deleted_before_a_kill_is_not_missing(is_deleted: bool, tmp_path: Path) -> None:
+    store = LogStore(tmp_path)
+    store.create(batches=3)
+    store.manager.checkpoint_high_watermarks()
+    store.manager.get(TP).flush()
+    store.manager.checkpoint_recovery_points()
+    store.manager.delete(TP) if is_deleted else shutil.rmtree(tmp_path / str(TP))
+    assert list(store.restart(clean=False).directories[0].shortfalls) == ([] if is_deleted else [TP])

@@ -50,7 +50,8 @@ def _remove_leftovers(files: Files, directory: str, config: LogConfig, names: li
     deleted = [name for name in names if name.endswith(DELETED) and not name.endswith(RAFT_DELETED)]
     temporary = [name for name in names if name.endswith(TEMPORARY)]
     harmless = [name for name in (*deleted, *temporary) if files.is_free(f"{directory}/{name}")]
-    _unlink(files, directory, [*harmless, *cleaned, *invalid])
+    # The .cleaned files go last, because the invalid .swap files would look complete without them.
+    _unlink(files, directory, [*harmless, *invalid, *cleaned])
     valid = sorted(set(swapped) - set(invalid))
     if valid:
         _finish_swap(files, directory, valid, config)
@@ -77,7 +78,7 @@ def _span(files: Files, directory: str, name: str, config: LogConfig) -> tuple[i
     path = f"{directory}/{name}"
     segment = LogSegment(files, directory, base_offset, config, 0, os.stat(native(path)).st_size)
     segment.use_file(LogFile(files, path))
-    end = base_offset
+    end = base_offset + 1  # an empty segment also replaces the indexes that have its name
     for batch in segment.batches(0):
         end = batch.last_offset + 1
     return base_offset, end

@@ -83,6 +83,13 @@ def read_meta_properties(files: Files, directory: str) -> MetaProperties | None:
     lines = (line.split("=", 1) for line in re.split("[\r\n]", text) if "=" in line and not line.startswith("#"))
     written = {name.strip(): value for name, value in lines}
     fields = {name: value.strip() for name, value in written.items()}
+    if not fields:
+        raise LogDirError(
+            f"{path} is empty or damaged, as after a power failure or a disk fault (version None, expected 1). Restore "
+            "it from a backup. Without one, a node of a cluster needs a file with the lines version=1, node.id=ITS_ID "
+            "and the cluster.id line of another node. For a single node, delete only this file: the node keeps its "
+            "records and gets a new cluster id"
+        )
     if fields.get("version") != "1":
         raise LogDirError(f"{path}: unsupported version {fields.get('version')}, expected 1 (KRaft)")
     try:

@@ -1,8 +1,9 @@
 """The state of a log directory while the broker runs."""
 
+from pykbroker.ids import TopicPartition
 from pykbroker.log.closed_logs import ClosedLogs
 from pykbroker.log.directory.log_dir import DirectoryLock, MetaProperties
-from pykbroker.log.directory.offset_checkpoints import LostLogs, OffsetCheckpoints
+from pykbroker.log.directory.offset_checkpoints import LostLogs, OffsetCheckpoints, Shortfall
 from pykbroker.log.files import Files
 from pykbroker.log.slow_disk import SlowDiskDetector
 
@@ -20,6 +21,7 @@ class LogDirectory:
         # The broker epoch at the last shutdown, or None if that shutdown was unclean.
         self.clean_epoch = clean_epoch
         self.has_lost_records = False  # whether this start found that a log has lost records
+        self.shortfalls: dict[TopicPartition, Shortfall] = {}
         self.is_online = True
         self.is_cordoned = False  # a cordoned directory gets no new logs
         # Whether a log was renamed to -delete or -stray since the last fsync. A power failure could undo such a rename.

@@ -15,9 +15,10 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 from logging import getLogger
 from threading import RLock
+from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
-from pykbroker.log.directory import checkpoints
+from pykbroker.log.directory import checkpoints, log_dir
 from pykbroker.log.directory.checkpoints import CorruptCheckpoint, read_offsets, write_offsets
 from pykbroker.log.files import Files
 from pykbroker.log.unified_log import UnifiedLog
@@ -125,6 +126,46 @@ class OffsetCheckpoints:
 
     def _path(self, name: str) -> str:
         return f"{self._directory}/{name}"
+
+
+class Shortfall(NamedTuple):
+    """A log ended at `end` when it was loaded, although it had reached `reached`. `end` is None if it was missing."""
+
+    end: int | None
+    reached: int
+    committed: int  # the checkpointed high watermark
+
+
+def find_shortfalls(
+    logs: Iterable[UnifiedLog],
+    names: Iterable[str],
+    recovery_points: Mapping[TopicPartition, int],
+    high_watermarks: Mapping[TopicPartition, int],
+    *,
+    was_clean: bool,
+) -> dict[TopicPartition, Shortfall]:
+    """Returns the logs that end before their checkpoints, unless recovery has explained that in a saved copy.
+
+    `names` are the entries of the log directory.
+    """
+    loaded = {log.topic_partition: log for log in logs}
+    shortfalls = {}
+    for tp in {**recovery_points, **high_watermarks}:
+        log, committed = loaded.get(tp), high_watermarks.get(tp, 0)
+        reached = max(recovery_points.get(tp, 0), committed)
+        # Kafka does not rewrite the high watermarks of a directory whose last log was deleted.
+        if log is None and reached > 0 and (tp in recovery_points or not was_clean):
+            shortfalls[tp] = Shortfall(None, reached, committed)
+        elif log is not None and log.log_end_offset < reached and not log.has_set_aside:
+            shortfalls[tp] = Shortfall(log.log_end_offset, reached, committed)
+    if shortfalls and not was_clean:
+        # The checkpoints can still list a log that the broker has deleted. The high watermarks are rewritten within
+        # seconds, and the renamed directory stays for a minute.
+        stems = {stem for name in names for stem in (name, name.rpartition(".")[0])}
+        for tp in shortfalls.keys() - loaded.keys():
+            if tp not in high_watermarks or log_dir.deleted_name(tp).rpartition(".")[0] in stems:
+                del shortfalls[tp]
+    return shortfalls
 
 
 class LostLogs:

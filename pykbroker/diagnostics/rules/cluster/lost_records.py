@@ -1,0 +1,66 @@
+"""A log lacks records that it once had, and no saved copy explains that. Reported until the broker restarts."""
+
+from collections.abc import Iterator
+
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
+from pykbroker.diagnostics.view import View
+from pykbroker.events.replicas import GapSkipped, RecordsLost
+from pykbroker.ids import TopicPartition
+from pykbroker.metadata.topic_names import loss_warning
+from pykbroker.replica.partition import Partition
+
+_MAX_PARTITIONS = 100
+
+
+class LostRecords(Rule):
+    EVENTS = RecordsLost, GapSkipped
+
+    def __init__(self) -> None:
+        self._known: dict[tuple[TopicPartition, type], RecordsLost | GapSkipped] = {}
+
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, RecordsLost | GapSkipped)
+        key = event.partition, type(event)
+        if key in self._known or len(self._known) < _MAX_PARTITIONS:
+            self._known[key] = event
+        return ()
+
+    def sweep(self, view: View) -> Findings:
+        return list(self._findings(view))
+
+    def _findings(self, view: View) -> Iterator[Finding]:
+        for key, event in list(self._known.items()):
+            replica = view.broker.replicas.find(*event.partition)
+            if replica is None or not _applies(event, replica):
+                del self._known[key]
+                continue
+            text = _describe(event, view.broker.node_id, replica.log.directory)
+            if warning := loss_warning(event.partition.topic):
+                text += f" {warning}"
+            yield Finding(key, text, "error", topic=event.partition.topic)
+
+
+def _applies(event: RecordsLost | GapSkipped, replica: Partition) -> bool:
+    if replica.topic_id != event.topic_id:
+        return False
+    if isinstance(event, RecordsLost):
+        return True
+    log = replica.log
+    was_compacted = log.cleaning.first_dirty_offset is not None or log.cleaning.is_in_progress
+    return not was_compacted and log.log_start_offset < event.end <= log.log_end_offset
+
+
+def _describe(event: RecordsLost | GapSkipped, node: int, directory: str) -> str:
+    last = event.end - 1
+    offsets = f"offset {last}" if event.start == last else f"offsets {event.start} to {last}"
+    if isinstance(event, GapSkipped):
+        return (
+            f"Broker {node} lacks {offsets} of {event.partition}, although the topic is not compacted. A segment in "
+            f"{directory} was probably removed or cut. Consumers skip the gap, and may see aborted records near it."
+        )
+    cause = "was missing" if event.is_removed else "held less than its checkpoints show"
+    return (
+        f"Broker {node} has lost {offsets} of {event.partition}, because {directory} {cause} when the broker started. "
+        "New records get these offsets again, so consumers that had read further may skip them. Only a backup can "
+        "restore the records. This is reported until the broker restarts."
+    )

@@ -9,6 +9,7 @@ from pykbroker.state.groups import GroupView, coordinated_groups, find_group
 if TYPE_CHECKING:
     from pykbroker.diagnostics.starts import Start
     from pykbroker.log.directory.saved_copies import SavedCopy
+    from pykbroker.log.inspection.copy_content import Extent
     from pykbroker.services import Services
 
 
@@ -25,6 +26,7 @@ class View:
         self.incomplete_at = incomplete_at
         self.suspects: list[Start] = []  # consumers whose group is looked up after this sweep
         self.saved_copies: list[SavedCopy] = []
+        self.saved_extents: dict[str, Extent | None] = {}  # by the copy's path
 
     @cached_property
     def groups(self) -> dict[str, GroupView]:

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from pykbroker.diagnostics.view import View
     from pykbroker.ids import Endpoint
     from pykbroker.log.directory.saved_copies import CopyFinder, SavedCopy
+    from pykbroker.log.inspection.copy_content import Extent
     from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.services import Services
@@ -90,8 +91,9 @@ class Why:
                 if is_quiet and not unreachable_listeners(self._broker.config):
                     return
                 self._diagnosis = await in_thread(_load_rules)
+            extents = await in_thread(partial(_extents_of, copies)) if copies else {}
             events, view = self.journal.take(), self.view()
-            view.saved_copies = copies
+            view.saved_copies, view.saved_extents = copies, extents
             self.sampler.resume()
             turn = Turn(self._broker.clock.monotonic)
             for _ in self._diagnosis.play(events, view):
@@ -118,8 +120,8 @@ class Why:
             return []
         from pykbroker.raft.origin import is_precaution
 
-        # An ordinary restart can leave these, so `why` only adds a note about them.
-        return [copy for copy in finder.copies if not is_precaution(copy)]
+        # An ordinary restart can leave a precaution, so `why` only adds a note about it. A backup is no problem.
+        return [copy for copy in finder.copies if not (is_precaution(copy) or copy.is_backup)]
 
     def _is_quorum_whole(self) -> bool:
         quorum = self._broker.controller.quorum_view()
@@ -161,6 +163,12 @@ class Why:
             LOG.info("Over: %s", event.text.partition(". ")[0])
         for listener in self.listeners:
             listener(event)
+
+
+def _extents_of(copies: "list[SavedCopy]") -> "dict[str, Extent | None]":
+    from pykbroker.log.inspection.copy_content import extent_of
+
+    return {copy.path: extent_of(copy) for copy in copies}
 
 
 def _load_rules() -> "Diagnosis":

@@ -9,6 +9,11 @@ from pykbroker.log.files import Files, newest
 from pykbroker.system.paths import native
 
 FILE_NAME = "quorum-state"
+# While all other voters follow one leader, no election is open in which a node could vote a second time.
+ADVICE = (
+    "The file holds no metadata, only this node's last vote. Delete it and start the node again. If this node is one "
+    "of several controllers, first wait until all the others run and have a leader, so that it cannot vote twice"
+)
 
 
 class QuorumState(NamedTuple):
@@ -37,7 +42,8 @@ def read(directory: str) -> QuorumState | None:
     try:
         return _parse(json.loads(text))
     except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
-        raise QuorumStateError(f"{path} is not a valid quorum-state file: {error!r}") from error
+        cause = f"its content is damaged ({error})" if text.strip(b"\0") else "it is empty"
+        raise QuorumStateError(f"{path} is not a valid quorum-state file: {cause}. {ADVICE}") from error
 
 
 def write(directory: str, state: QuorumState, files: Files | None = None) -> None:

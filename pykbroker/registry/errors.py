@@ -4,6 +4,11 @@ from enum import IntEnum
 from typing import Any, Final
 
 OVERTAKEN: Final = "another client wrote to it at the same time. Repeat the call"
+LOST_SCHEMAS_ADVICE: Final = (
+    "The registry accepts no changes while the file exists, because a new schema could get the id of a lost one. "
+    "Restore the schemas with `pykbroker load FILE`, while the broker runs without a project and --schemas, and then "
+    "delete the file. To accept the loss, only delete it. The ids of schemas that are not restored may then be reused"
+)
 
 
 class Code(IntEnum):

@@ -108,7 +108,7 @@ class Store(Protocol[TargetT, BatchT_contra]):
         """Returns None if the topic does not exist."""
 
     async def send(self, target: TargetT, batch: BatchT_contra) -> Appended:
-        """Writes a batch with acks=all."""
+        """Writes a batch with acks=all. Raises RegistryError if the topic must not change."""
 
     async def report_hazards(self, hazards: Sequence[SchemaHazard]) -> None:
         """Raises nothing, because the schema is already stored."""

@@ -1,5 +1,10 @@
 """The registry and the HTTP API's readers with a damaged batch."""
 
+import os
+import re
+import subprocess
+import sys
+
 import pytest
 
 from pykbroker.cli.offline import check_dir
@@ -33,3 +38,28 @@ def test_a_damaged_schema_is_not_served_and_its_id_is_not_reissued(tmp_path, mon
     assert check_dir.main(["--repair", str(tmp_path)]) == 0
     with served(*options) as api:
         assert "second" in send(f"{api.url}/registry", "GET /schemas/ids/2")[1]["schema"]
+
+
+def test_no_id_is_assigned_until_the_schemas_that_recovery_has_set_aside_are_loaded(tmp_path, monkeypatch):
+    monkeypatch.setattr(http_broker, "COMMAND", [part for part in http_broker.COMMAND if part != "--ephemeral"])
+    options = ("--data-dir", str(tmp_path / "data"))
+    with served(*options) as api:
+        assert [register(f"{api.url}/registry", f"s{number}", SCHEMAS[number]) for number in (0, 1)] == [1, 2]
+    path = tmp_path / "data" / "_schemas-0" / f"{0:020}.log"
+    flip(path, path.read_bytes().index(b"first"))
+    path.with_suffix(".index").unlink()  # the next start recovers the segment, as after a crash
+    (tmp_path / "schemas").mkdir()
+    (tmp_path / "schemas" / "s2.avsc").write_text(SCHEMAS[2])
+    command = [*http_broker.COMMAND, "--stop-with-stdin", *options, "--schemas", str(tmp_path / "schemas")]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        assert process.stdout.readline() == b"", "the broker must not get ready"
+        assert b"could get the id of a lost one" in process.stderr.read()
+    with served(*options) as api:
+        url = f"{api.url}/registry"
+        assert register(url, "s2", SCHEMAS[2]) == 42205
+        message = send(url, "PUT /config", {"compatibility": "NONE"})[1]["message"]
+        copy = re.search(r"in the file (\S+\.zip)", message)[1]
+        subprocess.run([sys.executable, "-m", "pykbroker", "load", copy, "-b", api.bootstrap], check=True)
+        assert [register(url, f"s{number}", SCHEMAS[number]) for number in (0, 1, 2)] == [1, 2, 42205]
+        os.unlink(copy)
+        assert register(url, "s2", SCHEMAS[2]) == 3

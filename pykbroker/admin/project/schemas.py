@@ -14,6 +14,7 @@ from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.project.ledger import ends_of, ensure_compacted, identity_of, target
 from pykbroker.admin.project.state import SchemaFolder, Warn
 from pykbroker.admin.records.saved_schemas import with_registry
+from pykbroker.admin.records.schemas_topic import copies_of_lost_schemas
 from pykbroker.admin.records.sending import Batch, send
 from pykbroker.admin.schemas import registry_of
 from pykbroker.config.errors import ConfigError
@@ -92,7 +93,7 @@ async def seed(cluster: Cluster, records: Sequence[NewRecord], warn: Warn) -> bo
     They are one batch, so that neither a crash nor another node can split them.
     """
     await ensure_compacted(cluster, SCHEMAS_TOPIC, warn)
-    if [end.offset for end in await ends_of(cluster, SCHEMAS_TOPIC)] != [0]:
+    if [end.offset for end in await ends_of(cluster, SCHEMAS_TOPIC)] != [0] or await copies_of_lost_schemas(cluster):
         return False
     topic, start = await target(cluster, SCHEMAS_TOPIC), TailPosition(await identity_of(cluster, SCHEMAS_TOPIC), 0, 0)
     limit = min(topic.max_message_bytes, topic.segment_bytes)

@@ -8,6 +8,7 @@ the topic was created or has a new leader.
 import logging
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Final
 
 import trio
@@ -24,7 +25,7 @@ from pykbroker.admin.topics import ensure_topic
 from pykbroker.errors import KafkaError
 from pykbroker.events.schemas import SchemaHazard
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, SCHEMAS_TOPIC
-from pykbroker.pending import in_turns
+from pykbroker.pending import in_thread, in_turns
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.protocol.messages.incremental_alter_configs import (
     AlterableConfig,
@@ -33,7 +34,7 @@ from pykbroker.protocol.messages.incremental_alter_configs import (
 )
 from pykbroker.protocol.messages.list_groups import ListGroupsRequest
 from pykbroker.registry import claims
-from pykbroker.registry.errors import OVERTAKEN
+from pykbroker.registry.errors import LOST_SCHEMAS_ADVICE, OVERTAKEN, Code, RegistryError
 from pykbroker.registry.store import Overtaken, StoreUnavailable, Tail, TailPosition, TopicView
 from pykbroker.state.groups import coordinated_groups
 
@@ -124,6 +125,9 @@ class ClusterStore:
             return await self._cluster.brokers.call_any(target_of, TOPIC)
 
     async def send(self, target: Target, batch: Batch) -> Appended:
+        if paths := await copies_of_lost_schemas(self._cluster):
+            message = f"The topic {TOPIC} has lost the records in the file {paths[0]}. {LOST_SCHEMAS_ADVICE}"
+            raise RegistryError(Code.NOT_PERMITTED, message)
         with _as_store_error():
             if not self._is_shared or batch.offset is None:
                 return await send(self._cluster, target, batch)
@@ -150,6 +154,11 @@ class ClusterStore:
             await self._cluster.brokers.call_any(note_hazards, list(hazards))
         except BrokerUnavailable:
             log_hazards(hazards)
+
+
+async def copies_of_lost_schemas(cluster: Cluster) -> list[str]:
+    """Returns the saved copies whose records the topic lacks. Separately started brokers are not asked."""
+    return [path for paths in (await cluster.brokers.call_all(copies_not_in_log)).values() for path in paths]
 
 
 def log_hazards(hazards: Sequence[SchemaHazard]) -> None:
@@ -189,6 +198,21 @@ async def read_tail(local: LocalBroker, position: TailPosition) -> TopicView:
         position = position._replace(offset=read.led[0].next_offset)
     is_compacted = list(log.config.cleanup_policy) == ["compact"]
     return view._replace(tail=Tail(records, is_restart, position, end, log.log_end_offset, is_compacted))
+
+
+@broker_call
+async def copies_not_in_log(local: LocalBroker) -> list[str]:
+    """Returns this replica's saved copies whose records it lacks although it is in sync. Raises OSError."""
+    from pykbroker.log.directory.saved_copies import copies_in, paths_in
+
+    replica = local.broker.replicas.find(TOPIC, 0)
+    if replica is None or local.broker.node_id not in replica.image.isr or not paths_in(replica.log.directory):
+        return []
+    from pykbroker.log.inspection.copy_content import extent_of
+
+    copies = await in_thread(partial(copies_in, replica.log.directory))
+    extents = {copy.path: await in_thread(partial(extent_of, copy)) for copy in copies if not copy.is_backup}
+    return [path for path, extent in extents.items() if not (extent and extent.last.is_in(replica.log))]
 
 
 @broker_call

@@ -2,5 +2,6 @@
 
 storage              format, info and random-uuid
 dump_log, check_dir  print and check the files of a data directory
+remedies             the advice of check-dir
 wire, wire_show      decode and encode messages; print their schemas
 """

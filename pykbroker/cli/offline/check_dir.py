@@ -5,6 +5,8 @@ import sys
 from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 from contextlib import ExitStack
+from itertools import chain
+from logging import NullHandler, getLogger
 from typing import TYPE_CHECKING
 
 from pykbroker.cli.output import as_json, run_quietly
@@ -53,7 +55,7 @@ def _parser() -> ArgumentParser:
     parser.add_argument(
         "--repair",
         action="store_true",
-        help="first correct flipped bits, and truncate the metadata log at other damage; save the old files",
+        help="first correct flipped bits, rebuild indexes, and truncate a damaged metadata log; save the old logs",
     )
     parser.added_in("0.6", "--repair")
     return parser
@@ -82,8 +84,10 @@ def _run(options: Namespace) -> int:
 def _repair(paths: list[str], *, is_json: bool) -> None:
     from pykbroker.log.files import Files
     from pykbroker.raft.damage.offline import repair_directories
+    from pykbroker.raft.damage.rebuild import rebuild_derived_files
 
-    for change in repair_directories(paths, Files()):
+    getLogger("pykbroker.log").addHandler(NullHandler())  # recovery would repeat each change on standard error
+    for change in chain(repair_directories(paths, Files()), rebuild_derived_files(paths, Files())):
         print(as_json({"repaired": change}) if is_json else escape_text(f"repaired: {change}"))
 
 
@@ -102,9 +106,11 @@ class _Printer:
     def __init__(self, progress: Progress, *, is_json: bool) -> None:
         self._progress = progress
         self._is_json = is_json
+        self.findings: list[LogFinding] = []
 
     def show(self, finding: "LogFinding") -> None:
         self._progress.clear()
+        self.findings.append(finding)
         fields = {**finding._asdict(), "severity": finding.severity.value}
         print(as_json(fields) if self._is_json else escape_text(str(finding)))
 
@@ -128,6 +134,12 @@ def _check(paths: list[str], options: Namespace) -> int:
         report.add(severity, "metadata log", f"{paths[0]}/{METADATA_DIRECTORY}", _NO_METADATA)
     progress.clear()
     print(as_json(_summary(check, report, total)) if options.json else _verdict(check, report, total))
+    if report.counts[Severity.DEFECT] and not options.json:
+        from pykbroker.cli.offline.remedies import remedies
+
+        sys.stdout.flush()
+        for remedy in remedies(printer.findings, paths, is_repaired=options.repair):
+            print(escape_text(remedy), file=sys.stderr)
     return DEFECTS if report.counts[Severity.DEFECT] else 0
 
 

@@ -23,12 +23,17 @@ from pykbroker.system.paths import native
 
 _NAME = re.compile(r"saved-(\d+)-[0-9a-f]{8}\.zip")
 _MAX_REASON_BYTES = 2**16 - 1
+NOTHING_LOST = "The repair has lost no record."  # ends the reason of a copy that is only a backup
 
 
 class SavedCopy(NamedTuple):
     path: str
     reason: str  # empty if the archive has none, or cannot be read
     size: int
+
+    @property
+    def is_backup(self) -> bool:
+        return self.reason.endswith(NOTHING_LOST)
 
 
 class _Appender:
@@ -114,7 +119,7 @@ def copies_in(directory: str) -> list[SavedCopy]:
     copies = []
     for path in paths_in(directory):
         try:
-            copies.append(SavedCopy(path, _reason_of(path), os.stat(native(path)).st_size))
+            copies.append(SavedCopy(path, reason_of(path), os.stat(native(path)).st_size))
         except FileNotFoundError:
             continue  # the user has just deleted it
     return copies
@@ -164,7 +169,8 @@ class CopyFinder:
         ]
 
 
-def _reason_of(path: str) -> str:
+def reason_of(path: str) -> str:
+    """Returns the reason of a copy, or an empty text if the archive is damaged. Raises OSError."""
     from zipfile import BadZipFile, ZipFile
 
     try:

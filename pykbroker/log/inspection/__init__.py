@@ -9,6 +9,7 @@ checkpoint_check, record_check                   check the offset checkpoints, a
 dump_batches, dump_files, output_line            produce the output of dump-log
 batches, index_files, snapshot_file, text_files  parse one kind of file each
 decoding                                         decodes the records of internal topics
+copy_content                                     reads a saved copy, and compares it with its log
 report                                           the findings, and whether the next start repairs them
 kinds, lock, cluster_facts                       file types, the directory lock, facts from the metadata log
 

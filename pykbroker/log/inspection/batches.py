@@ -33,11 +33,13 @@ _DEFINED_ATTRIBUTE_BITS = 0x7F
 class ByteFile:
     """A read-only file that caches the last chunk read."""
 
-    def __init__(self, path: str) -> None:
-        """Raises OSError."""
+    def __init__(self, path: str, part: range | None = None) -> None:
+        """With `part`, only those bytes are the file, as for a member of an archive. Raises OSError."""
         self.path = path
         self._fd = system.open_file(path, os.O_RDONLY)
-        self.size = os.fstat(self._fd).st_size
+        self.size = os.fstat(self._fd).st_size if part is None else len(part)
+        self._part = part
+        self._flips: dict[int, int] = {}  # masks by position
         self._chunk = b""
         self._start = 0
 
@@ -50,14 +52,24 @@ class ByteFile:
             self._chunk, self._start, at = self._pread(position, CHUNK), position, 0
         return self._chunk[at : at + length]
 
+    def flip(self, position: int, mask: int) -> None:
+        """Makes later reads return the byte at `position` with these bits inverted. The file does not change."""
+        self._flips[position], self._chunk = mask, b""
+
     def _pread(self, position: int, length: int) -> bytes:
+        start = position
+        if self._part is not None:
+            start, length = self._part.start + position, max(min(length, self.size - position), 0)
         try:
-            data = system.read_at(self._fd, length, position)
-            while len(data) < length and (more := system.read_at(self._fd, length - len(data), position + len(data))):
+            data = system.read_at(self._fd, length, start)
+            while len(data) < length and (more := system.read_at(self._fd, length - len(data), start + len(data))):
                 data += more
         except OSError as error:
             error.filename = self.path  # errors on a file descriptor carry no file name
             raise
+        for place, mask in self._flips.items():
+            if 0 <= (at := place - position) < len(data):
+                data = data[:at] + bytes([data[at] ^ mask]) + data[at + 1 :]
         return data
 
     def __enter__(self) -> Self:

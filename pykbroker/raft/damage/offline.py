@@ -4,9 +4,10 @@ import os
 from collections.abc import Iterator, Sequence
 
 from pykbroker.log.directory.log_dir import parse_partition_directory
-from pykbroker.log.directory.saved_copies import save_copy
+from pykbroker.log.directory.saved_copies import NOTHING_LOST, save_copy
 from pykbroker.log.files import Files
 from pykbroker.log.inspection.batches import BadBytes, ByteFile, scan
+from pykbroker.log.inspection.copy_content import bit_in
 from pykbroker.log.recovery import segment_offsets
 from pykbroker.log.segment import segment_path
 from pykbroker.raft import snapshot
@@ -15,7 +16,6 @@ from pykbroker.raft.damage.lost_end import UNKNOWN, LostEnd
 from pykbroker.raft.damage.repair import cut
 from pykbroker.raft.damage.survey import Survey
 from pykbroker.raft.opening import METADATA_PARTITION
-from pykbroker.record.flipped_bit import flipped_bit
 from pykbroker.system.paths import native
 
 
@@ -51,8 +51,8 @@ def _bits_of_segment(path: str, base_offset: int) -> Iterator[tuple[int, int]]:
     """Yields the flipped bits of a topic's segment. Offsets stay as they are, because compaction leaves gaps."""
     with ByteFile(path) as file:
         for bad in scan(file, base_offset):
-            if isinstance(bad, BadBytes) and (bit := flipped_bit(file.read(bad.position, bad.length), None)):
-                yield bad.position + bit[0], bit[1]
+            if isinstance(bad, BadBytes) and (bit := bit_in(file, bad)):
+                yield bit
 
 
 def _correct(path: str, offset: int, bits: list[tuple[int, int]], files: Files) -> Iterator[str]:
@@ -60,7 +60,8 @@ def _correct(path: str, offset: int, bits: list[tuple[int, int]], files: Files) 
         return
     directory, name = os.path.split(path)
     data, modified = bytearray(files.read_bytes(path)), os.stat(native(path)).st_mtime_ns
-    copy = save_copy(files, directory, offset, [(name, [bytes(data)])], f"check-dir has corrected a bit of {name}.")
+    reason = f"check-dir has corrected a bit of {name}. {NOTHING_LOST}"
+    copy = save_copy(files, directory, offset, [(name, [bytes(data)])], reason)
     for position, mask in bits:
         data[position] ^= mask
     files.write_atomically(path, bytes(data))

@@ -4,7 +4,7 @@ import os
 from collections.abc import Iterable, Sequence
 from logging import getLogger
 
-from pykbroker.log.directory.saved_copies import save_copy
+from pykbroker.log.directory.saved_copies import NOTHING_LOST, save_copy
 from pykbroker.log.files import Files, sync_path
 from pykbroker.log.leader_epochs import FILE_NAME as LEADER_EPOCHS
 from pykbroker.log.recovery import segment_offsets
@@ -73,7 +73,7 @@ def _refusal(survey: Survey, loss: Flaw, log_dirs: Sequence[str], *, has_peers: 
 
 def cut(survey: Survey, flaw: Flaw, files: Files) -> str:
     """Sets the log aside, truncates it at `flaw`, and returns the copy's path. Raises OSError."""
-    copy = _save(survey, flaw, files)
+    copy = _save(survey, flaw, files, f"{flaw}.")
     end = max(flaw.offset, survey.base)
     kept = [base for base in survey.segments if survey.path_of(base) <= flaw.path] if end > survey.base else []
     _remove(survey, files, _files_of(survey, reversed(survey.segments[len(kept) :])))
@@ -90,7 +90,8 @@ def cut(survey: Survey, flaw: Flaw, files: Files) -> str:
 def _drop_redundant(survey: Survey, files: Files) -> None:
     """Removes damaged snapshots whose records the log has, and damaged batches whose records a snapshot has."""
     flaw = [*survey.bad_snapshots, *survey.covered][0]
-    LOG.warning("%s. No metadata is lost. The damaged files are saved in %s", flaw, _save(survey, flaw, files))
+    copy = _save(survey, flaw, files, f"{flaw}. {NOTHING_LOST}")
+    LOG.warning("%s. No metadata is lost. The damaged files are saved in %s", flaw, copy)
     _remove(survey, files, [os.path.basename(bad.path) for bad in survey.bad_snapshots])
     if not survey.covered:
         return
@@ -101,10 +102,10 @@ def _drop_redundant(survey: Survey, files: Files) -> None:
     _remove(survey, files, _files_of(survey, (base for base in survey.segments if base < survey.base)))
 
 
-def _save(survey: Survey, flaw: Flaw, files: Files) -> str:
+def _save(survey: Survey, flaw: Flaw, files: Files, reason: str) -> str:
     names = [name for name in survey.names if name.endswith((".log", ".checkpoint"))]
     members = ((name, [files.read_bytes(os.path.join(survey.directory, name))]) for name in names)
-    return save_copy(files, survey.directory, flaw.offset, members, f"{flaw}.")
+    return save_copy(files, survey.directory, flaw.offset, members, reason)
 
 
 def _files_of(survey: Survey, segments: Iterable[int]) -> list[str]:

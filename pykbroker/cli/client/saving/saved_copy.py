@@ -3,9 +3,9 @@
 from collections.abc import Callable, Iterator
 
 from pykbroker.errors import KafkaError
-from pykbroker.log.directory.saved_copies import partition_of, unpacked
-from pykbroker.log.inspection.batches import BadBytes, ByteFile, FoundBatch, scan
-from pykbroker.log.inspection.kinds import Kind, recognise
+from pykbroker.log.directory.saved_copies import NOTHING_LOST, partition_of, reason_of
+from pykbroker.log.inspection.batches import BadBytes, FoundBatch
+from pykbroker.log.inspection.copy_content import batches_of
 from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC
 from pykbroker.record.reader import iterate_records
 from pykbroker.serde.record import NewRecord
@@ -22,6 +22,8 @@ def read_copy(path: str, target: str | None, warn: Callable[[str], object]) -> S
         raise ValueError("it holds the cluster's metadata, not the records of a topic")
     if tp is None and target is None:
         raise ValueError("it is not in its partition's directory, so give a topic")
+    if target is None and reason_of(path).endswith(NOTHING_LOST):
+        raise ValueError("it is the backup of a repair that has lost no record. To load it anyway, give a topic")
     if tp is None:
         warn(f"{path} is not in its partition's directory, so the records may get other partitions")
     name, index = (target or "", None) if tp is None else tp
@@ -35,7 +37,7 @@ class _Records:
         self._path, self._partition = path, partition
         self._skipped: set[int] = set()  # base offsets
         ongoing: dict[int, list[int]] = {}  # base offsets by producer id
-        for batch in _batches(path):
+        for batch in batches_of(path):
             if isinstance(batch, BadBytes):
                 warn(f"{path}: {words.count(batch.length, 'damaged byte')} cannot be loaded: {batch.message}")
             elif (header := batch.header) is not None and header.is_control:
@@ -52,7 +54,7 @@ class _Records:
             )
 
     def __iter__(self) -> Iterator[NewRecord]:
-        for batch in _batches(self._path):
+        for batch in batches_of(self._path):
             if isinstance(batch, FoundBatch) and batch.base_offset not in self._skipped:
                 try:
                     for record in iterate_records(batch.data()):
@@ -60,14 +62,3 @@ class _Records:
                         yield NewRecord(record.value, record.key, record.headers, self._partition, timestamp)
                 except KafkaError as error:
                     raise ValueError(f"the batch at offset {batch.base_offset} is invalid: {error}") from error
-
-
-def _batches(path: str) -> Iterator[FoundBatch | BadBytes]:
-    with unpacked(path) as members:
-        kinds = ((member, recognise(member)) for member in members)
-        segments = [(member, kind.base_offset) for member, kind in kinds if kind and kind.kind is Kind.SEGMENT]
-        if not segments:
-            raise ValueError("it is an archive without log segments: unpack it")
-        for member, base_offset in segments:
-            with ByteFile(member) as file:
-                yield from scan(file, base_offset)

@@ -61,8 +61,8 @@ def _own(event: BatchDamaged, replica: Partition, node: int) -> str:
         )
     return (
         f"{text}No other replica is in sync, so keep this one. Stop broker {node} and run "
-        f"`pykbroker check-dir --repair {os.path.dirname(directory)}`, which corrects a flipped bit. For other damage, "
-        "restore the file from a backup."
+        f"`pykbroker check-dir --repair {os.path.dirname(directory)}`, which corrects a flipped bit, and says what "
+        "to do about other damage."
     )
 
 

@@ -3,10 +3,14 @@
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.log.directory.saved_copies import partition_of
-from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC
+from pykbroker.log.inspection.copy_content import Extent
+from pykbroker.log.unified_log import UnifiedLog
+from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC, SCHEMAS_TOPIC
+from pykbroker.registry.errors import LOST_SCHEMAS_ADVICE
 from pykbroker.text import words
 
 _TIME_TO_CATCH_UP = 10.0  # seconds. A node that has caught up removes a redundant copy of its metadata.
+_DELETE = "Delete the file when you no longer need it."
 
 
 class SavedRecords(Rule):
@@ -20,7 +24,26 @@ class SavedRecords(Rule):
                 f"This broker has set data aside in {copy.path} ({words.size(copy.size)}). "
                 f"{copy.reason or 'The file is damaged.'} `pykbroker dump-log --records FILE` prints the records. "
             )
-            if topic is not None and not topic.startswith("_"):
-                text += "`pykbroker load FILE` appends them to their partition. Load only one replica's copy. "
-            text += "Delete the file when you no longer need it."
+            replica = None if tp is None else view.broker.replicas.find(*tp)
+            is_behind = (
+                replica is not None and replica.image.leader != -1 and view.broker.node_id not in replica.image.isr
+            )
+            if is_behind:
+                text += "Wait until this replica is in sync, because it may fetch them again."
+            else:
+                text += _advice(topic, view.saved_extents.get(copy.path), None if replica is None else replica.log)
             yield Finding(copy.path, text, topic=topic, after=0.0 if topic else _TIME_TO_CATCH_UP)
+
+
+def _advice(topic: str | None, extent: Extent | None, log: UnifiedLog | None) -> str:
+    if topic == SCHEMAS_TOPIC and log is not None and not (extent and extent.last.is_in(log)):
+        return f"{LOST_SCHEMAS_ADVICE}."
+    if extent is None or extent.first.epoch is None:  # no record can be read
+        return _DELETE
+    if log is not None and extent.last.is_in(log):
+        return f"The log has these records again, so do not load them. {_DELETE}"
+    if log is not None and extent.first.is_in(log):
+        return f"The log has only the first of these records again, so loading the file would repeat those. {_DELETE}"
+    if topic is None or topic.startswith("_"):
+        return _DELETE
+    return f"`pykbroker load FILE` appends them to their partition. Load only one replica's copy, once. {_DELETE}"

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.cli.offline import check_dir
 from pykbroker.ids import TopicPartition
 from pykbroker.node.broker import Broker, StartError
 from pykbroker.protocol.messages.create_topics import CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest
@@ -112,3 +113,10 @@ async def test_node_of_a_cluster_starts_with_rewritten_meta_properties(
         path.write_text("\n".join(lines).replace("ITS_ID", str(number)))
         await cluster.start(1, BROKER)
         await cluster.check_records()
+
+
+async def test_stopped_controller_needs_no_recovery(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    async with cluster_in(tmp_path) as cluster:
+        await cluster.stop()
+    assert check_dir.main([str(cluster.data(1))]) == 0
+    assert capsys.readouterr().out.startswith("sound: ")

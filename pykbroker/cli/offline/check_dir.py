@@ -182,6 +182,8 @@ def _verdict(check: "DataCheck", report: "Report", total: int) -> str:
         return f"incomplete: {what}, but no metadata log that names their topics"
     if check.is_clean:
         return f"sound: {what}"
+    if not repairs and check.logs == 1 and check.facts is not None and check.facts.broker_epoch == -1:
+        return f"sound: {what}; as in Kafka, a controller-only node does not record whether it stopped gracefully"
     no_repairs = "has nothing to repair" if strays else "finds nothing lost"
     outlook = f"repairs the {repairs} findings above{hidden}" if repairs else no_repairs
     return f"needs recovery, no defects: {what}, unclean shutdown; the next start of the broker {outlook}"

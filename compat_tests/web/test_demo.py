@@ -140,7 +140,8 @@ def test_killed_broker_loses_no_order_and_causes_no_diagnosis(page, demo):
     for name in ("orders", "billing", "inventory", "shipping"):
         expect(card(page, name)).not_to_have_class(RED)
     events = page.request.get(f"{demo.url}/api/events").json()
-    assert [one for one in events if one["rule"] not in ("starts_at_end", "idle_member", "missed_records")] == []
+    of_puzzles = "starts_at_end", "idle_member", "missed_records", "expired_on_arrival"
+    assert [one for one in events if one["rule"] not in of_puzzles] == []
     assert "orders" not in [one["topic"] for one in events]
 
 

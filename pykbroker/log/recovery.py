@@ -10,7 +10,7 @@ from pykbroker.clock import Clock, clients_wall_ms
 from pykbroker.errors import KafkaError
 from pykbroker.ids import METADATA_TOPIC_ID, TopicPartition, Uuid
 from pykbroker.log.directory.checkpoints import CorruptCheckpoint
-from pykbroker.log.directory.leftovers import DIGITS, tidy
+from pykbroker.log.directory.leftovers import DIGITS, last_cleaned, tidy
 from pykbroker.log.directory.partition_metadata import FILE_NAME as PARTITION_METADATA
 from pykbroker.log.directory.partition_metadata import (
     CorruptPartitionMetadata,
@@ -68,9 +68,13 @@ def load_log(
     if not was_clean and leader_epochs.latest_epoch() is not None:
         leader_epochs.version += 1  # Mark the file as unsynced, because the killed broker may not have synced it.
     producers = ProducerStateManager(files, directory, topic_partition, producer_id_expiration_ms)
+    # Kafka and release 0.5.0 checkpoint nothing until a cleaning has ended.
+    cleaned = -1 if was_clean else max(last_cleaned(directory), compacted_to - 1)
     names = tidy(files, directory, config)
     segments = [open_segment(files, directory, base, config, now_ms) for base in segment_offsets(names)]
     recovery = Recovery(files, leader_epochs, producers, log_start_offset, clients_wall_ms(clock))
+    if cleaned >= 0:  # a cleaning that ends inside a segment still removes aborted batches from the rest of it
+        compacted_to = next((each.base_offset for each in segments if each.base_offset > cleaned), compacted_to)
     recovery.flushed_to = flushed_to
     recovery.gaps_below = ALL_OFFSETS if was_clean else max(flushed_to, compacted_to)
     # A snapshot replaces the flushed part of the metadata log, so a hole there is no reason to end that log.

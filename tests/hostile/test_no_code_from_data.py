@@ -21,8 +21,10 @@ ALLOWED |= {"discovery/http_client.py": {"http"}}
 ALLOWED |= {"image/scripts/readiness.py": {"urllib", "http"}}
 # Serves ZooKeeper's health checks in the image, and requests nothing.
 ALLOWED |= {"image/zookeeper/health.py": {"http"}}
+# Sorting a dump reads back only what this process has written to an anonymous file. The dump's data stays bytes.
+ALLOWED |= {"serde/dumps/ordering.py": {"marshal"}, "serde/dumps/spool.py": {"marshal"}}
 # These names only parse and format text.
-HARMLESS = ("urllib.parse.", "http.HTTPStatus")
+HARMLESS = ("urllib.parse.", "urllib.request.url2pathname", "http.HTTPStatus", "http.client.responses")
 
 
 @pytest.mark.slow

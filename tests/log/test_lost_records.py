@@ -295,3 +295,10 @@ def test_log_that_was_deleted_before_a_kill_is_not_missing(is_deleted: bool, tmp
     store.manager.checkpoint_recovery_points()
     store.manager.delete(TP) if is_deleted else shutil.rmtree(tmp_path / str(TP))
     assert list(store.restart(clean=False).directories[0].shortfalls) == ([] if is_deleted else [TP])
+
+
+def test_gap_of_a_cleaning_that_an_earlier_release_did_not_finish_is_no_hole(folder: Path) -> None:
+    three_segments(folder, **COMPACT).close()
+    os.truncate(segment(folder, 0), SIZE)  # the cleaning has removed the segment's last two batches
+    segment(folder, 3, ".log.cleaned").touch()
+    assert (open_log(folder, clean=False, **COMPACT).log_end_offset, copies_in(str(folder))) == (9, [])

@@ -44,6 +44,7 @@ def open_log(
     clean: bool = True,
     recovery_point: int = 0,
     log_start_offset: int = 0,
+    compacted_to: int = 0,
     files: Files | None = None,
     clock: ManualClock | None = None,
     **config: Any,
@@ -60,6 +61,7 @@ def open_log(
         was_clean=clean,
         recovery_point=recovery_point,
         log_start_offset=log_start_offset,
+        compacted_to=compacted_to,
         producer_id_expiration_ms=2**31 - 1,
     )
 

@@ -28,6 +28,12 @@ def base_offset_of(name: str) -> int | None:
     return int(digits) if len(digits) == DIGITS and digits.isdigit() else None
 
 
+def last_cleaned(directory: str) -> int:
+    """Returns the base offset of the last segment that an interrupted cleaning rewrote, or -1. Raises OSError."""
+    names = (name for name in os.listdir(native(directory)) if name.endswith((CLEANED, SWAP)))
+    return max((base_offset_of(name) or 0 for name in names), default=-1)
+
+
 def tidy(files: Files, directory: str, config: LogConfig) -> list[str]:
     """Removes leftover files and orphaned indexes, and finishes an interrupted swap. Returns the remaining names.
 

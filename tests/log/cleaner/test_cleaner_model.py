@@ -58,8 +58,10 @@ class ModelledLog:
         # (offset, key, value) of each committed record, in offset order.
         self.decided: list[tuple[int, bytes, bytes | None]] = []
 
-    def open(self) -> UnifiedLog:
-        log = open_log(self.directory, files=Unsynced(), clock=self.clock, clean=False, **self.config)
+    def open(self, compacted_to: int = 0) -> UnifiedLog:
+        log = open_log(
+            self.directory, files=Unsynced(), clock=self.clock, clean=False, compacted_to=compacted_to, **self.config
+        )
         log.update_high_watermark(log.log_end_offset)
         return log
 
@@ -103,7 +105,7 @@ class ModelledLog:
     def restart(self) -> None:
         first_dirty = self.log.cleaning.first_dirty_offset
         producers = state(self.log)
-        self.log = self.open()
+        self.log = self.open(first_dirty or 0)
         self.log.cleaning.first_dirty_offset = first_dirty
         assert state(self.log) == producers
 

@@ -71,7 +71,7 @@ class LocalLog:
         self.has_lost_records = False
         self.has_set_aside = False  # whether this start has saved a part of the log in a copy
         # The lowest offset that a read has found in a gap between two segments.
-        self._gap_seen_at: float = math.inf
+        self._gap_seen_at = 2**63 - 1
         # Whether the log's directory and its partition.metadata are known to be synced.
         self.is_placed = False
         # The active segment at startup, if the log was opened from closed-logs-checkpoint (see closed_logs).

@@ -129,7 +129,7 @@ def deleted_in(metadata_log: Path) -> set[Hashable]:
 
 
 class _Contents:
-    """What some metadata records create and delete."""
+    """The entities that some metadata records create and delete."""
 
     def __init__(self, records: "Iterable[Message]") -> None:
         self.items: set[_Item] = set()

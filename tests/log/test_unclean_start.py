@@ -1,4 +1,4 @@
-"""What a whole broker does for a power failure: only persistent data gets prompt flushes and the warning."""
+"""Only a broker with persistent data flushes promptly and warns of an unclean shutdown."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""What nodes report if their files have lost content while they were stopped."""
+"""Nodes report files that have lost content while the nodes were stopped."""
 
 import os
 import shutil

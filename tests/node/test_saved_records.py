@@ -1,4 +1,4 @@
-"""What `why` and check-dir advise about damaged topics and saved copies, and that the advice works."""
+"""The advice of `why` and check-dir about damaged topics and saved copies works."""
 
 import os
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A load never damages a registry that other clients use, whoever has made it."""
+"""A load never damages a registry that other clients use, from any vendor."""
 
 import json
 from contextlib import suppress

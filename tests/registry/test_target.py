@@ -1,4 +1,4 @@
-"""What a loader learns about a running registry: its deleted ids, and the kind of a failure."""
+"""A loader learns the deleted ids of a running registry, and the kind of a failure."""
 
 from argparse import Namespace
 from types import SimpleNamespace

@@ -1,4 +1,4 @@
-"""What must hold after a restart. Each check yields the names of the violations that it finds."""
+"""Checks a broker after a restart. Each check yields the names of the violations that it finds."""
 
 import json
 from collections.abc import AsyncIterator

@@ -1,4 +1,4 @@
-"""What the clients do before the power fails, and the history of what they have requested and been promised."""
+"""The clients' work before the power fails, with a history of their requests and acknowledgements."""
 
 import json
 from copy import copy

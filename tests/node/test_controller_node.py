@@ -169,6 +169,9 @@ async def test_quorum_bootstrap_servers_make_the_quorum_dynamic(tmp_path: Path) 
             properties = read_meta_properties(Files(), str(tmp_path / "data"))
             assert properties is not None
             assert (voter.replica_id, voter.replica_directory_id) == (CONTROLLER_ID, properties.directory_id)
+            for version in (0, 1):  # they have no directory ids
+                (voter,) = (await ask(channel, quorum_request(), version)).topics[0].partitions[0].current_voters
+                assert voter.replica_id == CONTROLLER_ID
             assert (node.server.controller.kraft_version, response.topics[0].partitions[0].leader_id) == (
                 1,
                 CONTROLLER_ID,

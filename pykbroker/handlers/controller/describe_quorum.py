@@ -3,6 +3,7 @@
 from functools import partial
 
 from pykbroker.controller.controller import Controller
+from pykbroker.ids import ZERO_UUID
 from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC
 from pykbroker.pending import compute, in_turns
 from pykbroker.protocol.error_codes import ErrorCode
@@ -43,8 +44,12 @@ async def handle(controller: Controller, ctx: RequestContext, request: DescribeQ
         current_voters=[_voter(state, voter, now_ms) for voter in voters],
         observers=[_replica(observer) for observer in state.observers(now_ms)],
     )
+    if ctx.api_version < 2:  # it has neither directory ids nor nodes
+        for replica in (*partition.current_voters, *partition.observers):
+            replica.replica_directory_id = ZERO_UUID
+        return _response(partition, [])
     nodes = [_node(controller.local_voter if voter.id == state.node_id else voter) for voter in voters]
-    return _response(partition, nodes if ctx.api_version >= 2 else [])
+    return _response(partition, nodes)
 
 
 def _response(partition: DescribeQuorumResponsePartitionData, nodes: list[Node]) -> DescribeQuorumResponse:

@@ -70,8 +70,7 @@ def _topic_error(broker: Services, ctx: RequestContext, name: str) -> KafkaError
 def _partition(broker: Services, tp: TopicPartition) -> PartitionResponse:
     item = PartitionResponse(partition_index=tp.partition)
     try:
-        partition = broker.replicas.partition(tp)
-        partition.check_leader()
+        partition = broker.replicas.partition(tp)  # a follower responds too, from its own log
     except KafkaError as error:
         item.error_code = error.code
     else:

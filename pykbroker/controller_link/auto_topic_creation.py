@@ -161,7 +161,7 @@ def create_topics_context(ctx: RequestContext) -> RequestContext:
 
 
 def creatable_topic(name: str, config: "BrokerConfig") -> "CreatableTopic":
-    """Returns a CreatableTopic with the broker's defaults, or with the special settings of an internal topic."""
+    """Returns a CreatableTopic with the default size, or with the special settings of an internal topic."""
     from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig
 
     partitions, factor, configs = _settings(name, config)
@@ -197,7 +197,18 @@ def _settings(name: str, config: "BrokerConfig") -> tuple[int, int, dict[str, st
         }
         partitions = config.share_coordinator_state_topic_num_partitions
         return partitions, config.share_coordinator_state_topic_replication_factor, configs
-    return config.num_partitions, config.default_replication_factor, {}
+    return *topic_defaults(config), {}
+
+
+def topic_defaults(config: "BrokerConfig") -> tuple[int, int]:
+    """Returns the partitions and replicas to request for a new topic. The controller replaces -1 with its default."""
+    partitions, factor = config.num_partitions, config.default_replication_factor
+    if config.release is not None and (config.release.is_zookeeper or not config.release.is_latest):
+        return partitions, factor
+    return (
+        partitions if config.is_set("num.partitions") else -1,
+        factor if config.is_set("default.replication.factor") else -1,
+    )
 
 
 def _segment_bytes(size: int) -> str:

@@ -94,6 +94,24 @@ async def test_ordinary_topics_get_the_brokers_defaults(link: Link) -> None:
 
 
 @pytest.mark.parametrize(
+    ("settings", "shape"),
+    [
+        ({}, (-1, -1)),
+        ({"num_partitions": "1"}, (1, -1)),
+        ({"default_replication_factor": "1"}, (-1, 1)),
+        ({"pykbroker_kafka_version": "4.4"}, (-1, -1)),
+        ({"pykbroker_kafka_version": "4.2"}, (1, 1)),
+        ({"zookeeper_connect": "zookeeper:2181"}, (1, 1)),
+    ],
+)
+async def test_the_controller_chooses_what_the_broker_does_not_set(
+    link: Link, settings: dict[str, str], shape: tuple[int, int]
+) -> None:
+    topic = await asked_topic(link, "topic", **settings)
+    assert (topic.num_partitions, topic.replication_factor) == shape
+
+
+@pytest.mark.parametrize(
     ("name", "settings", "shape", "configs"),
     [
         (

@@ -14,6 +14,7 @@ from pykbroker.admin.records.sending import Appended as Appended
 from pykbroker.admin.records.sending import Batch, RecordRejected, Target, encode_batches, send, target_of
 from pykbroker.admin.schemas import encode_with, registry_of
 from pykbroker.admin.topics import PartitionChoices, ensure_topic, no_such_topic
+from pykbroker.controller_link.auto_topic_creation import topic_defaults
 from pykbroker.errors import KafkaError
 from pykbroker.pending import Turn, compute, in_thread
 from pykbroker.protocol.error_codes import ErrorCode
@@ -146,9 +147,9 @@ async def write_all(cluster: Cluster, target: Target, records: list[NewRecord], 
 
 @broker_call
 async def auto_creation(local: LocalBroker) -> tuple[int, int] | None:
-    """Returns the partitions and replicas of an automatically created topic, or None if that is disabled."""
+    """Returns the partitions and replicas to request for a missing topic, or None if auto-creation is disabled."""
     config = local.broker.config
-    return (config.num_partitions, config.default_replication_factor) if config.auto_create_topics_enable else None
+    return topic_defaults(config) if config.auto_create_topics_enable else None
 
 
 async def target_or_create(cluster: Cluster, topic: str) -> Target:

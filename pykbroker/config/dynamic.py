@@ -16,7 +16,7 @@ from pykbroker.config.known_names import (
 from pykbroker.config.topic_config import GroupConfig, TopicConfig
 from pykbroker.config.types import INERT, READ_ONLY, Definitions, InvalidValue, parse_valid
 from pykbroker.config.validate_coordinator import clamp_intervals
-from pykbroker.config.values import definitions_for, release_in
+from pykbroker.config.values import definitions_for, kafka_timing_in, release_in
 from pykbroker.metadata.image import BROKER_RESOURCE, MetadataImage
 from pykbroker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC
 
@@ -40,7 +40,7 @@ class BrokerLevels(NamedTuple):
 
     @property
     def definitions(self) -> Definitions:
-        return definitions_for(release_in(self.static))
+        return definitions_for(release_in(self.static), kafka_timing=kafka_timing_in(self.static))
 
 
 class DynamicBrokerConfig:

@@ -30,7 +30,8 @@ from pykbroker.config.sources.setting import COMMAND_LINE, escaped
 from pykbroker.config.sources.setting import Setting as Setting
 from pykbroker.config.types import INERT, InvalidValue, is_valid, parse_valid
 from pykbroker.config.validate import validate_broker
-from pykbroker.config.values import definitions_for, release_in
+from pykbroker.config.validate_coordinator import clamp_intervals
+from pykbroker.config.values import definitions_for, kafka_timing_in, release_in
 
 LOG = logging.getLogger("pykbroker.config")
 
@@ -72,15 +73,17 @@ def load(
     table = definitions_for(release_in(_texts(merged))).broker
     unknown = [setting for setting in merged.values() if not _is_known(setting, table)]
     remarks += _check_directories(merged)
+    try:
+        kafka_timing_in(_texts(merged))
+    except InvalidValue as error:
+        raise ConfigError(escaped(f"{merged[KAFKA_TIMING]}: {error.reason}")) from None
     config = BrokerConfig(_texts(merged))
-    if KAFKA_TIMING in merged:
-        from pykbroker.config.sources.kafka_timing import with_kafka_timing
-
-        config = with_kafka_timing(config, merged[KAFKA_TIMING])
     try:
         validate_broker(config)
     except ConfigError as error:
         raise ConfigError(escaped(_with_source(str(error), merged))) from None
+    if config.has_kafka_timing:
+        config = clamp_intervals(config)  # bounds that the user has set win over Kafka's defaults
     if SETTINGS_REPORTED_VARIABLE in environ:
         return config
     if unknown:

@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from functools import cache
 from typing import TYPE_CHECKING, Any, Self
 
-from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, Row
+from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, OUR_DEFAULTS, Row
 from pykbroker.config.errors import ConfigError
-from pykbroker.config.known_names import KAFKA_VERSION
-from pykbroker.config.types import LATEST, Definitions, is_valid, parse_valid
+from pykbroker.config.known_names import KAFKA_TIMING, KAFKA_VERSION
+from pykbroker.config.types import BOOLEAN, LATEST, Definitions, is_valid, parse, parse_valid
 
 if TYPE_CHECKING:
     from pykbroker.protocol.releases.release import Release
@@ -70,12 +70,14 @@ class BrokerValues(ConfigValues):
 
     release: "Release | None"  # the Kafka release that the node acts as, or None for the default
     definitions: Definitions
+    has_kafka_timing: bool  # whether the group timings have Kafka's defaults, none of which is adaptive
 
     def __init__(self, texts: Mapping[str, str] | None = None, *, static: "BrokerValues | None" = None) -> None:
         """Parses `texts` for the release of `static`, or else for their own. Raises InvalidValue or ConfigError."""
         texts = dict(texts or {})
         self.release = release_in(texts) if static is None else static.release
-        self.definitions = definitions_for(self.release)
+        self.has_kafka_timing = kafka_timing_in(texts) if static is None else static.has_kafka_timing
+        self.definitions = definitions_for(self.release, kafka_timing=self.has_kafka_timing)
         table, valid = self.definitions.broker, dict(texts)
         for name, default in self.definitions.broker_defaults.items():
             setattr(self, attribute(name), default)
@@ -86,7 +88,7 @@ class BrokerValues(ConfigValues):
         self.texts = texts
 
     def is_set(self, name: str) -> bool:
-        # The defaults of an earlier release are attributes of the instance too.
+        # The defaults of an earlier release or of Kafka's timing are attributes of the instance too.
         return name in self.texts if name in self.definitions.broker_defaults else super().is_set(name)
 
     def with_dynamic(self, texts: Mapping[str, str]) -> Self:
@@ -94,12 +96,22 @@ class BrokerValues(ConfigValues):
         return type(self)(self._merged(texts), static=self)
 
 
-def definitions_for(release: "Release | None") -> Definitions:
+def definitions_for(release: "Release | None", *, kafka_timing: bool = False) -> Definitions:
+    """Returns the configs of a release. With `kafka_timing`, the group timings have Kafka's defaults, not ours."""
+    if kafka_timing:
+        definitions = definitions_for(release)
+        timings = {name: definitions.broker[name][1] for name in OUR_DEFAULTS if name.startswith("group.")}
+        return definitions._replace(broker_defaults={**definitions.broker_defaults, **timings})
     if release is None:
         return LATEST
     from pykbroker.config.releases.definitions import definitions_of
 
     return definitions_of(release)
+
+
+def kafka_timing_in(texts: Mapping[str, str]) -> bool:
+    """Returns whether a node's settings ask for Kafka's group timings. Raises InvalidValue."""
+    return KAFKA_TIMING in texts and bool(parse(KAFKA_TIMING, texts[KAFKA_TIMING], BOOLEAN))
 
 
 def release_in(texts: Mapping[str, str]) -> "Release | None":

@@ -8,8 +8,6 @@ from pykbroker.admin.groups import describe_groups
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.shaken_waits import extended, mishap_delay
-from pykbroker.config.known_names import KAFKA_TIMING
-from pykbroker.config.types import BOOLEAN, parse
 from pykbroker.pending import NowOrLater
 
 T = TypeVar("T")
@@ -37,7 +35,7 @@ async def rebalance_allowance(cluster: Cluster) -> float:
 
 @broker_call(timeout=10.0)
 async def has_kafka_timing(local: LocalBroker) -> bool:
-    return bool(parse(KAFKA_TIMING, local.broker.config.texts.get(KAFKA_TIMING, "false"), BOOLEAN))
+    return local.broker.config.has_kafka_timing
 
 
 async def wait_for(cluster: Cluster, find: Find[T], missing: Callable[[], NowOrLater[str]], timeout: float | None) -> T:

@@ -74,9 +74,10 @@ class GroupSettings:
         return max(int(shortened), self._config.get(minimum) if self._config.is_set(minimum) else 0)
 
     def has_heartbeat_interval(self, group_id: str) -> bool:
-        """Returns whether the user has set the heartbeat interval, for the broker or for the group."""
+        """Returns whether the user has chosen Kafka's timing, or set the interval for the broker or the group."""
         name = f"{self.PROTOCOL}.heartbeat.interval.ms"
-        return self._config.is_set(f"group.{name}") or name in self._image().configs.group(group_id)
+        is_fixed = self._config.has_kafka_timing or self._config.is_set(f"group.{name}")
+        return is_fixed or name in self._image().configs.group(group_id)
 
     def _of(self, group_id: str, name: str, default: int) -> int:
         value = self._image().configs.group(group_id).get(name)

@@ -102,7 +102,7 @@ class GroupShard:
         self._check_interval = config.offsets_retention_check_interval_ms / 1000
         self.groups = Groups(self.timeline)
         self.offsets = GroupOffsetTable(self.timeline)
-        has_fixed_delay = config.is_set("group.initial.rebalance.delay.ms")
+        has_fixed_delay = config.has_kafka_timing or config.is_set("group.initial.rebalance.delay.ms")
         self.classic = ClassicGroups(
             clock,
             self._timers,

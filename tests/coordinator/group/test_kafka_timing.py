@@ -3,11 +3,14 @@
 import pytest
 
 from pykbroker.config.definitions import BROKER
+from pykbroker.config.describe import describe_broker, describe_group
+from pykbroker.config.dynamic import DynamicBrokerConfig
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import load
 from pykbroker.coordinator.group.consumer.settings import ConsumerSettings
 from pykbroker.coordinator.group.share.settings import ShareSettings
 from pykbroker.coordinator.group.streams.settings import StreamsSettings
+from pykbroker.protocol.enums import ConfigSource
 from tests.coordinator.group.classic.test_adaptive_delay import DELAY, TOPICS, arrives, assignment, new_play
 from tests.coordinator.group.plays import GROUP, in_state, sync
 from tests.support.playbook import after, answered, nothing
@@ -32,6 +35,20 @@ def test_explicit_values_and_bounds_win():
     variables = {"KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": "0", "KAFKA_GROUP_SHARE_MAX_ASSIGNMENT_INTERVAL_MS": "7"}
     config = load(None, variables, [ON])
     assert (config.group_initial_rebalance_delay_ms, config.group_share_assignment_interval_ms) == (0, 7)
+
+
+@pytest.mark.parametrize("version", ["", "4.2"])
+def test_kafkas_timings_are_described_as_defaults(version):
+    settings = [ON, f"pykbroker.kafka.version={version}", "group.share.assignment.interval.ms=7"]
+    configs = DynamicBrokerConfig(load(None, {}, settings), 1)
+    entries = describe_group(configs.group_config(GROUP), configs.levels)
+    entries += describe_broker(configs.current, configs.levels)
+    described = {entry.name: (entry.value, [synonym[1:] for synonym in entry.synonyms]) for entry in entries}
+    static, default = ConfigSource.STATIC_BROKER_CONFIG, ConfigSource.DEFAULT_CONFIG
+    assert described["share.assignment.interval.ms"] == ("7", [("7", static), ("1000", default)])
+    assert described["consumer.assignment.interval.ms"] == ("1000", [("1000", default)])
+    assert described["consumer.heartbeat.interval.ms"] == ("5000", [("5000", default)])
+    assert described[DELAY] == ("3000", [("3000", default)])
 
 
 def test_an_invalid_value_is_rejected():

@@ -24,7 +24,7 @@ from pykbroker.log.leader_epochs import LeaderEpochFileCache
 from pykbroker.log.local_log import LocalLog, LogRead
 from pykbroker.log.log_config import LogConfig
 from pykbroker.log.producer.rebuild import catch_up
-from pykbroker.log.producer.state import ProducerStateManager
+from pykbroker.log.producer.state import ProducerStateManager, SequenceCheck
 from pykbroker.log.records.plain_batch import stamp_own, stamp_plain
 from pykbroker.log.retention import Removed, arrived_expired, deletable_segments, removed_range
 from pykbroker.log.segment import INT32_MAX, LogSegment
@@ -135,6 +135,7 @@ class UnifiedLog(LocalLog):
         now_ms: int,
         origin: str = CLIENT,
         checked: Checked | None = None,
+        check_sequence: SequenceCheck | None = None,
     ) -> LogAppendInfo:
         """Validates a produced batch, assigns its offsets in place in `records`, and appends it.
 
@@ -158,7 +159,9 @@ class UnifiedLog(LocalLog):
             log_append_time = result.log_append_time
             header = result.header if result.header.producer_id >= 0 else None
         if header is not None:
-            duplicate = self.producer_state.check(header, next_offset, is_client=True)
+            if len(records) > self.config.segment_bytes:  # Kafka reports this before the producer's errors
+                raise self._too_large(len(records))
+            duplicate = self.producer_state.check(header, next_offset, is_client=True, check_sequence=check_sequence)
             if duplicate is not None:
                 first, last, timestamp = duplicate.first_offset, duplicate.last_offset, duplicate.timestamp
                 # The response to a duplicate may have to wait for a flush too, because the original batch may not be
@@ -266,11 +269,7 @@ class UnifiedLog(LocalLog):
         """
         size = len(records)
         if size > self.config.segment_bytes:
-            raise KafkaError(
-                ErrorCode.RECORD_LIST_TOO_LARGE,
-                f"Message batch size is {size} bytes in append to partition {self.topic_partition}, which exceeds the "
-                f"maximum configured segment size of {self.config.segment_bytes}.",
-            )
+            raise self._too_large(size)
         try:
             if leader_epoch >= 0 and self.leader_epochs.written_epoch != leader_epoch:
                 self.leader_epochs.assign(leader_epoch, self.log_end_offset)
@@ -289,6 +288,13 @@ class UnifiedLog(LocalLog):
                 self.disk.end(self.clock.monotonic())
         except OSError as error:
             raise self.storage_error(error) from error
+
+    def _too_large(self, size: int) -> KafkaError:
+        return KafkaError(
+            ErrorCode.RECORD_LIST_TOO_LARGE,
+            f"Message batch size is {size} bytes in append to partition {self.topic_partition}, which exceeds the "
+            f"maximum configured segment size of {self.config.segment_bytes}.",
+        )
 
     def written(self, records: Buffer, headers: Sequence[BatchHeader]) -> None:
         """Updates producer state and log end offset after write(). Raises KafkaError KAFKA_STORAGE_ERROR."""

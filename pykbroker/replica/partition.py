@@ -14,6 +14,7 @@ from pykbroker.replica.topic_stats import TopicStats
 from pykbroker.replica.transaction.guard import Verifications
 
 if TYPE_CHECKING:
+    from pykbroker.log.producer.state import SequenceCheck
     from pykbroker.log.validator import Checked
     from pykbroker.metadata.topics import PartitionImage
     from pykbroker.replica.fetcher.tail_copy import TailCopy
@@ -218,6 +219,7 @@ class Partition:
         now_ms: int,
         origin: str = CLIENT,
         checked: "Checked | None" = None,
+        check_sequence: "SequenceCheck | None" = None,
     ) -> LogAppendInfo:
         """Appends as leader.
 
@@ -228,7 +230,7 @@ class Partition:
             self.check_leader()
         if acks == ACKS_ALL and not self._is_alone:
             self._check_min_isr()
-        info = self.log.append_as_leader(records, self.leader_epoch, now_ms, origin, checked)
+        info = self.log.append_as_leader(records, self.leader_epoch, now_ms, origin, checked, check_sequence)
         stats = self.stats
         stats.produces += 1
         if not info.duplicate:

@@ -54,6 +54,7 @@ from pykbroker.replica.produce_checks import (
 )
 from pykbroker.replica.topic_stats import Flows
 from pykbroker.replica.transaction.produce import NotAdmitted, TransactionalProduce
+from pykbroker.replica.transaction.verifications import check_first_sequence
 from pykbroker.request import NODE, RequestContext
 from pykbroker.services import Services
 
@@ -147,7 +148,7 @@ def _produce(broker: Services, ctx: RequestContext, frame: memoryview, position:
     are_plain = check_first_batches(request, ctx.api_version)
     produce = Produce(broker, ctx, request, are_plain)
     topics = without_duplicates(request.topics)
-    if not are_plain and request.transactional_id is not None:
+    if request.transactional_id is not None:
         return _produce_transactional(produce, topics)
     if len(frame) > LARGE and sum(len(entries) for _, entries in topics) > 1:
         return _produce_in_turns(produce, topics)
@@ -168,7 +169,7 @@ async def _produce_many(broker: Services, ctx: RequestContext, frame: memoryview
     with GC_TUNING:
         request, are_plain, topics = await in_thread(read)
         produce = Produce(broker, ctx, request, are_plain)
-        if not are_plain and request.transactional_id is not None:
+        if request.transactional_id is not None:
             response = await _produce_transactional(produce, topics)
         else:
             response = await _produce_in_turns(produce, topics)
@@ -321,8 +322,9 @@ class Produce:
                     return self.not_appended(partition, records, NeedsThread(), where)
         assert partition is not None
         assert records is not None
+        check_sequence = None if self.transaction is None else partial(check_first_sequence, partition)
         try:
-            info = partition.append(records, self.request.acks, self.now_ms, CLIENT, checked)
+            info = partition.append(records, self.request.acks, self.now_ms, CLIENT, checked, check_sequence)
         except (KafkaError, NeedsThread) as problem:
             return self.not_appended(partition, records, problem, where)
         return self.appended(partition, records, info, where)

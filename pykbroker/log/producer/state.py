@@ -17,6 +17,8 @@ from pykbroker.record.reader import BatchRecord, iterate_records
 
 logger = getLogger(__name__)
 SUFFIX = ".snapshot"
+# A further check of a valid batch's sequence number, which needs more than the log knows. It raises KafkaError.
+SequenceCheck = Callable[[BatchHeader], None]
 
 
 class ProducerStateManager:
@@ -55,19 +57,22 @@ class ProducerStateManager:
             self._known_snapshots = snapshot_offsets(self.directory)
         return self._known_snapshots
 
-    def check(self, header: BatchHeader, offset: int, *, is_client: bool) -> BatchMetadata | None:
+    def check(
+        self, header: BatchHeader, offset: int, *, is_client: bool, check_sequence: SequenceCheck | None = None
+    ) -> BatchMetadata | None:
         """Validates a batch. Returns the original batch if this one is a duplicate, else None.
 
         Raises INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE_NUMBER or INVALID_TXN_STATE.
         """
         entry = self.producers.get(header.producer_id)
+        if entry is not None:
+            if is_client and (duplicate := entry.find_duplicate(header)) is not None:
+                return duplicate
+            entry.check_epoch(header.producer_epoch, offset, self.topic_partition)
+        if check_sequence is not None:
+            check_sequence(header)
         if entry is None:
             return None
-        if is_client:
-            duplicate = entry.find_duplicate(header)
-            if duplicate is not None:
-                return duplicate
-        entry.check_epoch(header.producer_epoch, offset, self.topic_partition)
         if is_client:
             entry.check_sequence(header, offset, self.topic_partition)
         if entry.first_offset != NO_TRANSACTION and not header.is_transactional:

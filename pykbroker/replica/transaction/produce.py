@@ -8,7 +8,7 @@ from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.replica.produce_checks import check_one_batch, transactional_header
 from pykbroker.replica.transaction.admission import Admission, Admissions, produce_support
-from pykbroker.replica.transaction.verifications import check_first_sequence, check_verified, forget_verification
+from pykbroker.replica.transaction.verifications import check_verified, forget_verification
 
 if TYPE_CHECKING:
     from pykbroker.protocol.fast_produce import ProduceQuery, Records, Topics
@@ -82,7 +82,6 @@ class TransactionalProduce:
         header = transactional_header(records)
         if partition is not None and header is not None:
             check_verified(partition, header, admission.guard)
-            check_first_sequence(partition, header)
 
     def _rejection(self, code: int) -> NotAdmitted:
         name = ErrorCode(code).name

@@ -122,3 +122,29 @@ def test_an_unknown_partition_does_not_fail_the_others(coordinated: Asker) -> No
     records = batch(producer_id=producer_id, producer_epoch=epoch, base_sequence=0, is_transactional=True)
     answers = produce(coordinated, topic, [(0, records), (5, records)], 12, transactional_id=producer.id)
     assert (answers[0].error_code, answers[5].error_code) == (0, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+
+
+def test_a_first_batch_is_validated_before_its_sequence_is_checked(coordinated: Asker) -> None:
+    topic = coordinated.create(1)
+    producer = begun(coordinated)
+    assert producer.produce(topic, sequence=-1).error_code == ErrorCode.INVALID_RECORD
+    row = producer.produce(topic, sequence=3, timestamp=2**62)
+    assert (row.error_code, row.log_start_offset) == (ErrorCode.INVALID_TIMESTAMP, 0)
+    row = producer.produce(topic, sequence=3)
+    assert (row.error_code, row.log_start_offset) == (ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, 0)
+
+
+def test_a_batch_outside_the_transaction_cannot_overtake_a_verified_one(coordinated: Asker) -> None:
+    topic = coordinated.create(1)
+    producer = begun(coordinated)
+    assert producer.produce(topic, timestamp=2**62).error_code == ErrorCode.INVALID_TIMESTAMP
+    producer_id, epoch = producer.identity
+    records = batch(producer_id=producer_id, producer_epoch=epoch, base_sequence=1)
+    row = produce(coordinated, topic, [(0, records)], 12, transactional_id=producer.id)[0]
+    assert row.error_code == ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+
+
+def test_the_segment_size_is_checked_before_the_sequence(coordinated: Asker) -> None:
+    topic = coordinated.create(1, internal_segment_bytes="400")
+    row = begun(coordinated).produce(topic, sequence=3, size=500)
+    assert row.error_code == ErrorCode.RECORD_LIST_TOO_LARGE

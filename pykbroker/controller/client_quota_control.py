@@ -1,5 +1,6 @@
 """Validates changes to user, client and IP quotas and builds their records. Kafka: ClientQuotaControlManager."""
 
+import math
 import socket
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -30,7 +31,11 @@ class Alteration(NamedTuple):
 
 
 def alter_client_quotas(
-    image: MetadataImage, alterations: Sequence[Alteration], reachable: Collection[str] = ()
+    image: MetadataImage,
+    alterations: Sequence[Alteration],
+    reachable: Collection[str] = (),
+    *,
+    allows_infinity: bool = True,
 ) -> ControllerResult[dict[QuotaEntity, KafkaError | None]]:
     """Builds the records for the quota changes. The response has an error for each entity, or None on success.
 
@@ -48,7 +53,7 @@ def alter_client_quotas(
             message = f"Duplicate quota key {repeated} not updating quota for this entity {shown(entity)}"
             results[entity] = _invalid(message)
             continue
-        error = results[entity] = _validation_error(entity, quotas, reachable)
+        error = results[entity] = _validation_error(entity, quotas, reachable, allows_infinity)
         if error is None:
             records += _records(entity, quotas, image.client_quotas.get(entity, {}))
     return ControllerResult(records, results)
@@ -59,7 +64,7 @@ def shown(entity: QuotaEntity) -> str:
 
 
 def _validation_error(
-    entity: QuotaEntity, quotas: Sequence[tuple[str, float | None]], reachable: Collection[str]
+    entity: QuotaEntity, quotas: Sequence[tuple[str, float | None]], reachable: Collection[str], allows_infinity: bool
 ) -> KafkaError | None:
     if not entity:
         return _invalid("Invalid empty client quota entity")
@@ -77,14 +82,16 @@ def _validation_error(
             return _invalid(f"{kinds[IP]} is not a valid IP or resolvable host.")
         definitions = QUOTA_IP
     for name, value in quotas:
-        if value is not None and (error := _why_wrong(name, value, definitions)) is not None:
+        if value is not None and (error := _why_wrong(name, value, definitions, allows_infinity)) is not None:
             return error
     return None
 
 
-def _why_wrong(name: str, value: float, definitions: Mapping[str, Row]) -> KafkaError | None:
+def _why_wrong(name: str, value: float, definitions: Mapping[str, Row], allows_infinity: bool) -> KafkaError | None:
     if name not in definitions:
         return _invalid(f"Invalid configuration key {name}")
+    if math.isnan(value) or (math.isinf(value) and not allows_infinity):
+        return _invalid(f"Quota {name} must be a finite number")
     if value <= 0:
         return _invalid(f"Quota {name} must be greater than 0")
     kind = definitions[name][0]

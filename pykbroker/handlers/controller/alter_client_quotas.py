@@ -26,9 +26,12 @@ async def handle(
     count = up_to_many(1 + len(entry.entity) + len(entry.ops) for entry in request.entries)
     alterations, names = await compute(partial(_read, request), count)
     reachable = await in_thread(partial(resolvable, names)) if names else frozenset[str]()
+    # Kafka rejects infinity since 4.4. It works here, as no limit, and programs for earlier pykbrokers may rely on it.
+    config = controller.config
+    is_strict = config.has_kafka_timing and (config.release is None or config.release.is_latest)
 
     def decide(image: MetadataImage) -> ControllerResult[dict[QuotaEntity, KafkaError | None]]:
-        result = alter_client_quotas(image, alterations, reachable)
+        result = alter_client_quotas(image, alterations, reachable, allows_infinity=not is_strict)
         return ControllerResult([], result.response) if request.validate_only else result
 
     results = await controller.execute_many(decide, count)
@@ -63,7 +66,8 @@ def error_response(request: AlterClientQuotasRequest, error: KafkaError, version
 
 
 def _entity(parts: list[EntityData]) -> QuotaEntity:
-    return tuple(sorted((part.entity_type, part.entity_name) for part in parts))
+    """Returns the entity in its canonical order. If a type is repeated, its last name counts, as in Kafka."""
+    return tuple(sorted({part.entity_type: part.entity_name for part in parts}.items()))
 
 
 def _response_entry(entity: QuotaEntity, error: KafkaError | None) -> AlterClientQuotasResponseEntryData:

@@ -76,12 +76,16 @@ class Join:
         self.reply = reply
         self.protocols = protocols_of(request) if protocols is None else protocols
         self.needs_kafkas_delay = needs_kafkas_delay(ctx, self.protocols)
-        # Version 0 has no rebalance timeout of its own.
-        self.rebalance_timeout_ms = request.rebalance_timeout_ms if ctx.api_version else request.session_timeout_ms
+        self.rebalance_timeout_ms = rebalance_timeout_of(ctx, request)
 
     @property
     def reason(self) -> str:
         return (self.request.reason or "not provided")[:_MAX_REASON]
+
+
+def rebalance_timeout_of(ctx: "RequestContext", request: "JoinGroupRequest") -> int:
+    """Returns the rebalance timeout in milliseconds. Version 0 has none, so its session timeout applies."""
+    return request.rebalance_timeout_ms if ctx.api_version else request.session_timeout_ms
 
 
 def protocols_of(request: "JoinGroupRequest") -> Protocols:

@@ -6,6 +6,7 @@ Kafka: classicGroup…ToConsumerGroup of GroupMetadataManager.
 
 from typing import TYPE_CHECKING, Final
 
+from pykbroker.coordinator.group.classic.join import rebalance_timeout_of
 from pykbroker.coordinator.group.classic.subscription import encode_assignment, parse_subscription, reported_partitions
 from pykbroker.coordinator.group.consumer.checks import check_room
 from pykbroker.coordinator.group.consumer.group import CONSUMER, ConsumerGroup
@@ -110,7 +111,7 @@ class ClassicSide:
             consumers.timers.joined(group.group_id, new.member_id)
             if not downgrades:
                 consumers.timers.restart_session(group.group_id, new.member_id, request.session_timeout_ms)
-                consumers.timers.expect_sync(group.group_id, new.member_id, request.rebalance_timeout_ms)
+                consumers.timers.expect_sync(group.group_id, new.member_id, rebalance_timeout_of(ctx, request))
             response = JoinGroupResponse(
                 member_id=new.member_id,
                 generation_id=new.epoch,
@@ -241,7 +242,7 @@ def _updated(
     request: JoinGroupRequest,
     subscription: "ConsumerProtocolSubscription",
 ) -> ConsumerMember:
-    instance_id, timeout = request.group_instance_id, request.rebalance_timeout_ms
+    instance_id, timeout = request.group_instance_id, rebalance_timeout_of(ctx, request)
     return member._replace(
         instance_id=member.instance_id if instance_id is None else instance_id,
         rack_id=subscription.rack_id or member.rack_id,

@@ -81,10 +81,8 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
 
     def target(self, member: ConsumerMember) -> Partitions:
         """Returns the member's target assignment, or that of the static member it replaces."""
-        target = self.targets.get(member.member_id)
-        if target is None and member.instance_id is not None:
-            target = self.targets.get(self.static_members.get(member.instance_id, ""))
-        return target or {}
+        holder = self.static_member(member.instance_id) or member
+        return self.targets.get(holder.member_id) or {}
 
     def preferred_assignor(self, members: Iterable[ConsumerMember]) -> str | None:
         """Returns the assignor that most `members` request, or None if none requests one."""

@@ -10,6 +10,7 @@ from pykbroker.coordinator.group.classic.group import (
     STABLE,
     ClassicGroup,
 )
+from pykbroker.coordinator.group.classic.records import new_classic_group_record
 from pykbroker.coordinator.group.consumer.checks import check_commit
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
 from pykbroker.coordinator.group.group_types import SHARE, STREAMS
@@ -104,7 +105,14 @@ class OffsetWriter:
         out.response = OffsetCommitResponse(
             topics=[self._commit_topic(request.group_id, topic, now_ms, expires, out) for topic in request.topics]
         )
+        if not out.records:
+            self._create_group(request.group_id, out)
         return out
+
+    def _create_group(self, group_id: str, out: Outcome[Any]) -> None:
+        """Creates a missing group for a valid commit that stores no offset, as Kafka does."""
+        if group_id not in self._groups:
+            out.records.append(new_classic_group_record(ClassicGroup(group_id, self._clock.wall_ms())))
 
     def _commit_topic(
         self, group_id: str, topic: OffsetCommitRequestTopic, now_ms: int, expires: int, out: Outcome[Any]
@@ -207,7 +215,6 @@ class OffsetWriter:
         """
         self._validate_transactional(api_version, request)
         out: Outcome[TxnOffsetCommitResponse] = Outcome()
-        out.producer = Producer(request.producer_id, request.producer_epoch, guard)
         out.response = TxnOffsetCommitResponse(
             topics=[
                 TxnOffsetCommitResponseTopic(
@@ -221,6 +228,10 @@ class OffsetWriter:
                 for topic in request.topics
             ]
         )
+        if out.records:
+            out.producer = Producer(request.producer_id, request.producer_epoch, guard)
+        else:
+            self._create_group(request.group_id, out)
         return out
 
     def _commit_partition(

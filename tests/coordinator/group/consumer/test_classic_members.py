@@ -127,3 +127,20 @@ def test_member_may_sync_in_its_old_generation_while_it_revokes() -> None:
     assert (member.state, member.epoch) == (MemberState.UNREVOKED_PARTITIONS, generation)
     play << sync("c", generation=generation) >> answered("c", error_code=0)
     play >> alive("c", E.REBALANCE_IN_PROGRESS)
+
+
+def test_session_timeout_is_the_rebalance_timeout_of_a_version_0_join() -> None:
+    play = ConsumerPlay()
+    play << joins("a") >> receives("a", 2, {"t": [0, 1, 2, 3]})
+    play << rejoins("c", version=0, rebalance=-1) >> answered("c", error_code=0)
+    play << after(9) << sync("c") >> answered("c", error_code=0)
+    assert play.consumers.members[play.ids["c"]].rebalance_timeout_ms == 10_000
+
+
+def test_member_that_takes_over_an_instance_id_takes_over_its_target() -> None:
+    play = ConsumerPlay()
+    play << joins("a") >> receives("a", 2, {"t": [0, 1, 2, 3]})
+    play << rejoins("c", member_id="", instance="i") >> answered("c", error_code=0)
+    play << beat("a", 2, {"t": [0, 1, 2, 3]}) << beat("a", 2, {"t": [0, 1]}) << rejoins("c", instance="i")
+    play.inbox.clear()
+    play << joins("a", instance_id="i") >> receives("a", 3, {"t": [2, 3]})

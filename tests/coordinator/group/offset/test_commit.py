@@ -99,6 +99,12 @@ def test_metadata_length_is_measured_in_utf16_code_units(metadata: str | None, c
     assert fetched(play).metadata == ("" if code or metadata is None else metadata)
 
 
+def test_commit_creates_the_group_even_if_all_its_metadata_is_too_large() -> None:
+    play = GroupPlay()
+    play << commit("x", 5, metadata="m" * 4097) >> commit_answered("x", E.OFFSET_METADATA_TOO_LARGE)
+    assert play.group.state == "Empty"
+
+
 def test_offsets_of_subscribed_topics_cannot_be_deleted() -> None:
     play = GroupPlay()
     play << delete_offsets("x") >> answered("x", error_code=E.GROUP_ID_NOT_FOUND)

@@ -164,6 +164,13 @@ def test_oversized_metadata_is_rejected() -> None:
     play << txn_commit("p", 1, metadata="x" * 4097) >> txn_answered("p", E.OFFSET_METADATA_TOO_LARGE)
 
 
+def test_oversized_metadata_creates_the_group_but_no_transaction() -> None:
+    play = GroupPlay()
+    play << txn_commit("p", 1, metadata="x" * 4097) >> txn_answered("p", E.OFFSET_METADATA_TOO_LARGE)
+    assert play.group.state == "Empty"
+    assert not play.shard.offsets.has_open_transactions(play.group.group_id)
+
+
 @pytest.mark.parametrize("code", [E.INVALID_TXN_STATE, E.INVALID_PRODUCER_EPOCH])
 def test_rejected_append_leaves_the_offsets_unchanged(code: E) -> None:
     play = GroupPlay()

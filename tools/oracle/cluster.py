@@ -269,7 +269,11 @@ def free_ports(count: int) -> list[int]:
 
 @cache
 def _own_ports() -> Iterator[int]:
-    """Reserves a block of ports until this process exits, and cycles through it.
+    return cycle(reserve_port_block())
+
+
+def reserve_port_block() -> range:
+    """Reserves a block of ports until this process exits.
 
     The reservation is a file lock. A listening socket would not do, because the caller may be in a network namespace.
     """
@@ -280,7 +284,7 @@ def _own_ports() -> Iterator[int]:
         except BlockingIOError:  # another process has this block
             os.close(lock)
         else:
-            return cycle(range(first, first + PORT_BLOCK))
+            return range(first, first + PORT_BLOCK)
     raise OracleError(f"all blocks of ports from {TEST_PORTS.start} to {TEST_PORTS.stop} are in use")
 
 

@@ -15,8 +15,9 @@ from pathlib import Path
 VERSIONS = ("4.4.0", "4.3.1")
 VERSION = os.environ.get("KAFKA_VERSION") or VERSIONS[0]
 POM = Path(__file__).resolve().parent / "pom.xml"
-# The pom for Kafka's own test suites and their runner.
+# The poms for Kafka's own test suites and their runner.
 SUITES = POM.with_name("suites.xml")
+CLIENT_SUITES = POM.with_name("client_suites.xml")
 BEFORE_4 = POM.with_name("before_4.xml")
 HOME = Path(os.environ.get("KAFKA_ORACLE") or Path.home() / ".cache" / "kafka-oracle")
 ATTEMPTS = 2  # a download may fail once

@@ -1,82 +1,120 @@
-"""Runs Apache Kafka's published tests, unchanged, with pykbroker clusters in place of Kafka's test clusters."""
+"""Runs Apache Kafka's published tests, unchanged, with a process in place of each server that they start."""
 
-import re
+import json
+import os
+import queue
+import select
 import subprocess
 import sys
-import xml.etree.ElementTree
-from collections.abc import Collection, Mapping
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from contextlib import ExitStack, contextmanager
+from itertools import groupby
 from pathlib import Path
-from typing import NamedTuple
 
-from tools.oracle.cluster import free_ports
-from tools.oracle.jars import SMALL, SUITES, jars
+from compat_tests.java.suites.build import SERVER, Jars, compiled, java
+from compat_tests.java.suites.results import Case, Result, result_of
+from tools.oracle.cluster import reserve_port_block
 
-SOURCES = sorted(Path(__file__).parent.glob("*.java"))
-LAUNCHER = "org.junit.platform.console.ConsoleLauncher"
-# The command is passed in one system property, so its words are joined with a separator.
-PYKBROKER = "\x1f".join((sys.executable, "-m", "pykbroker"))
-# Marks, in the report, the test runs that used a pykbroker cluster.
-ON_PYKBROKER = "on pykbroker: "
-PASSED, FAILED, LEFT_OUT = "passed", "failed", "left out"
+ROOT = Path(__file__).resolve().parents[3]
+TESTS_PER_BATCH = 4  # the tests of a batch share the setup of their class
+CASE_TIMEOUT_SECONDS = 420
 
 
-class Result(NamedTuple):
-    """The outcome of a test, and the reason if it failed or was skipped."""
+class Worker:
+    """A JVM that runs one batch at a time. It restarts if a batch has left threads or a login behind."""
 
-    outcome: str
-    reason: str = ""
+    def __init__(self, folder: Path, node_server: Path, classes: Mapping[Jars, Path]) -> None:
+        self._folder, self._node_server, self._classes = folder, node_server, classes
+        self._ports = reserve_port_block()
+        self._jars: Jars | None = None
+        self._resources = ExitStack()
+
+    def run(self, test_jars: Jars, tests: Sequence[str]) -> list[Result]:
+        if test_jars != self._jars:
+            self._start(test_jars)
+        line = " ".join([tests[0].partition("#")[0], *(test.partition("#")[2] for test in tests)])
+        self._process.stdin.write(f"{line}\n".encode())
+        cases = list(self._read_cases())
+        return [result_of(test, cases) for test in tests]
+
+    def close(self) -> None:
+        self._jars = None
+        self._resources.close()
+
+    def _start(self, test_jars: Jars) -> None:
+        self.close()
+        self._logs = Path(tempfile.mkdtemp(dir=self._folder, prefix="jvm-"))
+        # Nodes that are still stopping may write there while it is deleted.
+        data = self._resources.enter_context(tempfile.TemporaryDirectory(prefix="suites-", ignore_cleanup_errors=True))
+        properties = {
+            "java.io.tmpdir": data,
+            "harness.logs": self._logs,
+            "harness.nodeServer": self._node_server,
+            "harness.firstPort": self._ports.start,
+            "harness.ports": len(self._ports),
+        }
+        command = java(test_jars, self._classes[test_jars] / "rewritten", self._classes[test_jars] / "harness")
+        command += [*(f"-D{name}={value}" for name, value in properties.items()), "harness.Worker"]
+        with (self._logs / "tests.txt").open("w") as errors:
+            pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": errors}
+            self._process = self._resources.enter_context(subprocess.Popen(command, bufsize=0, cwd=data, **pipes))
+        self._resources.callback(self._process.kill)
+        self._jars = test_jars
+
+    def _read_cases(self) -> Iterator[Case]:
+        output, pending = self._process.stdout, b""
+        while select.select([output], [], [], CASE_TIMEOUT_SECONDS)[0] and (chunk := os.read(output.fileno(), 65536)):
+            *lines, pending = (pending + chunk).split(b"\n")
+            for line in lines:
+                if line == b"dirty":
+                    self.close()
+                if line in (b"clean", b"dirty"):
+                    return
+                if line.startswith(b"{"):  # the JVM prints its own warnings there too
+                    yield Case(**json.loads(line))
+        self.close()
+        yield Case("", "the JVM", "FAILED", f"the JVM has exited or hangs: see {self._logs / 'tests.txt'}")
 
 
-def run(selection: Mapping[str, Collection[str]], folder: Path, seconds: int = 900) -> dict[str, dict[str, Result]]:
-    """Runs the test classes, and returns the results by class and test.
-
-    `selection` maps each class to the names of the tests to run, or to no names for all of its tests.
-    A test is skipped with a reason if it needs a broker in its own JVM, or an unsupported setup such as a secured
-    cluster.
-    """
-    classpath = f"{jars(pom=SUITES)}/*"
-    subprocess.run(
-        ["javac", *(f"-J{flag}" for flag in SMALL), "-nowarn", "-cp", classpath, "-d", folder, *SOURCES], check=True
-    )
-    reports = folder / "reports"
-    command = ["java", "-Xmx1g", *SMALL, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", f"-Dpykbroker={PYKBROKER}"]
-    command += [f"-Dlogs={folder}", f"-Dports={','.join(map(str, free_ports(100)))}"]
-    command += ["-cp", f"{folder}:{classpath}", LAUNCHER, "execute", "--disable-banner", "--details=none"]
-    command += ["--config", "junit.jupiter.extensions.autodetection.enabled=true", "--reports-dir", str(reports)]
-    command += ["--config", "junit.platform.output.capture.stdout=true"]
-    for name, tests in selection.items():
-        command += [f"--select-class={name}", f"--include-methodname={re.escape(name)}#({'|'.join(tests) or '.*'})"]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=seconds, check=False)
-    assert done.returncode in (0, 1), done.stdout[-4000:] + done.stderr[-4000:]
-    return read(reports / "TEST-junit-jupiter.xml")
+@contextmanager
+def node_server(on_kafka: bool) -> Iterator[Path]:
+    """Runs node_server.py, and yields the path of its socket."""
+    kafka = [*java(SERVER, compiled(SERVER) / "harness", heap="512m"), "harness.KafkaNode"] if on_kafka else []
+    with tempfile.TemporaryDirectory(prefix="nodes-") as folder:
+        path = Path(folder, "socket")
+        command = [sys.executable, "-m", "compat_tests.java.suites.node_server", path, *kafka]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=ROOT) as process:
+            if not process.stdout.readline():
+                raise RuntimeError("the node server did not start")
+            yield path
 
 
-def read(report: Path) -> dict[str, dict[str, Result]]:
-    """Returns the result of each test that uses a cluster. A repeated test passes if one run passed and none failed."""
-    found: dict[str, dict[str, Result]] = {}
-    for case in xml.etree.ElementTree.parse(report).iter("testcase"):
-        failure = next((child for child in case if child.tag in ("failure", "error")), None)
-        # A test that fails before it gets a cluster counts too.
-        if failure is None and not any(ON_PYKBROKER in (output.text or "") for output in case.iter("system-out")):
-            continue
-        tests = found.setdefault(case.get("classname", ""), {})
-        name = case.get("name", "").split("(")[0]
-        skipped = case.find("skipped")
-        if failure is not None:
-            tests[name] = Result(FAILED, failure_reason(failure))
-        elif skipped is not None:
-            tests.setdefault(name, Result(LEFT_OUT, reason(skipped.text or "")))
-        elif tests.get(name, Result(PASSED)).outcome != FAILED:
-            tests[name] = Result(PASSED)
-    return found
+def batches(tests: Mapping[str, Jars]) -> Iterator[tuple[Jars, list[str]]]:
+    for (test_jars, _), group in groupby(tests, lambda test: (tests[test], test.partition("#")[0])):
+        names = list(group)
+        for start in range(0, len(names), TESTS_PER_BATCH):
+            yield test_jars, names[start : start + TESTS_PER_BATCH]
 
 
-def failure_reason(failure: xml.etree.ElementTree.Element) -> str:
-    """Returns the message of a failure, followed by the first line of each of its causes."""
-    trace = failure.text or ""
-    return "\n".join([failure.get("message") or trace[:2000], *re.findall(r"^Caused by: .*", trace, re.MULTILINE)])
+def run(tests: Mapping[str, Jars], folder: Path, jobs: int = 1, on_kafka: bool = False) -> Iterator[Result]:
+    """Runs the tests in `jobs` JVMs, and yields each result when its batch has ended. The logs go to `folder`."""
+    classes = {test_jars: compiled(test_jars) for test_jars in set(tests.values())}
+    idle: queue.SimpleQueue[Worker] = queue.SimpleQueue()
 
+    def run_batch(test_jars: Jars, names: list[str]) -> list[Result]:
+        worker = idle.get()
+        try:
+            return worker.run(test_jars, names)
+        finally:
+            idle.put(worker)
 
-def reason(trace: str) -> str:
-    """Returns the message of a failed JUnit assumption."""
-    return trace.strip().partition("\n")[0].removeprefix("org.opentest4j.TestAbortedException: ").strip()
+    with node_server(on_kafka) as server, ThreadPoolExecutor(jobs) as pool, ExitStack() as workers:
+        for _ in range(jobs):
+            worker = Worker(folder, server, classes)
+            workers.callback(worker.close)
+            idle.put(worker)
+        workers.callback(pool.shutdown, wait=False, cancel_futures=True)
+        for done in as_completed([pool.submit(run_batch, *batch) for batch in batches(tests)]):
+            yield from done.result()

@@ -1,0 +1,26 @@
+package harness;
+
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.net.ServerSocket;
+
+/** Cycles through the ports that runner.py has reserved for this JVM. */
+public final class Ports {
+    private static final int FIRST = Integer.getInteger("harness.firstPort");
+    private static final int COUNT = Integer.getInteger("harness.ports");
+    private static int taken;
+
+    public static synchronized int next() {
+        IOException failure = null;
+        for (int attempt = 0; attempt < COUNT; attempt++) {
+            int port = FIRST + taken++ % COUNT;
+            try (ServerSocket socket = new ServerSocket()) {
+                socket.bind(new InetSocketAddress(port));
+                return port;
+            } catch (IOException inUse) {
+                failure = inUse;
+            }
+        }
+        throw new IllegalStateException("no reserved port is free", failure);
+    }
+}

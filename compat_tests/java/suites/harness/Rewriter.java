@@ -1,0 +1,63 @@
+package harness;
+
+import static net.bytebuddy.matcher.ElementMatchers.isDeclaredBy;
+import static net.bytebuddy.matcher.ElementMatchers.isPublic;
+import static net.bytebuddy.matcher.ElementMatchers.isStatic;
+import static net.bytebuddy.matcher.ElementMatchers.nameContains;
+import static net.bytebuddy.matcher.ElementMatchers.named;
+import static net.bytebuddy.matcher.ElementMatchers.namedOneOf;
+import static net.bytebuddy.matcher.ElementMatchers.not;
+
+import java.io.File;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import net.bytebuddy.ByteBuddy;
+import net.bytebuddy.asm.Advice;
+import net.bytebuddy.description.type.TypeDescription;
+import net.bytebuddy.dynamic.ClassFileLocator;
+import net.bytebuddy.implementation.MethodDelegation;
+import net.bytebuddy.pool.TypePool;
+
+/**
+ * Writes copies of Kafka's server classes whose methods control a process instead. They come first on the class path.
+ * Every kind of test cluster is made of these classes, so the tests and their own setup code stay unchanged.
+ */
+public final class Rewriter {
+    private static final ClassFileLocator CLASSES = ClassFileLocator.ForClassLoader.ofSystemLoader();
+    private static final TypePool TYPES = TypePool.Default.of(CLASSES);
+
+    public static void main(String[] arguments) throws IOException {
+        File folder = new File(arguments[0]);
+        for (String name : new String[] {"BrokerServer", "ControllerServer", "SharedServer"}) {
+            TypeDescription type = TYPES.describe("kafka.server." + name).resolve();
+            var methods = isDeclaredBy(type).and(isPublic()).and(not(isStatic())).and(not(nameContains("$")));
+            new ByteBuddy().rebase(type, CLASSES)
+                .method(name.equals("SharedServer") ? methods.and(namedOneOf("raftManager", "loader")) : methods)
+                .intercept(MethodDelegation.to(Servers.Calls.class))
+                .make().saveIn(folder);
+        }
+        advise("org.apache.kafka.server.ServerSocketFactory$KafkaServerSocketFactory", "openServerSocket", Bind.class, folder);
+        advise("org.apache.kafka.common.test.KafkaClusterTestKit", "close", Close.class, folder);
+    }
+
+    private static void advise(String type, String method, Class<?> advice, File folder) throws IOException {
+        new ByteBuddy().redefine(TYPES.describe(type).resolve(), CLASSES)
+            .visit(Advice.to(advice).on(named(method))).make().saveIn(folder);
+    }
+
+    /** Replaces port 0, because the kernel could give such a port to another socket while the node is down. */
+    static final class Bind {
+        @Advice.OnMethodEnter
+        static void enter(@Advice.Argument(value = 1, readOnly = false) InetSocketAddress address) {
+            if (address.getPort() == 0) address = new InetSocketAddress(address.getAddress(), Ports.next());
+        }
+    }
+
+    /** Kills all nodes together, because a combined node would have to restart to outlive its broker. */
+    static final class Close {
+        @Advice.OnMethodEnter
+        static void enter(@Advice.This org.apache.kafka.common.test.KafkaClusterTestKit kit) {
+            Servers.kill(kit);
+        }
+    }
+}

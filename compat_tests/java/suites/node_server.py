@@ -1,0 +1,66 @@
+"""Starts a node for each connection to a Unix socket: `python -m compat_tests.java.suites.node_server SOCKET [JAVA...]`.
+
+Kafka's tests start about ten thousand nodes. Imports take most of a node's CPU time, so this process does them once and
+forks. With a Java command, each node is Apache Kafka instead. The server exits when its standard input ends.
+"""
+
+import gc
+import importlib
+import os
+import pkgutil
+import select
+import signal
+import socket
+import sys
+from typing import NoReturn
+
+import pykbroker
+from pykbroker.cli.main import entry_point
+
+NOT_FOR_NODES = ("__main__", "testing", "kit_server", "image", "demo", "sdk", "shake", "web", "client", "schemas")
+OPTIONS = ("--stop-with-stdin", "--kafka-timing", "--no-project", "--http-port", "off")
+
+
+def import_modules(package: str, path: list[str]) -> None:
+    for module in pkgutil.iter_modules(path):
+        if module.name not in NOT_FOR_NODES and "windows" not in module.name:
+            imported = importlib.import_module(f"{package}.{module.name}")
+            if module.ispkg:
+                import_modules(imported.__name__, list(imported.__path__))
+
+
+def run_node(connection: socket.socket, java: list[str]) -> NoReturn:
+    """Runs a node whose standard input and output are the connection. The first line of output is its process id."""
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+    with connection, connection.makefile() as request:
+        settings, log, jaas = request.readline().removesuffix("\n").split("\t")
+        os.dup2(connection.fileno(), 0)
+        os.dup2(connection.fileno(), 1)
+    with open(log, "ab") as errors:
+        os.dup2(errors.fileno(), 2)
+    print(os.getpid(), flush=True)
+    if jaas:
+        os.environ["JDK_JAVA_OPTIONS"] = f"-Djava.security.auth.login.config={jaas}"
+    if java:
+        os.execvp(java[0], [*java, settings])
+    sys.argv[1:] = ["serve", "--config", settings, *OPTIONS]
+    entry_point()
+
+
+def serve(path: str, java: list[str]) -> None:
+    if not java:
+        import_modules("pykbroker", list(pykbroker.__path__))
+        gc.freeze()
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # the kernel then reaps the nodes
+    with socket.create_server(path, family=socket.AF_UNIX) as listener:
+        print("listening", flush=True)
+        while sys.stdin not in select.select([listener, sys.stdin], [], [])[0]:
+            connection, _ = listener.accept()
+            if os.fork() == 0:
+                listener.close()
+                run_node(connection, java)
+            connection.close()
+
+
+if __name__ == "__main__":
+    serve(sys.argv[1], sys.argv[2:])

@@ -1,19 +1,14 @@
 package harness;
 
-import java.io.FileInputStream;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
-import java.util.stream.Stream;
 import org.apache.kafka.common.metadata.BeginTransactionRecord;
 import org.apache.kafka.common.metadata.EndTransactionRecord;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
-import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.record.internal.RecordBatch;
 import org.apache.kafka.image.MetadataDelta;
 import org.apache.kafka.image.MetadataImage;
@@ -43,18 +38,19 @@ final class MetadataLog {
     synchronized MetadataImage image() throws IOException {
         if (!node.isAlive()) return image;
         long applied = Requests.appliedOffset(node).orElse(Long.MAX_VALUE);
-        List<Path> segments = files(".log");
+        List<Path> segments = Segments.files(folder(), ".log");
         Optional<OffsetAndEpoch> snapshot = latestSnapshotId();
-        if (snapshot.isPresent() && (segments.isEmpty() || baseOffset(segments.get(0)) > nextOffset)) {
+        if (snapshot.isPresent() && (segments.isEmpty() || Segments.baseOffset(segments.get(0)) > nextOffset)) {
             MetadataDelta delta = new MetadataDelta.Builder().setImage(MetadataImage.EMPTY).build();
-            for (RecordBatch batch : batches(Snapshots.snapshotPath(folder(), snapshot.get()))) replay(batch, delta);
+            Path file = Snapshots.snapshotPath(folder(), snapshot.get());
+            for (RecordBatch batch : Segments.records(file).batches()) replay(batch, delta);
             nextOffset = snapshot.get().offset();
             apply(delta);
         }
         MetadataDelta delta = new MetadataDelta.Builder().setImage(image).build();
         long before = nextOffset;
         for (Path segment : segments) {
-            for (RecordBatch batch : batches(segment)) {
+            for (RecordBatch batch : Segments.records(segment).batches()) {
                 if (batch.baseOffset() != nextOffset || batch.lastOffset() > applied && !batch.isControlBatch()) continue;
                 replay(batch, delta);
                 nextOffset = batch.nextOffset();
@@ -75,17 +71,12 @@ final class MetadataLog {
     }
 
     long endOffset() throws IOException {
-        long end = 0;
-        for (Path segment : files(".log")) {
-            end = baseOffset(segment);
-            for (RecordBatch batch : batches(segment)) end = batch.nextOffset();
-        }
-        return end;
+        return Segments.endOffset(folder());
     }
 
     /** Ignores the snapshot at offset 0, which the formatter writes. */
     Optional<OffsetAndEpoch> latestSnapshotId() throws IOException {
-        return files(".checkpoint").stream().flatMap(file -> Snapshots.parse(file).stream()).map(SnapshotPath::snapshotId)
+        return Segments.files(folder(), ".checkpoint").stream().flatMap(file -> Snapshots.parse(file).stream()).map(SnapshotPath::snapshotId)
             .filter(id -> id.offset() > 0).max(Comparator.naturalOrder());
     }
 
@@ -95,23 +86,5 @@ final class MetadataLog {
             ApiMessage message = MetadataRecordSerde.INSTANCE.read(new ByteBufferAccessor(record.value()), record.valueSize()).message();
             if (!(message instanceof BeginTransactionRecord || message instanceof EndTransactionRecord)) delta.replay(message);
         });
-    }
-
-    static long baseOffset(Path segment) {
-        return Long.parseLong(segment.getFileName().toString().substring(0, 20));
-    }
-
-    /** Returns the complete batches of a segment or snapshot. */
-    static Iterable<? extends RecordBatch> batches(Path file) throws IOException {
-        try (var in = new FileInputStream(file.toFile())) {
-            return MemoryRecords.readableRecords(ByteBuffer.wrap(in.readAllBytes())).batches();
-        }
-    }
-
-    private List<Path> files(String suffix) throws IOException {
-        if (!Files.isDirectory(folder())) return List.of();
-        try (Stream<Path> files = Files.list(folder())) {
-            return files.filter(file -> file.toString().endsWith(suffix)).sorted().toList();
-        }
     }
 }

@@ -1,11 +1,24 @@
 package harness;
 
 import java.io.IOException;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.message.BrokerRegistrationRequestData;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.ApiError;
+import org.apache.kafka.common.requests.BrokerRegistrationRequest;
+import org.apache.kafka.common.requests.BrokerRegistrationResponse;
+import org.apache.kafka.common.requests.IncrementalAlterConfigsRequest;
+import org.apache.kafka.common.requests.IncrementalAlterConfigsResponse;
 import org.apache.kafka.controller.QuorumController;
+import org.apache.kafka.controller.ResultOrError;
+import org.apache.kafka.metadata.BrokerRegistrationReply;
 import org.apache.kafka.raft.KafkaRaftClient;
 import org.apache.kafka.raft.LogOffsetMetadata;
 import org.apache.kafka.snapshot.FileRawSnapshotReader;
@@ -31,6 +44,11 @@ final class QuorumFakes {
             .get("isActive", () -> Requests.leadsQuorum(node))
             .get("curClaimEpoch", () -> Requests.leadsQuorum(node) ? Requests.quorumLeader(node).epoch() : -1)
             .get("findAllTopicIds", () -> CompletableFuture.completedFuture(topicIds(node)))
+            .on("findTopicIds", arguments -> CompletableFuture.completedFuture(topicIds(node, (Collection<?>) arguments[1])))
+            .on("incrementalAlterConfigs", arguments ->
+                CompletableFuture.completedFuture(alterConfigs(node, arguments[1], (boolean) arguments[2])))
+            .on("registerBroker", arguments ->
+                CompletableFuture.completedFuture(register(node, (BrokerRegistrationRequestData) arguments[1])))
             .on("waitForReadyBrokers", arguments -> {
                 TestUtils.waitForCondition(
                     () -> node.metadata.image().cluster().brokers().size() >= (int) arguments[0], TIMEOUT_MS, "too few brokers");
@@ -42,6 +60,33 @@ final class QuorumFakes {
         Map<String, Uuid> ids = new HashMap<>();
         node.metadata.image().topics().topicsByName().forEach((name, topic) -> ids.put(name, topic.id()));
         return ids;
+    }
+
+    private static Map<Object, ResultOrError<Uuid>> topicIds(Node node, Collection<?> names) throws IOException {
+        Map<String, Uuid> ids = topicIds(node);
+        Map<Object, ResultOrError<Uuid>> results = new HashMap<>();
+        for (Object name : names) {
+            results.put(name, ids.containsKey(name)
+                ? ResultOrError.of(ids.get(name)) : ResultOrError.of(new ApiError(Errors.UNKNOWN_TOPIC_OR_PARTITION)));
+        }
+        return results;
+    }
+
+    @SuppressWarnings("unchecked")
+    private static Map<ConfigResource, ApiError> alterConfigs(Node node, Object changes, boolean validateOnly) throws IOException {
+        Map<ConfigResource, Collection<AlterConfigOp>> operations = new HashMap<>();
+        ((Map<ConfigResource, Map<String, Map.Entry<AlterConfigOp.OpType, String>>>) changes).forEach((resource, configs) ->
+            operations.put(resource, configs.entrySet().stream().map(config -> new AlterConfigOp(
+                new ConfigEntry(config.getKey(), config.getValue().getValue()), config.getValue().getKey())).toList()));
+        var request = new IncrementalAlterConfigsRequest.Builder(operations.keySet(), operations, validateOnly);
+        IncrementalAlterConfigsResponse response = Requests.sendToController(request.build(), node);
+        return IncrementalAlterConfigsResponse.fromResponseData(response.data());
+    }
+
+    private static BrokerRegistrationReply register(Node node, BrokerRegistrationRequestData data) throws IOException {
+        BrokerRegistrationResponse response = Requests.sendToController(new BrokerRegistrationRequest.Builder(data).build(), node);
+        Errors.forCode(response.data().errorCode()).maybeThrow();
+        return new BrokerRegistrationReply(response.data().brokerEpoch());
     }
 
     /** A test cannot stop only the Raft layer of a process, so both `shutdown` methods stop the whole node. */

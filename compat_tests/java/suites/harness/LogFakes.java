@@ -1,0 +1,126 @@
+package harness;
+
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.regex.Pattern;
+import kafka.server.KafkaConfig;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.record.internal.FileRecords;
+import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.requests.ListOffsetsRequest;
+import org.apache.kafka.storage.internals.checkpoint.PartitionMetadataFile;
+import org.apache.kafka.storage.internals.log.FetchDataInfo;
+import org.apache.kafka.storage.internals.log.LogConfig;
+import org.apache.kafka.storage.internals.log.LogOffsetMetadata;
+import org.apache.kafka.storage.internals.log.LogSegment;
+import org.apache.kafka.storage.internals.log.UnifiedLog;
+import org.apache.kafka.test.TestUtils;
+
+/** Supplies the state of a broker's logs, from their files where possible. */
+final class LogFakes {
+    private static final long CHECKPOINT_TIMEOUT_MS = 60_000;
+
+    static Fake logManager(Node node) {
+        return new Fake()
+            .on("getLog", arguments -> log(node, (TopicPartition) arguments[0], arguments.length > 1 && (boolean) arguments[1]))
+            .on("logsByTopic", arguments -> partitions(node).stream().filter(partition -> partition.topic().equals(arguments[0]))
+                .map(partition -> log(node, partition, false).mock(UnifiedLog.class)).toList())
+            .get("liveLogDirs", () -> directories(node).stream().filter(File::isDirectory).toList())
+            .on("isLogDirOnline", arguments -> Requests.isOnline(node, (String) arguments[0]))
+            .get("initialDefaultConfig", () -> defaultConfig(node))
+            .get("currentDefaultConfig", () -> defaultConfig(node))
+            .get("producerStateManagerConfig", () -> new Fake()
+                .get("producerIdExpirationMs", () -> Integer.valueOf(brokerConfigs(node).get("producer.id.expiration.ms")))
+                .get("transactionVerificationEnabled", () ->
+                    Boolean.valueOf(brokerConfigs(node).get("transaction.partition.verification.enable"))));
+    }
+
+    private static Map<String, String> brokerConfigs(Node node) throws IOException {
+        return Requests.configs(node, ConfigResource.Type.BROKER, String.valueOf(node.id));
+    }
+
+    /** Returns the broker's settings for logs under the names that they have for a topic. */
+    private static LogConfig defaultConfig(Node node) throws IOException {
+        Map<String, Object> settings = new HashMap<>(node.config.originals());
+        settings.putAll(brokerConfigs(node));
+        return new LogConfig(new KafkaConfig(settings, false).extractLogConfigMap());
+    }
+
+    /** Returns null unless the broker has a log of the partition. A future log is the copy for another directory. */
+    static Fake log(Node node, TopicPartition partition, boolean isFuture) {
+        File folder = folder(node, partition, isFuture);
+        if (folder == null) return null;
+        return new Fake()
+            .get("topicPartition", () -> partition)
+            .get("dir", () -> folder)
+            .get("parentDir", folder::getParent)
+            .get("parentDirFile", folder::getParentFile)
+            .get("partitionMetadataFile", () -> new PartitionMetadataFile(PartitionMetadataFile.newFile(folder), null))
+            .get("config", () -> new LogConfig(Requests.configs(node, ConfigResource.Type.TOPIC, partition.topic())))
+            .get("logStartOffset", () -> Requests.replicaOffset(node, partition, ListOffsetsRequest.EARLIEST_TIMESTAMP))
+            .get("highWatermark", () -> Requests.highWatermark(node, partition))
+            .get("logEndOffset", () -> Segments.endOffset(folder.toPath()))
+            .get("size", () -> segments(folder).stream().mapToLong(LogSegment::size).sum())
+            .get("numberOfSegments", () -> segments(folder).size())
+            .get("logSegments", () -> segments(folder))
+            .get("activeSegment", () -> segments(folder).stream().reduce((earlier, later) -> later).orElseThrow());
+    }
+
+    private static List<LogSegment> segments(File folder) throws IOException {
+        return Segments.files(folder.toPath(), ".log").stream().map(file -> segment(file).mock(LogSegment.class)).toList();
+    }
+
+    private static Fake segment(Path file) {
+        return new Fake()
+            .get("baseOffset", () -> Segments.baseOffset(file))
+            .get("size", () -> (int) file.toFile().length())
+            .get("log", () -> FileRecords.open(file.toFile(), false))
+            .on("read", arguments -> {
+                if ((long) arguments[0] > Segments.baseOffset(file)) throw Evidence.needsMemory("LogSegment.read");
+                MemoryRecords records = Segments.records(file);
+                return new FetchDataInfo(new LogOffsetMetadata(Segments.baseOffset(file)), records);
+            });
+    }
+
+    /** Waits until the broker's own periodic checkpoint has the current high watermarks. */
+    static void awaitCheckpoint(Node node) throws Exception {
+        if (!node.isBrokerAlive()) return;
+        for (TopicPartition partition : partitions(node)) {
+            Path file = folder(node, partition, false).toPath().resolveSibling("replication-offset-checkpoint");
+            TestUtils.waitForCondition(
+                () -> Files.exists(file) && Files.readAllLines(file).contains(
+                    partition.topic() + " " + partition.partition() + " " + Requests.highWatermark(node, partition)),
+                CHECKPOINT_TIMEOUT_MS, "the checkpoint lacks the high watermark of " + partition);
+        }
+    }
+
+    private static List<TopicPartition> partitions(Node node) throws IOException {
+        List<TopicPartition> partitions = new ArrayList<>();
+        for (File folder : folders(node, ".+-[0-9]+")) {
+            if (!folder.toPath().equals(node.metadata.folder())) partitions.add(UnifiedLog.parseTopicPartitionName(folder));
+        }
+        return partitions;
+    }
+
+    private static File folder(Node node, TopicPartition partition, boolean isFuture) {
+        String name = Pattern.quote(partition.toString()) + (isFuture ? "\\.\\w+-future" : "");
+        return folders(node, name).stream().findFirst().orElse(null);
+    }
+
+    private static List<File> folders(Node node, String regex) {
+        return directories(node).stream().map(directory -> directory.listFiles((parent, name) -> name.matches(regex)))
+            .filter(files -> files != null).flatMap(Arrays::stream).filter(File::isDirectory).toList();
+    }
+
+    private static List<File> directories(Node node) {
+        return node.config.logDirs().stream().map(File::new).toList();
+    }
+}

@@ -22,7 +22,6 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
     pluginmanager.import_plugin("tests.support.kit_timeout")
     parser.addoption("--bootstrap", help="HOST:PORT of a running broker; else pykbroker is started")
     parser.addoption("--oracle", action="store_true", help="start the real Apache Kafka and test against it")
-    parser.addoption("--every-suite", action="store_true", help="run all of Apache Kafka's own tests that are known")
     parser.addoption("--live-index", action="store_true", help="also run the tests that read the package index")
 
 

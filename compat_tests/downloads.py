@@ -15,13 +15,14 @@ from pathlib import Path
 from compat_tests import free_threaded
 from compat_tests.franz_go import programs as go_programs
 from compat_tests.install import test_upgrade
+from compat_tests.java.suites.build import ALL_JARS
 from compat_tests.kafka_python.test_upstream import RELEASE, download_source
 from compat_tests.manual.scenes import UV
 from compat_tests.node import programs as node_programs
 from compat_tests.older_kafka.brokers import IN_CI, ORACLES
 from compat_tests.sdk import test_go, test_java
 from tools import dist, environment
-from tools.oracle.jars import SMALL, SUITES, jars
+from tools.oracle.jars import SMALL, jars
 from tools.released import tree
 from tools.testrun.offline import WHEELS
 
@@ -72,7 +73,8 @@ def download_wheels(current: list[str], old: list[str]) -> None:
 
 def java(scratch: Path) -> None:
     run(sys.executable, environment.ROOT / "tools" / "oracle" / "kafka.py", "jars")
-    jars(pom=SUITES)
+    for test_jars in ALL_JARS:
+        test_jars.folder()
     jars(ORACLES[IN_CI].version)
     jars(pom=HERE / "image" / "modules" / "pom.xml")
     for libraries in (test_java.JUNIT, test_java.BOOT_3, test_java.BOOT_4):

@@ -325,6 +325,12 @@ def bench(arguments: argparse.Namespace) -> int:
     return python("-m", "tools.bench", *arguments.rest)
 
 
+def suites(arguments: argparse.Namespace) -> int:
+    """Run all of Apache Kafka's own cluster tests against pykbroker. An interrupted run continues where it stopped."""
+    install()
+    return python("-m", "compat_tests.java.suites", *arguments.rest)
+
+
 def image(arguments: argparse.Namespace) -> int:
     """Build the container image, and run compose files or a shell on a private Docker engine. Needs root."""
     install()
@@ -336,13 +342,14 @@ def main(argv: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="tools/dev.py", description=__doc__)
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     parsers = {}
-    for function in (test, released, coverage, check, compat, windows, newest, generate, pin, dist, bench, image):
+    with_own_options = (released, suites, bench, image)
+    for function in (test, coverage, check, compat, windows, newest, generate, pin, dist, *with_own_options):
         summary = function.__doc__
         parsers[function] = commands.add_parser(
             function.__name__,
             help=summary,
             description=summary,
-            add_help=function not in (released, bench, image),
+            add_help=function not in with_own_options,
             allow_abbrev=False,
         )
         parsers[function].set_defaults(function=function)
@@ -354,7 +361,7 @@ def main(argv: list[str] | None = None) -> int:
     parsers[compat].add_argument("--bootstrap", metavar="HOST:PORT", help="test against this running broker")
     parsers[compat].add_argument("--oracle", action="store_true", help="start Apache Kafka and test against it")
     arguments, rest = parser.parse_known_args(argv)
-    if rest and arguments.function not in (test, released, coverage, bench, image):
+    if rest and arguments.function not in (test, coverage, *with_own_options):
         parser.error(f"unknown arguments: {' '.join(rest)}")
     arguments.rest, arguments.all = rest, sys.argv[1:] if argv is None else argv
     result: int = arguments.function(arguments)

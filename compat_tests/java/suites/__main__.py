@@ -16,7 +16,7 @@ from compat_tests.java.suites.runner import ROOT, run
 
 
 def parse(arguments: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="dev.py kafka-tests", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tools/dev.py suites", description=__doc__)
     add = parser.add_argument
     add("patterns", nargs="*", metavar="PATTERN", help="select CLASS or CLASS#METHOD by a glob (default: all)")
     add("--jobs", type=int, default=4 * (os.cpu_count() or 1), help="run this many JVMs (default: four for each core)")
@@ -24,14 +24,14 @@ def parse(arguments: Sequence[str] | None) -> argparse.Namespace:
     add("--listed", action="store_true", help="also run the tests in expected.txt, and report those that pass")
     add("--kafka", action="store_true", help="start Apache Kafka instead of pykbroker, with results of its own")
     add("--report", action="store_true", help="run nothing, and report the saved results")
-    add("--folder", type=Path, help="keep results and logs here (default: build/kafka-tests)")
+    add("--folder", type=Path, help="keep results and logs here (default: build/suites)")
     add("--expected", type=Path, default=expected.EXPECTED, help="read this file instead of expected.txt")
     return parser.parse_args(arguments)
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     options = parse(arguments)
-    folder = (options.folder or ROOT / "build" / "kafka-tests").resolve() / ("kafka" if options.kafka else "pykbroker")
+    folder = (options.folder or ROOT / "build" / "suites").resolve() / ("kafka" if options.kafka else "pykbroker")
     folder.mkdir(parents=True, exist_ok=True)
     entries = expected.read(options.expected)
     try:

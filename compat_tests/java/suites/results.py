@@ -61,11 +61,15 @@ def result_of(test: str, cases: Sequence[Case]) -> Result:
 
 
 def append(path: Path, result: Result) -> None:
-    with path.open("a", encoding="utf-8") as file:
-        file.write(json.dumps(result._asdict() | {"worst": result.worst._asdict()}) + "\n")
+    """Saves a result on a line of its own, even if a killed run has left half a line."""
+    line = json.dumps(result._asdict() | {"worst": result.worst._asdict()}) + "\n"
+    with path.open("a+b") as file:
+        file.seek(max(file.tell() - 1, 0))
+        file.write((b"" if file.read(1) in (b"", b"\n") else b"\n") + line.encode())
 
 
 def read(path: Path) -> dict[str, Result]:
     """Returns the latest result of each test."""
     lines = path.read_text(encoding="utf-8").splitlines() if path.exists() else []
-    return {row["test"]: Result(**row | {"worst": Case(**row["worst"])}) for row in map(json.loads, lines)}
+    rows = (json.loads(line) for line in lines if line.endswith("]}}"))  # the end of `worst.logs`
+    return {row["test"]: Result(**row | {"worst": Case(**row["worst"])}) for row in rows}

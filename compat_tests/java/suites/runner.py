@@ -4,6 +4,7 @@ import json
 import os
 import queue
 import select
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -15,6 +16,7 @@ from pathlib import Path
 
 from compat_tests.java.suites.build import SERVER, Jars, compiled, java
 from compat_tests.java.suites.results import Case, Result, result_of
+from pykbroker.system.scratch import make_scratch_folder
 from tools.oracle.cluster import reserve_port_block
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -46,8 +48,8 @@ class Worker:
     def _start(self, test_jars: Jars) -> None:
         self.close()
         self._logs = Path(tempfile.mkdtemp(dir=self._folder, prefix="jvm-"))
-        # Nodes that are still stopping may write there while it is deleted.
-        data = self._resources.enter_context(tempfile.TemporaryDirectory(prefix="suites-", ignore_cleanup_errors=True))
+        data = make_scratch_folder("suites-")
+        self._resources.callback(shutil.rmtree, data, ignore_errors=True)  # a stopping node may still write there
         properties = {
             "java.io.tmpdir": data,
             "harness.logs": self._logs,

@@ -4,6 +4,14 @@ behaviours
   removed_request_versions  # accepts the versions that apis/ marks as `removed` (KIP-896)
   unverified_transactions   # does not verify that a partition was added to the transaction (KIP-890)
   old_group_coordinator     # groups have no configs, and OffsetCommit never returns GROUP_ID_NOT_FOUND (KIP-848)
+  hidden_assignments        # DescribeGroups shows assignments only while the group is stable
+  groups_end_with_offsets   # an empty group is deleted together with its last offset
+  old_min_isr               # min.insync.replicas may exceed the replicas, and does not hold the high watermark (KIP-966)
+  kept_transaction_start    # InitProducerId keeps the start time of the last transaction
+  zstd_needs_fetch_10       # rejects an earlier Fetch for a topic with compression.type=zstd (KIP-110)
+  explicit_delete_policy    # rejects DeleteRecords if cleanup.policy is empty (KIP-1161)
+  no_token_acls             # rejects ACLs for CREATE_TOKENS and DESCRIBE_TOKENS (KIP-373)
+  no_two_phase_acls         # rejects ACLs for TWO_PHASE_COMMIT (KIP-939)
   leaderless_new_topics     # Metadata reports LEADER_NOT_AVAILABLE for a topic that it creates
   asynchronous_admin        # an admin request with a timeout of 0 takes effect (KIP-4)
 
@@ -17,7 +25,9 @@ release 2.8 zookeeper
   apis ElectLeaders=2 IncrementalAlterConfigs=1 AlterPartitionReassignments=0 ListPartitionReassignments=0
   apis OffsetDelete=0 DescribeClientQuotas=1 AlterClientQuotas=1 DescribeUserScramCredentials=0
   apis AlterUserScramCredentials=0 UpdateFeatures=0 DescribeCluster=0 DescribeProducers=0
-  starts removed_request_versions old_group_coordinator unverified_transactions
+  starts removed_request_versions old_group_coordinator unverified_transactions hidden_assignments
+  starts groups_end_with_offsets old_min_isr kept_transaction_start zstd_needs_fetch_10 explicit_delete_policy
+  starts no_token_acls no_two_phase_acls
   zookeeper starts leaderless_new_topics asynchronous_admin
 
 release 3.0 zookeeper
@@ -36,6 +46,7 @@ release 3.3 kraft zookeeper
   kraft apis DescribeQuorum=1 UnregisterBroker=0
   zookeeper apis CreateDelegationToken=3 DescribeDelegationToken=3
   kraft features metadata.version=7
+  ends no_token_acls
 
 release 3.4 kraft zookeeper
   kraft features metadata.version=8
@@ -55,6 +66,7 @@ release 3.7 kraft zookeeper
   apis Produce=10 Fetch=16 OffsetCommit=9 OffsetFetch=9 DescribeCluster=1 ConsumerGroupHeartbeat=0
   kraft apis GetTelemetrySubscriptions=0 PushTelemetry=0 ListConfigResources=0
   kraft features metadata.version=19
+  ends old_min_isr
 
 release 3.8 kraft zookeeper
   apis Produce=11 FindCoordinator=5 ListGroups=5 InitProducerId=5 AddPartitionsToTxn=5 AddOffsetsToTxn=4 EndTxn=4
@@ -71,7 +83,7 @@ release 4.0 kraft
   apis Produce=12 ListOffsets=10 Metadata=13 DescribeGroups=6 EndTxn=5 TxnOffsetCommit=5 UpdateFeatures=2
   apis DescribeCluster=2 ConsumerGroupHeartbeat=1 ConsumerGroupDescribe=1
   features metadata.version=25 eligible.leader.replicas.version=1 group.version=1 transaction.version=2
-  ends removed_request_versions old_group_coordinator
+  ends removed_request_versions old_group_coordinator hidden_assignments groups_end_with_offsets zstd_needs_fetch_10
 
 release 4.1 kraft
   apis Produce=13 Fetch=18 AlterPartitionReassignments=1 ListTransactions=2 ListConfigResources=1
@@ -79,12 +91,14 @@ release 4.1 kraft
   apis ReadShareGroupState=0 WriteShareGroupState=0 DeleteShareGroupState=0 ReadShareGroupStateSummary=0
   apis DescribeShareGroupOffsets=0 AlterShareGroupOffsets=0 DeleteShareGroupOffsets=0
   features metadata.version=27 share.version=1
+  ends kept_transaction_start no_two_phase_acls
 
 release 4.2 kraft
   apis ListOffsets=11 OffsetCommit=10 OffsetFetch=10 WriteTxnMarkers=2 ShareFetch=2 ShareAcknowledge=2 AddRaftVoter=1
   apis WriteShareGroupState=1 ReadShareGroupStateSummary=1 DescribeShareGroupOffsets=1 StreamsGroupHeartbeat=0
   apis StreamsGroupDescribe=0
   features metadata.version=29 streams.version=1
+  ends explicit_delete_policy
 
 release 4.3 kraft
   apis DescribeLogDirs=5

@@ -6,6 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from pykbroker.dispatch.served import ServedApi
+from pykbroker.dispatch.tolerated import SEARCHES, search_and_handle
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.apis import ApiInfo, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -44,6 +45,8 @@ class ReleaseApi(ServedApi):
             return lambda *arguments: _as_release(handler(*arguments), self._release)
         if self.info.key == ApiKey.UPDATE_FEATURES and not self._release.is_latest:
             handler = partial(self._update_features, handler)
+        if self.info.key in SEARCHES and not self._release.is_latest:
+            handler = partial(search_and_handle, self._release, handler)
         has_default_range = (self.min_version, self._highest) == (self.info.min_version, self.max_version)
         return handler if has_default_range else partial(self._handle, handler)
 

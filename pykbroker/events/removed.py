@@ -1,6 +1,7 @@
 """The uses of request versions and settings that Kafka 4 has removed, for the summary of --kafka-versions.
 
-They bypass the journal, which drops events when it is full and which a separate controller does not have.
+The summary also lists the opposite: what pykbroker has accepted, although the emulated release would not have.
+Both bypass the journal, which drops events when it is full and which a separate controller does not have.
 """
 
 from contextvars import ContextVar
@@ -22,11 +23,20 @@ class RemovedInKafka4(NamedTuple):
     was_accepted: bool
 
 
+class Tolerated(NamedTuple):
+    """`what` is like "the topic setting x", and has no text from a client. `subject` is like "topic orders"."""
+
+    what: str
+    subject: str
+    is_ignored: bool = False  # the release would have ignored it, and not rejected it
+
+
 class RemovedUses:
     """The distinct uses in one cluster. `is_incomplete` becomes true if there are too many to keep."""
 
     def __init__(self) -> None:
         self._clients: dict[RemovedInKafka4, set[str | None]] = {}
+        self._subjects: dict[Tolerated, set[str]] = {}
         self.is_incomplete = False
 
     def add(self, use: RemovedInKafka4) -> None:
@@ -41,6 +51,14 @@ class RemovedUses:
     def all(self) -> list[RemovedInKafka4]:
         return [key._replace(client_id=client) for key, clients in self._clients.items() for client in clients]
 
+    def add_tolerated(self, use: Tolerated) -> None:
+        subjects = self._subjects.setdefault(use._replace(subject=""), set())
+        if len(subjects) < MAX_CLIENTS:
+            subjects.add(use.subject)
+
+    def tolerated(self) -> list[Tolerated]:
+        return [key._replace(subject=subject) for key, subjects in self._subjects.items() for subject in subjects]
+
 
 # A test kit sets this for all of its nodes. Other brokers record nothing.
 REMOVED_USES: ContextVar[RemovedUses | None] = ContextVar("removed_uses", default=None)
@@ -50,3 +68,9 @@ def note_removed(use: RemovedInKafka4) -> None:
     """Records a use in the current cluster. A repeated use takes no memory, so each request may call this."""
     if (uses := REMOVED_USES.get()) is not None:
         uses.add(use)
+
+
+def note_tolerated(use: Tolerated) -> None:
+    """Records a use in the current cluster, with its first MAX_CLIENTS subjects."""
+    if (uses := REMOVED_USES.get()) is not None:
+        uses.add_tolerated(use)

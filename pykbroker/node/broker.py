@@ -120,6 +120,10 @@ class Broker:
         self.replicas = ReplicaManager(
             node_id=self.node_id, logs=self.logs, clock=self.clock, config_for=self.dynamic_config.log_config
         )
+        if config.release is not None:
+            from pykbroker.config.releases.tolerance import tolerance_for
+
+            self.replicas.old_min_isr = tolerance_for(config, "old_min_isr")
         self.replicas.replication_settings = self._replication_settings
         self.replicas.on_replication = self._start_replication
         self.logs.on_directory_failure = self._on_directory_failure

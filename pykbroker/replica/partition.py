@@ -14,6 +14,7 @@ from pykbroker.replica.topic_stats import TopicStats
 from pykbroker.replica.transaction.guard import Verifications
 
 if TYPE_CHECKING:
+    from pykbroker.config.releases.tolerance import Tolerance
     from pykbroker.log.producer.state import SequenceCheck
     from pykbroker.log.validator import Checked
     from pykbroker.metadata.topics import PartitionImage
@@ -69,6 +70,7 @@ class Partition:
 
     __slots__ = (
         "_is_alone",
+        "_own_end",
         "end_waiters",
         "epoch_start_offset",
         "image",
@@ -79,6 +81,7 @@ class Partition:
         "log",
         "low_watermark_waiters",
         "node_id",
+        "old_min_isr",
         "recovered_end",
         "stats",
         "tail_copy",
@@ -114,6 +117,8 @@ class Partition:
         self.tail_copy: TailCopy | None = None  # the copy for which a truncation waits
         self.image = image
         self._is_alone = False
+        self.old_min_isr: Tolerance | None = None  # is set if the node acts as a release from before KIP-966
+        self._own_end = 0  # the offset after the latest batch that a coordinator has appended in this leader epoch
         self.in_sync: InSyncReplicas | None = None
         self.listeners: list[HighWatermarkListener] = []
         # Delayed operations. `waiters` wait for the high watermark, `end_waiters` for the log end offset, and
@@ -139,11 +144,11 @@ class Partition:
             # Record the epoch before any append, because a follower may request its end offset.
             self.log.leader_epochs.begin(image.leader_epoch, self.log.log_end_offset)
             self.epoch_start_offset = self.log.log_end_offset
+            self._own_end = 0
             if image.leader_recovery_state == RECOVERING and not was_leader:
                 self.stats.unclean_elections += 1
         if image.leader_recovery_state == RECOVERING:
             self.unclean_epoch = image.leader_epoch
-        # A sole replica is always in sync, regardless of min.insync.replicas.
         self._is_alone = len(image.replicas) == 1
         if not is_leader or self._is_alone:
             self.in_sync = None
@@ -228,7 +233,7 @@ class Partition:
         """
         if not self.is_leader:
             self.check_leader()
-        if acks == ACKS_ALL and not self._is_alone:
+        if acks == ACKS_ALL and (not self._is_alone or self.old_min_isr is not None):
             self._check_min_isr()
         info = self.log.append_as_leader(records, self.leader_epoch, now_ms, origin, checked, check_sequence)
         stats = self.stats
@@ -244,10 +249,10 @@ class Partition:
         """Appends a local coordinator's batch with acks=all. Returns the offset after it. Raises KafkaError."""
         if not self.is_leader:
             self.check_leader()
-        if not self._is_alone:
+        if not self._is_alone or self.old_min_isr is not None:
             self._check_min_isr()
         stats, start, size = self.stats, self.log.log_end_offset, len(records)
-        end = self.log.append_own(records, self.leader_epoch, now_ms)
+        end = self._own_end = self.log.append_own(records, self.leader_epoch, now_ms)
         stats.produces += 1
         stats.records_in += end - start
         stats.bytes_in += size
@@ -262,6 +267,9 @@ class Partition:
                 f"The size of the current ISR {self.isr} is insufficient to satisfy the min.isr requirement of "
                 f"{self.log.config.min_insync_replicas} for partition {self.topic_partition}",
             )
+        if self.old_min_isr is not None and self._has_too_few_replicas:
+            what = "acks=all with fewer replicas than min.insync.replicas"
+            self.old_min_isr.note(what, f"topic {self.topic_partition.topic}")
 
     def on_flushed(self, info: LogAppendInfo) -> None:
         """Makes an append visible to consumers after its required flush has finished."""
@@ -281,8 +289,17 @@ class Partition:
 
     @property
     def is_under_min_isr(self) -> bool:
-        """Returns whether the ISR is below min.insync.replicas, capped at the replica count (effectiveMinIsr)."""
+        """Returns whether the ISR is below min.insync.replicas, capped at the replica count (effectiveMinIsr).
+
+        A release from before KIP-966 has no cap if the node is strict.
+        """
+        if self.old_min_isr is not None and self.old_min_isr.is_strict and self._has_too_few_replicas:
+            return self.is_leader
         return self.in_sync is not None and self.in_sync.is_under_min(self.log.config.min_insync_replicas)
+
+    @property
+    def _has_too_few_replicas(self) -> bool:
+        return len(self.image.replicas) < self.log.config.min_insync_replicas
 
     @property
     def is_short_of_replicas(self) -> bool:
@@ -292,14 +309,15 @@ class Partition:
     def _advance_high_watermark(self, limit: int | None = None) -> bool:
         """Advances the leader's high watermark, at most to `limit`, and returns whether it moved.
 
-        It does not move while the ISR is smaller than min.insync.replicas (KIP-966).
+        It does not move while the ISR is smaller than min.insync.replicas (KIP-966). In earlier releases it does,
+        unless a coordinator waits for it, which would take its batch for safely replicated.
         """
         log = self.log
         end = log.log_end_offset if limit is None else limit
         if log.high_watermark >= end:
             return False
         if self.in_sync is not None:
-            if self.is_under_min_isr:
+            if self.is_under_min_isr and (self.old_min_isr is None or log.high_watermark < self._own_end):
                 return False
             end = self.in_sync.committed_end(end)
             if end <= log.high_watermark:

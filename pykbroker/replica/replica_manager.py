@@ -25,6 +25,7 @@ from pykbroker.replica.transaction.markers import append_marker, committed
 from pykbroker.replica.transaction.verifications import check_verified, forget_verification
 
 if TYPE_CHECKING:
+    from pykbroker.config.releases.tolerance import Tolerance
     from pykbroker.coordinator.shard import Marker
     from pykbroker.log.directory.offset_checkpoints import Shortfall
     from pykbroker.metadata.delta import MetadataDelta
@@ -62,6 +63,7 @@ class ReplicaManager:
         self.replication: Replication | None = None
         self.replication_settings: Callable[[], ReplicationSettings] | None = None
         self.on_replication: Callable[[Replication], None] = _ignore
+        self.old_min_isr: Tolerance | None = None  # see Partition
         self._is_shutting_down = False
         self.directories = ReplicaDirectories(self)
         logs.on_directory_failure = self.on_directory_failure
@@ -204,6 +206,7 @@ class ReplicaManager:
         log = self.logs.create(tp, key.topic_id, config, image.directory(self.node_id))
         stats = self.stats.of(tp.topic)
         partition = self._partitions[tp] = Partition(tp, key.topic_id, self.node_id, log, image, stats)
+        partition.old_min_isr = self.old_min_isr
         directory = self.logs.directory_of(tp)
         if directory is not None and directory.clean_epoch is None and self.logs.files.is_durable:
             partition.recovered_end = log.log_end_offset

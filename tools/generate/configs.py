@@ -4,6 +4,7 @@ The notation is described in protocol_specs/config/README.md. `generate()` is ca
 """
 
 import re
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -172,15 +173,21 @@ def load_changes(kinds: dict[str, list[Config]]) -> dict[str, list[tuple[str, Co
     """Returns the earlier definitions by kind, each with the last release that has it, newest first."""
     changes: dict[str, list[tuple[str, Config]]] = {"broker": [], "topic": []}
     newer = {(kind, config.name): config for kind in changes for config in kinds[kind]}
-    kind = release = ""
-    for line in (SPECS / RELEASES_SPEC).read_text(encoding="utf-8").splitlines():
-        if section := re.fullmatch(r"config (broker|topic) until (\d+\.\d+)", line):
-            kind, release = section.groups()
-        elif line and not line.startswith("#"):
-            config = parse_line(line, "")
-            known = newer.setdefault((kind, config.name), config)
-            changes[kind].append((release, config._replace(mode=known.mode, flags=known.flags)))
+    for kind, release, line in release_lines("until"):
+        config = parse_line(line, "")
+        known = newer.setdefault((kind, config.name), config)
+        changes[kind].append((release, config._replace(mode=known.mode, flags=known.flags)))
     return changes
+
+
+def release_lines(keyword: str) -> Iterator[tuple[str, str, str]]:
+    """Yields (kind, release, line) for the sections of releases.spec with `keyword`, which is until or since."""
+    kind = word = release = ""
+    for line in (SPECS / RELEASES_SPEC).read_text(encoding="utf-8").splitlines():
+        if section := re.fullmatch(r"config (broker|topic|group) (until|since) (\d+\.\d+)", line):
+            kind, word, release = section.groups()
+        elif word == keyword and line and not line.startswith("#"):
+            yield kind, release, line
 
 
 def attribute(name: str) -> str:
@@ -284,6 +291,10 @@ def emit_changes(changes: dict[str, list[tuple[str, Config]]]) -> str:
     out.append("}\n\n# The broker configs from which the removed topic configs inherit.\n")
     out.append("REMOVED_SYNONYMS: Final[dict[str, tuple[str, ...]]] = {\n")
     out += [f'    "{config.name}": {config.synonyms!r},\n' for _, config in changes["topic"] if config.synonyms]
+    out.append("}\n\n# (kind, name or name=value) → the first release that has it\n")
+    out.append("ADDED: Final[dict[tuple[str, str], str]] = {\n")
+    for kind, release, line in release_lines("since"):
+        out += [f"    {(kind, name)!r}: {release!r},\n" for name in line.split()]
     return CHANGES_HEAD + "".join(out).replace("'", '"') + "}\n"
 
 

@@ -1,12 +1,15 @@
-"""Reads from a kit which removed request versions and settings it has seen."""
+"""Reads from a kit which removed request versions and settings it has seen, and what its release would reject."""
 
 from typing import NamedTuple
 
 from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
+from pykbroker.config.releases.tolerance import later_settings
 from pykbroker.config.sources.old_values import is_old_value
-from pykbroker.events.removed import REMOVED_USES, RemovedInKafka4
+from pykbroker.events.removed import REMOVED_USES, RemovedInKafka4, Tolerated
+
+OWN_SETTINGS = "the broker's configuration"
 
 
 class Observation(NamedTuple):
@@ -16,6 +19,7 @@ class Observation(NamedTuple):
     has_had_client: bool
     uses: list[RemovedInKafka4]
     is_incomplete: bool
+    tolerated: list[Tolerated] = []  # noqa: RUF012 - never changed
 
 
 @operation(public=False)
@@ -23,11 +27,14 @@ async def observe_removed(kit: LocalCluster) -> Observation:
     """Returns what the kit has seen since its start. Restarts and clear() do not reset that."""
     uses = REMOVED_USES.get()
     assert uses is not None
-    # The nodes' configs no longer have the values that were replaced.
+    release = next(iter(kit.nodes.all.values())).config.release
+    # The nodes' configs no longer have the values that were replaced, and also have the kit's own settings.
     for name, text in kit.options.settings.items():
         if is_old_value(name.strip(), text):
             uses.add(RemovedInKafka4(None, "setting", f"{name.strip()}={text.strip()}", was_accepted=True))
-    release = next(iter(kit.nodes.all.values())).config.release
+        for use in later_settings(release, "broker", name.strip(), text, OWN_SETTINGS) if release else ():
+            uses.add_tolerated(use)
     # A request in an unsupported version is rejected before it is listed.
     has_had_client = kit.part(Requests).has_had_client or any(use.kind == "request version" for use in uses.all())
-    return Observation(str(release) if release else None, has_had_client, uses.all(), uses.is_incomplete)
+    version = str(release) if release else None
+    return Observation(version, has_had_client, uses.all(), uses.is_incomplete, uses.tolerated())

@@ -4,7 +4,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 
-from pykbroker.admin.upgrade.observation import Observation
+from pykbroker.admin.upgrade.observation import OWN_SETTINGS, Observation
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.values import checked_release
 from pykbroker.events.removed import MAX_USES, OTHER_CLIENTS, RemovedInKafka4
@@ -15,6 +15,7 @@ from pykbroker.text.escaping import one_line
 Outcomes = Mapping[str, Mapping[str, str]]  # "passed", "failed" or "skipped", by version and test
 
 _TARGET = f"Kafka {RELEASES[-1]}"
+_MAX_SUBJECTS = 3
 _NOT_COVERED = (
     "This does not cover changed behavior, such as the limit on future timestamps, or the move from ZooKeeper to KRaft."
 )
@@ -37,6 +38,7 @@ def summary(
 ) -> list[str]:
     """Returns the lines. `results` describes the run of each version, and `gaps` says what was not observed."""
     lines = [f"Kafka {version}: {_verdict(version, result, observations)}" for version, result in results.items()]
+    lines += _tolerated_lines(observations)
     if any(each.is_incomplete for each in observations):
         gaps = [*gaps, f"a broker has recorded only its first {MAX_USES:,} request versions and settings"]
     uses = [use for each in observations for use in each.uses]
@@ -86,6 +88,21 @@ def _failure_lines(versions: Sequence[str], outcomes: Outcomes) -> list[str]:
     return lines
 
 
+def _tolerated_lines(observations: Sequence[Observation]) -> list[str]:
+    """Returns, for each release, what pykbroker has accepted although that release would not have."""
+    found: defaultdict[tuple[str, bool], defaultdict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
+    for each in observations:
+        for use in each.tolerated:
+            found[str(each.version), use.is_ignored][use.what].add(use.subject)
+    lines = []
+    for (version, is_ignored), uses in sorted(found.items()):
+        lines.append(f"Apache Kafka {version} would have {'ignored' if is_ignored else 'rejected'} these:")
+        for what, subjects in sorted(uses.items()):
+            shown = sorted(subjects)[:_MAX_SUBJECTS] + ["others"] * (len(subjects) > _MAX_SUBJECTS)
+            lines.append(f"  {what} ({words.listed(shown)})")
+    return lines
+
+
 def _use_lines(uses: Iterable[RemovedInKafka4]) -> list[str]:
     names: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
     for use in uses:
@@ -98,5 +115,5 @@ def _use_lines(uses: Iterable[RemovedInKafka4]) -> list[str]:
 
 
 def _user(client_id: str | None) -> str:
-    special = {None: "the broker's configuration", "": "a client without an id", OTHER_CLIENTS: "other clients"}
+    special = {None: OWN_SETTINGS, "": "a client without an id", OTHER_CLIENTS: "other clients"}
     return special.get(client_id) or f"client {words.name(client_id or '')}"

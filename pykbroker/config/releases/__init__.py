@@ -2,4 +2,5 @@
 
 definitions builds one release's configs from the table in protocol_specs/config/releases.spec.
 removed recognizes and reports the configs and values that only earlier releases accept.
+tolerance reports what an earlier release rejects and pykbroker accepts.
 """

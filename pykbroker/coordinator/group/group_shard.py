@@ -31,12 +31,14 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.coordinator.group.consumer.heartbeat import ConsumerGroups
     from pykbroker.coordinator.group.groups import Group
+    from pykbroker.coordinator.group.offset.emptied_groups import EmptiedGroups
     from pykbroker.coordinator.group.share.heartbeat import ShareGroups
     from pykbroker.coordinator.group.streams.heartbeat import StreamsGroups
     from pykbroker.protocol.messages.consumer_group_describe import DescribedGroup as DescribedConsumerGroup
     from pykbroker.protocol.messages.delete_groups import DeletableGroupResult
     from pykbroker.protocol.messages.describe_groups import DescribedGroup
     from pykbroker.protocol.messages.list_groups import ListedGroup
+    from pykbroker.protocol.messages.offset_delete import OffsetDeleteRequest, OffsetDeleteResponse
     from pykbroker.protocol.messages.share_group_describe import DescribedGroup as DescribedShareGroup
     from pykbroker.protocol.messages.streams_group_describe import DescribedGroup as DescribedStreamsGroup
     from pykbroker.protocol.persisted.group.legacy_offset_commit import LegacyOffsetCommitKey, LegacyOffsetCommitValue
@@ -66,6 +68,7 @@ class GroupShard:
     __slots__ = (
         "_check_interval",
         "_clock",
+        "_emptied",
         "_expiring",
         "_image",
         "_modern",
@@ -75,7 +78,6 @@ class GroupShard:
         "commit_offsets",
         "commit_plain_offsets",
         "commit_transactional_offsets",
-        "delete_offsets",
         "fetch_offsets",
         "groups",
         "next_deadline",
@@ -128,8 +130,12 @@ class GroupShard:
         self.commit_offsets = self._writer.commit
         self.commit_plain_offsets = self._writer.commit_plain
         self.commit_transactional_offsets = self._writer.commit_transactional
-        self.delete_offsets = self._writer.delete
         self.fetch_offsets = OffsetReader(self.groups, self.offsets).fetch
+        self._emptied: EmptiedGroups | None = None
+        if config.release is not None:
+            from pykbroker.coordinator.group.offset import emptied_groups
+
+            self._emptied = emptied_groups.for_release(config, self.groups, self.offsets)
 
     @property
     def consumers(self) -> "ConsumerGroups":
@@ -253,6 +259,13 @@ class GroupShard:
         self._schedule_expiration(_EXPIRATION_PAUSE if self._expiring else self._check_interval)
         return out
 
+    def delete_offsets(self, request: "OffsetDeleteRequest") -> Outcome["OffsetDeleteResponse"]:
+        """Handles OffsetDelete. Raises KafkaError."""
+        out = self._writer.delete(request)
+        if self._emptied is not None and request.topics:
+            out.records.extend(self._emptied.after(out.records, request.group_id))
+        return out
+
     def topics_deleted(self, topics: Iterable[tuple[str, Uuid]]) -> Outcome[None]:
         """Deletes the offsets and share group state of deleted topics, so that a recreated topic starts clean."""
         out: Outcome[None] = Outcome()
@@ -265,6 +278,8 @@ class GroupShard:
         """Yields the tombstones for deleted topics in parts. The caller must apply each part before taking the next."""
         deleted = list(topics)
         for records in self._writer.topics_deleted(deleted):
+            if self._emptied is not None:
+                records.extend(self._emptied.after(records))
             out: Outcome[None] = Outcome(records=records)
             out.atomic = False
             yield out
@@ -287,12 +302,16 @@ class GroupShard:
         group = self.groups.require(group_id)
         if not group.is_empty:
             raise KafkaError(ErrorCode.NON_EMPTY_GROUP)
+        if self._emptied is not None:
+            self._emptied.on_delete_request(group_id)
         return [*self._writer.delete_all(group_id), *self._remove_group(group)]
 
     def _remove_group(self, group: "Group") -> list[CoordinatorRecord]:
         """Returns the group's tombstones. Also cancels its timer, which could affect a new group with the same id."""
         if group.group_type == STREAMS:
             self.streams.timers.forget_group(group.group_id)
+        if self._emptied is not None:
+            self._emptied.forget(group.group_id)
         return group_tombstones(group)
 
     def describe_consumer_group(self, group_id: str) -> "DescribedConsumerGroup":

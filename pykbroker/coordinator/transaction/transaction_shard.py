@@ -230,6 +230,8 @@ class TransactionShard:
             new_producer_id=self._callbacks.new_producer_id,
             now_ms=self._clock.wall_ms(),
         )
+        if self._config.release is not None and "kept_transaction_start" in self._config.release.behaviours:
+            decided = decided._replace(start_timestamp=current.start_timestamp)
         if expected is None and current.epoch != NO_EPOCH:
             note(ProducerReplaced(transactional_id, current.identity))
         return self._write(decided, NO_IDENTITY if decided.state == PREPARE_ABORT else decided.identity)

@@ -16,10 +16,13 @@ _CONFIG_OPERATIONS = 1 << AclOperation.DESCRIBE_CONFIGS | 1 << AclOperation.ALTE
 async def handle(broker: Services, ctx: RequestContext, request: DescribeGroupsRequest) -> DescribeGroupsResponse:
     allowed, rejected = await split(broker, ctx, AclOperation.DESCRIBE, ResourceType.GROUP, request.groups, str)
     groups = await broker.groups.describe_groups(ctx, allowed)
+    behaviours = broker.config.release.behaviours if broker.config.release is not None else frozenset()
+    if "hidden_assignments" in behaviours:
+        for member in (member for group in groups if group.group_state != "Stable" for member in group.members):
+            member.member_assignment = b""
     if request.include_authorized_operations and ctx.api_version >= FIRST_VERSION_WITH_OPERATIONS:
         await set_authorized_operations(broker, ctx, groups)
-        release = broker.config.release
-        if release is not None and "old_group_coordinator" in release.behaviours:
+        if "old_group_coordinator" in behaviours:
             for group in groups:
                 group.authorized_operations &= ~_CONFIG_OPERATIONS
     return DescribeGroupsResponse(groups=[*map(_error_entry, rejected), *groups])

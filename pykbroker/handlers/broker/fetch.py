@@ -45,6 +45,7 @@ FAST = True
 KEEPS_FRAME = False
 # The request size in bytes above which a thread decodes the request, because decoding takes more than about 10 ms.
 LARGE = 64 * 1024
+ZSTD_FROM = 10
 TOPIC_IDS_FROM = 13
 LEADERS_FROM = 16
 STORAGE_ERROR_FROM = 6
@@ -103,6 +104,10 @@ def _fetch(
     fetch = Fetch(broker, ctx, query, entries)
     if ctx.api_version < BATCHES_FROM:
         return fetch.read_converted()
+    if ctx.api_version < ZSTD_FROM and (release := broker.config.release) is not None:
+        from pykbroker.dispatch.tolerated import note_old_fetch
+
+        note_old_fetch(release, broker, entries)
     if len(fetch.rows) > MANY:
         return fetch.read_many()
     if broker.authorizer is not None:

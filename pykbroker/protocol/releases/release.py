@@ -14,6 +14,7 @@ _LAST_WITH_ZOOKEEPER = [name for name in RELEASES if "zookeeper" in MODES[name]]
 # Kafka has no such release. A broker with ZooKeeper settings and no version acts as this one, which serves the clients
 # of both the latest release and the last one with ZooKeeper.
 LATEST_WITH_ZOOKEEPER = f"{RELEASES[-1]}-zookeeper"
+_FOR_OLD_CLIENTS: set[Behaviour] = {"removed_request_versions", "leaderless_new_topics", "asynchronous_admin"}
 
 
 @dataclass(frozen=True, eq=False)
@@ -67,7 +68,7 @@ def _hint(version: str) -> str:
 def _build(name: str, mode: str) -> Release:
     if f"{name}-{mode}" == LATEST_WITH_ZOOKEEPER:
         older = _build(_LAST_WITH_ZOOKEEPER, mode)
-        behaviours = older.behaviours - {"old_group_coordinator"}  # it keeps the new group protocols
+        behaviours = older.behaviours & _FOR_OLD_CLIENTS
         return replace(_build(name, "kraft"), is_zookeeper=True, behaviours=behaviours, also=older)
     if mode not in MODES[name]:
         having = [other for other in RELEASES if mode in MODES[other]]

@@ -41,14 +41,16 @@ class BelowMinIsr(Rule):
 
 def _text(partition: "Partition", view: View) -> str:
     replicas, brokers = partition.image.replicas, view.broker.image.brokers
+    needed = partition.log.config.min_insync_replicas
     missing = [replica for replica in replicas if replica not in partition.isr]
     down = [
         replica for replica in missing if (registration := brokers.get(replica)) is None or not registration.is_active
     ]
     named = f"broker{'s' if len(down or missing) > 1 else ''} {words.names(map(str, down or missing))}"
+    advice = f"Start {named}." if down else f"Look in the log of {named} for why replication lags."
+    if partition.old_min_isr is not None and partition.old_min_isr.is_strict and len(replicas) < needed:
+        advice = f"Kafka {partition.old_min_isr.release} needs that many: add replicas, or lower the setting."
     return (
         f"Partition {words.name(str(partition.topic_partition))} refuses records with acks=all: it has "
-        f"{len(partition.isr)} of {len(replicas)} replicas in sync "
-        f"(min.insync.replicas={partition.log.config.min_insync_replicas}). "
-        + (f"Start {named}." if down else f"Look in the log of {named} for why replication lags.")
+        f"{len(partition.isr)} of {len(replicas)} replicas in sync (min.insync.replicas={needed}). {advice}"
     )

@@ -115,7 +115,7 @@ class ReplicaDirectories:
 
     def _directory(self, path: str) -> LogDirectory:
         for directory in self._logs.directories:
-            if directory.path == path:
+            if path in (directory.absolute_path, directory.path):
                 if not directory.is_online:
                     raise KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, f"Log directory {path} is offline")
                 if directory.is_cordoned:

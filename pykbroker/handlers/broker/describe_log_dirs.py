@@ -64,7 +64,7 @@ async def describe(broker: Services, directory: LogDirectory, wanted: Wanted) ->
             lag = max(copy.log.log_end_offset - copy.end_offset, 0)
             topics.setdefault(tp.topic, []).append(DescribeLogDirsPartition(tp.partition, copy.size, lag, True))
     return DescribeLogDirsResult(
-        log_dir=directory.path,
+        log_dir=directory.absolute_path,
         topics=[DescribeLogDirsTopic(name, entries) for name, entries in topics.items()],
         total_bytes=total,
         usable_bytes=usable,
@@ -73,4 +73,4 @@ async def describe(broker: Services, directory: LogDirectory, wanted: Wanted) ->
 
 
 def offline(directory: LogDirectory) -> DescribeLogDirsResult:
-    return DescribeLogDirsResult(error_code=ErrorCode.KAFKA_STORAGE_ERROR, log_dir=directory.path)
+    return DescribeLogDirsResult(error_code=ErrorCode.KAFKA_STORAGE_ERROR, log_dir=directory.absolute_path)

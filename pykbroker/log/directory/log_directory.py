@@ -1,5 +1,7 @@
 """The state of a log directory while the broker runs."""
 
+import os
+
 from pykbroker.ids import TopicPartition
 from pykbroker.log.closed_logs import ClosedLogs
 from pykbroker.log.directory.log_dir import DirectoryLock, MetaProperties
@@ -15,6 +17,7 @@ class LogDirectory:
         self, path: str, lock: DirectoryLock, properties: MetaProperties, clean_epoch: int | None, files: Files
     ) -> None:
         self.path = path
+        self.absolute_path = os.path.abspath(path)  # the form that requests and responses use
         self.lock = lock
         self.id = properties.directory_id
         self.cluster_id = properties.cluster_id

@@ -84,3 +84,19 @@ def test_a_replica_cannot_move_to_an_offline_directory(asker: MemoryAsker, stand
     stand.logs.fail(stand.two, OSError("broken"))
     assert alter(asker, (stand.two.path, topic.name, [0])) == {(topic.name, 0): ErrorCode.KAFKA_STORAGE_ERROR}
     assert alter(asker, (stand.one.path, topic.name, [0])) == {(topic.name, 0): 0}
+
+
+def test_a_relative_directory_is_described_and_found_by_its_absolute_path(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    stand = TwoDirectories(Path("data"))
+    try:
+        asker = MemoryAsker(stand)
+        topic = asker.create()
+        one, two = (str(Path.cwd() / directory.path) for directory in (stand.one, stand.two))
+        assert list(rows(asker, topic)) == [one, two]
+        for path in (two, stand.two.path):
+            assert alter(asker, (path, topic.name, [0])) == {(topic.name, 0): 0}
+    finally:
+        stand.close()

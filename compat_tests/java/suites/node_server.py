@@ -1,4 +1,4 @@
-"""Starts a node for each connection to a Unix socket: `python -m compat_tests.java.suites.node_server SOCKET [JAVA...]`.
+"""Starts a node for each connection to a socket: `python -m compat_tests.java.suites.node_server SOCKET [JAVA...]`.
 
 Kafka's tests start about ten thousand nodes. Imports take most of a node's CPU time, so this process does them once and
 forks. With a Java command, each node is Apache Kafka instead. The server exits when its standard input ends.
@@ -12,10 +12,13 @@ import select
 import signal
 import socket
 import sys
+from pathlib import Path
 from typing import NoReturn
 
 import pykbroker
+from compat_tests.java.suites import probe, stand_ins
 from pykbroker.cli.main import entry_point
+from pykbroker.config.properties import parse_properties
 
 NOT_FOR_NODES = ("__main__", "testing", "kit_server", "image", "demo", "sdk", "shake", "web", "client", "schemas")
 OPTIONS = ("--stop-with-stdin", "--kafka-timing", "--no-project", "--http-port", "off")
@@ -29,21 +32,33 @@ def import_modules(package: str, path: list[str]) -> None:
                 import_modules(imported.__name__, list(imported.__path__))
 
 
-def run_node(connection: socket.socket, java: list[str]) -> NoReturn:
+def java_options(jaas: str, settings: dict[str, str]) -> str:
+    """Returns the system properties that a test sets in its JVM for the servers. It allows its own mock's JWKS URL."""
+    urls = ",".join(value for name, value in settings.items() if name.endswith("jwks.endpoint.url"))
+    properties = {"java.security.auth.login.config": jaas, "org.apache.kafka.sasl.oauthbearer.allowed.urls": urls}
+    return " ".join(f"-D{name}={value}" for name, value in properties.items() if value)
+
+
+def run_node(connection: socket.socket, sockets: Path, java: list[str]) -> NoReturn:
     """Runs a node whose standard input and output are the connection. The first line of output is its process id."""
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     with connection, connection.makefile() as request:
-        settings, log, jaas = request.readline().removesuffix("\n").split("\t")
+        file, log, jaas, *working_directory = request.readline().removesuffix("\n").split("\t")
         os.dup2(connection.fileno(), 0)
         os.dup2(connection.fileno(), 1)
     with open(log, "ab") as errors:
         os.dup2(errors.fileno(), 2)
     print(os.getpid(), flush=True)
-    if jaas:
-        os.environ["JDK_JAVA_OPTIONS"] = f"-Djava.security.auth.login.config={jaas}"
+    if working_directory:
+        os.chdir(*working_directory)
+    settings = {entry.name: entry.value for entry in parse_properties(Path(file).read_text(encoding="latin-1"))}
+    if options := java_options(jaas, settings):
+        os.environ["JDK_JAVA_OPTIONS"] = options
     if java:
-        os.execvp(java[0], [*java, settings])
-    sys.argv[1:] = ["serve", "--config", settings, *OPTIONS]
+        os.execvp(java[0], [*java, file])
+    probe.install(settings, sockets)
+    overrides = stand_ins.install(settings, Path(log).parent)
+    sys.argv[1:] = ["serve", "--config", file, *OPTIONS, *(f"--set={name}={text}" for name, text in overrides.items())]
     entry_point()
 
 
@@ -58,7 +73,7 @@ def serve(path: str, java: list[str]) -> None:
             connection, _ = listener.accept()
             if os.fork() == 0:
                 listener.close()
-                run_node(connection, java)
+                run_node(connection, Path(path).parent, java)
             connection.close()
 
 

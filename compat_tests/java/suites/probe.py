@@ -1,0 +1,135 @@
+"""Lets the harness read the state of a node that no request shows, such as the quota that applies to a client.
+
+Probe.java sends a line of JSON with the name of a method of `Probe` and its arguments, and gets the result as JSON.
+"""
+
+import json
+import math
+import re
+import socket
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+
+import trio
+
+from pykbroker.dispatch import metered_request
+from pykbroker.ids import TopicPartition
+from pykbroker.network import address_quotas
+from pykbroker.network.socket_server import SocketServer
+from pykbroker.node.broker import Broker
+from pykbroker.node.shared_server import SharedServer
+from pykbroker.quota.client_quota_manager import ClientQuotaManager
+from pykbroker.quota.quota_managers import Usage
+
+
+class Probe:
+    """The queries. Each one runs on the node's event loop, and returns None if the node has no such limit."""
+
+    shared: SharedServer
+    broker: Broker | None = None
+
+    def applied_offset(self) -> int:
+        return self.shared.image.offset
+
+    def client_quota(self, manager: str, user: str, client_id: str) -> float | None:
+        quotas = self.broker.dispatcher.quotas if self.broker else self.shared.quotas()
+        resolved = quotas and getattr(quotas, manager)._sensors._resolve(user, client_id)
+        return resolved and resolved[1]
+
+    def throttle_time(self, quota: str, client_id: str) -> int | None:
+        """Returns the longest time for which this quota has throttled a request of the client."""
+        return max((usage.throttle_ms for usage in THROTTLED if usage.cause == (quota, client_id)), default=None)
+
+    def connection_count(self, address: str) -> int:
+        return self.broker.socket_server._limits._by_ip.get(address, 0)
+
+    def connection_rate(self, address: str) -> float | None:
+        quotas, name = self.broker.socket_server._client_quotas(), address_quotas.NAME
+        limits = address_quotas._by_address({key[0][1]: quota[name] for key, quota in quotas.items() if name in quota})
+        return limits.get(address, limits.get(None))
+
+    def replication_limit(self, role: str) -> int:
+        if role == "move":
+            return int(self.broker.move_quota.rate)
+        if self.broker.replicas.replication is None:  # the broker creates its throttles with the first follower
+            return int(getattr(self.broker.replicas.replication_settings(), f"{role}_rate"))
+        return int(self._throttle(role).quota.rate)
+
+    def replication_rate(self, role: str) -> float:
+        """Returns the bytes per second that a throttle has counted."""
+        windows = self._throttle(role).quota._windows
+        return sum(count for _, count in windows) / (self.broker.clock.monotonic() - windows[0][0]) if windows else 0
+
+    def is_throttled(self, role: str, topic: str, partition: int) -> bool:
+        return self._throttle(role).is_throttled(self.broker.replicas.partition(TopicPartition(topic, partition)))
+
+    def _throttle(self, role: str):
+        return getattr(self.broker.replicas.replication, f"{role}_throttle")
+
+
+class ObservedUsage(Usage):
+    """Remembers which quota has throttled a request the longest, and for which client id."""
+
+    latest: tuple[float, tuple[str, str | None] | None] = (math.nan, None)  # the last result of a quota, and its cause
+    cause = None
+
+    def throttle(self, milliseconds: int) -> None:
+        if milliseconds > self.throttle_ms and milliseconds == self.latest[0]:
+            self.cause = self.latest[1]
+            THROTTLED.add(self)
+        super().throttle(milliseconds)
+
+
+THROTTLED: set[ObservedUsage] = set()
+
+
+def observe_throttling() -> None:
+    record = ClientQuotaManager.record
+
+    def observed(manager: ClientQuotaManager, principal: str, client_id: str | None, *usage: float) -> int:
+        milliseconds = record(manager, principal, client_id, *usage)
+        ObservedUsage.latest = milliseconds, (manager._sensors._name, client_id)
+        return milliseconds
+
+    ClientQuotaManager.record, metered_request.Usage = observed, ObservedUsage
+
+
+def install(settings: Mapping[str, str], folder: Path) -> None:
+    """Makes the node listen in `folder` from the time that it serves. The socket is named after its lowest port."""
+    ports = sorted(map(int, re.findall(r":(\d+)\s*(?:,|$)", settings.get("listeners", ""))))
+    paths = [folder / str(port) for port in ports[:1]]
+    probe, run = Probe(), SocketServer.run
+
+    async def run_with_probe(server: SocketServer, task_status=trio.TASK_STATUS_IGNORED) -> None:
+        if paths:  # a combined node has two servers
+            paths[0].unlink(missing_ok=True)
+            listener = socket.create_server(str(paths.pop()), family=socket.AF_UNIX)
+            trio.lowlevel.spawn_system_task(serve, probe, listener)
+        await run(server, task_status)
+
+    SocketServer.run = run_with_probe
+    remember(SharedServer, probe, "shared")
+    remember(Broker, probe, "broker")
+    observe_throttling()
+
+
+def remember(kind: type, probe: Probe, name: str) -> None:
+    """Stores each new instance of `kind` as an attribute of the probe."""
+    initialize = kind.__init__
+
+    def remembering(instance: object, *arguments: object, **options: object) -> None:
+        initialize(instance, *arguments, **options)
+        setattr(probe, name, instance)
+
+    kind.__init__ = remembering
+
+
+async def serve(probe: Probe, listener: socket.socket) -> None:
+    async def respond(stream: trio.SocketStream) -> None:
+        with suppress(trio.BrokenResourceError):  # the test has been interrupted
+            if query := b"".join([chunk async for chunk in stream]):
+                name, *arguments = json.loads(query)
+                await stream.send_all(json.dumps(getattr(probe, name)(*arguments)).encode())
+
+    await trio.serve_listeners(respond, [trio.SocketListener(trio.socket.from_stdlib_socket(listener))])

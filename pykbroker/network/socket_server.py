@@ -11,7 +11,7 @@ import trio
 from pykbroker.config.definitions import BROKER
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.listener_config import ListenerConfig
-from pykbroker.config.listeners import SASL_PROTOCOLS, TLS_PROTOCOLS, WILDCARDS
+from pykbroker.config.listeners import SASL_PROTOCOLS, TLS_PROTOCOLS, WILDCARDS, inter_broker_listener
 from pykbroker.network.connection import Connection, Session, SharedState
 from pykbroker.network.connection_limits import UNLIMITED, ConnectionLimits
 from pykbroker.network.ip_overrides import by_address, has_names
@@ -40,12 +40,45 @@ OpenSession = Callable[[str, str, Address], Session]
 class BoundListener:
     """A listener that is bound and has loaded its TLS key, but does not accept yet. Raises BindError, ConfigError."""
 
-    __slots__ = ("endpoint", "sockets", "ssl_factory")
+    __slots__ = ("_config", "_tls", "endpoint", "sockets")
 
-    def __init__(self, endpoint: "Endpoint", config: "BrokerConfig") -> None:
-        self.ssl_factory = _ssl_factory(endpoint, config)
+    def __init__(self, endpoint: "Endpoint", config: "BrokerConfig", *, may_have_stored_keys: bool = False) -> None:
+        """With `may_have_stored_keys`, unusable TLS settings are not an error until load_stored_keys()."""
+        self._config = config
+        self._tls: SslFactory | ConfigError | None
+        try:
+            self._tls = _ssl_factory(endpoint, config)
+        except ConfigError as error:
+            if not may_have_stored_keys:
+                raise
+            self._tls = error
         self.sockets: list[socket.socket] = bind(endpoint.host, endpoint.port, config.socket_listen_backlog_size)
         self.endpoint = endpoint._replace(port=self.sockets[0].getsockname()[1])
+
+    @property
+    def ssl_factory(self) -> "SslFactory | None":
+        """The listener's keys, or None if it does not use TLS. Raises ConfigError if they are unusable."""
+        if isinstance(self._tls, ConfigError):
+            raise self._tls
+        return self._tls
+
+    def load_stored_keys(self, config: "BrokerConfig") -> bool:
+        """Applies the TLS settings that were changed dynamically before this start. Raises ConfigError.
+
+        Returns False if they are unusable, but those of the config file work.
+        """
+        name = self.endpoint.listener
+        if ListenerConfig(config, name).texts("ssl.") != ListenerConfig(self._config, name).texts("ssl."):
+            try:
+                self._tls = _ssl_factory(self.endpoint, config)
+            except ConfigError as error:
+                if isinstance(self._tls, ConfigError):
+                    raise
+                LOG.error("Listener %s ignores its dynamic TLS settings: %s", name, error)
+                return False
+        elif isinstance(self._tls, ConfigError):
+            raise self._tls
+        return True
 
     @property
     def is_exposed(self) -> bool:
@@ -225,7 +258,8 @@ def _ssl_factory(endpoint: "Endpoint", config: "BrokerConfig") -> "SslFactory | 
         return None
     from pykbroker.security.tls.ssl_factory import SslFactory
 
-    return SslFactory(ListenerConfig(config, endpoint.listener), endpoint.security_protocol)
+    checks_peers = config.has_kafka_timing and endpoint.listener == inter_broker_listener(config)
+    return SslFactory(ListenerConfig(config, endpoint.listener), endpoint.security_protocol, checks_peers=checks_peers)
 
 
 def _open_tls(factory: "SslFactory") -> Callable[[socket.socket], Transport]:

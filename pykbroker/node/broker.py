@@ -382,12 +382,11 @@ class Broker:
 
     def _open(self, opened: ExitStack) -> None:
         """Binds the listeners, then opens the log directories and the metadata log."""
+        is_formatted = self.logs.known_cluster_id() is not None
         for endpoint in client_listeners(self._static):
-            self._bound.append(BoundListener(endpoint, self._static))
+            self._bound.append(BoundListener(endpoint, self._static, may_have_stored_keys=is_formatted))
             opened.callback(self._bound[-1].close)
             self._endpoints.correct_ephemeral_port(self._bound[-1].endpoint)
-        for bound in self._bound:
-            bound.warn_of_exposure()
         self._logins = logins(self._static, client_listeners(self._static), lambda: self.image)
         by_address(self._static.max_connections_per_ip_overrides)  # fail early if a name does not resolve
         self._shared.open_directories(opened)
@@ -404,11 +403,20 @@ class Broker:
             self.controller, self._static, self._publishing.settled, lambda: len(self.image.brokers)
         )
 
+    def _load_stored_keys(self) -> None:
+        """Lets the stored dynamic configs override the TLS settings of the config file. Raises ConfigError."""
+        are_usable = [bound.load_stored_keys(self.config) for bound in self._bound]
+        for bound in self._bound:
+            bound.warn_of_exposure()
+        if self.dynamic_config.levels.broker and all(are_usable):
+            self._shared.reconfigure_security(self.config)
+
     async def _run(self, on_ready: Callable[[str, int], None]) -> None:
         rejection: Exception | None = None
         async with trio.open_nursery() as system:
             try:
                 await self._source.start(system)
+                self._load_stored_keys()
                 await self._load_logs()
                 lifecycle = self._lifecycle = self._make_lifecycle()
                 await lifecycle.register()

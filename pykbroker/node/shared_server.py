@@ -117,6 +117,7 @@ class SharedServer:
         self._connect = connect
         self._channels: WeakSet[NodeChannel] = WeakSet()
         self._security: NodeSecurity | None = None
+        self._security_config = config  # includes the dynamic configs, for a NodeSecurity that is created later
         self._authorizer: StandardAuthorizer | None = None
         self._known_quotas: Mapping[QuotaEntity, Mapping[str, float]] | None = None
         self._quotas: QuotaManagers | None = None
@@ -169,7 +170,7 @@ class SharedServer:
             from pykbroker.network.node_channel import connector
             from pykbroker.network.node_security import NodeSecurity
 
-            self._security = NodeSecurity(self.config)
+            self._security = NodeSecurity(self._security_config)
             self._connect = connector(self.config, self._security)
         return partial(self._track_channel, self._connect)
 
@@ -185,6 +186,7 @@ class SharedServer:
 
     def reconfigure_security(self, config: "BrokerConfig") -> None:
         """Reloads the TLS and SASL settings for connections to other nodes."""
+        self._security_config = config
         if self._security is not None:
             self._security.update(config)
 

@@ -2,11 +2,12 @@
 
 import os
 import ssl
+from collections import deque
 from typing import TYPE_CHECKING
 
 from pykbroker.config.errors import ConfigError
 from pykbroker.security.tls.certificate import Certificate
-from pykbroker.security.tls.context import server_context
+from pykbroker.security.tls.context import client_context, server_context
 from pykbroker.security.tls.distinguished_names import parse_rules, principal_of, rfc2253
 from pykbroker.security.tls.stores import keys
 
@@ -16,14 +17,20 @@ if TYPE_CHECKING:
     from pykbroker.config.listener_config import ListenerConfig
 
 ANONYMOUS = "User:ANONYMOUS"
+_MAX_HANDSHAKE_STEPS = 10  # TLS 1.2 needs five
 _STORES = ("ssl.keystore.location", "ssl.truststore.location")
 
 
 class SslFactory:
     """Holds the `context` for new connections. Existing connections keep the context that they started with."""
 
-    def __init__(self, config: "ListenerConfig", security_protocol: str) -> None:
-        """Raises ConfigError."""
+    def __init__(self, config: "ListenerConfig", security_protocol: str, *, checks_peers: bool = False) -> None:
+        """Raises ConfigError.
+
+        With `checks_peers`, new settings must let this broker connect with others that still have the old ones.
+        """
+        self._checks_peers = checks_peers
+        self._as_client: ssl.SSLContext | None = None
         self._always_requests_certificate = security_protocol == "SSL"
         self._basis = _basis(config)
         self._chain = b""
@@ -58,10 +65,10 @@ class SslFactory:
         return principal_of(Certificate(certificate).subject, self._rules)
 
     def _take(self, config: "ListenerConfig") -> None:
-        self.context, self._chain, self._rules = self._make(config)
+        self.context, self._as_client, self._chain, self._rules = self._make(config)
 
-    def _make(self, config: "ListenerConfig") -> tuple[ssl.SSLContext, bytes, str]:
-        """Returns a new context, the listener's certificate chain, and the principal mapping rules."""
+    def _make(self, config: "ListenerConfig") -> tuple[ssl.SSLContext, ssl.SSLContext | None, bytes, str]:
+        """Returns a new context, a peer's context, the certificate chain, and the principal mapping rules."""
         rules = str(config.get("ssl.principal.mapping.rules"))
         try:
             parse_rules(rules)
@@ -72,7 +79,36 @@ class SslFactory:
             _require_same_names(self._chain, own[0].chain, config)
         # A SASL_SSL listener requests certificates only if ssl.client.auth has the listener prefix (KIP-684).
         requests_certificate = self._always_requests_certificate or config.own("ssl.client.auth") is not None
-        return server_context(config, asks_for_certificates=requests_certificate, own=own), own[0].chain, rules
+        context = server_context(config, asks_for_certificates=requests_certificate, own=own)
+        as_client = None
+        if self._checks_peers:
+            as_client = client_context(config, is_node=True)
+            as_client.check_hostname = False
+            if self._as_client is not None:
+                _require_handshake(self._as_client, context)
+                _require_handshake(as_client, self.context)
+        return context, as_client, own[0].chain, rules
+
+
+def _require_handshake(client: ssl.SSLContext, server: ssl.SSLContext) -> None:
+    """Performs a handshake in memory, and raises ConfigError if it fails (SslEngineValidator)."""
+    to_client, to_server = ssl.MemoryBIO(), ssl.MemoryBIO()
+    waiting = deque((client.wrap_bio(to_client, to_server), server.wrap_bio(to_server, to_client, server_side=True)))
+    for _ in range(_MAX_HANDSHAKE_STEPS):
+        side = waiting.popleft()
+        try:
+            side.do_handshake()
+        except ssl.SSLWantReadError:
+            waiting.append(side)
+        except ssl.SSLError as error:
+            reason = getattr(error, "verify_message", None) or error.reason
+            raise ConfigError(
+                f"brokers with the old and the new settings could not connect: {reason}. Add the new CA to the trust "
+                "stores before you replace a key, and remove the old CA last"
+            ) from None
+        if not waiting:
+            return
+    raise ConfigError("brokers with the old and the new settings could not complete a handshake")
 
 
 def _require_same_names(old: bytes, new: bytes, config: "ListenerConfig") -> None:

@@ -44,6 +44,10 @@ class Probe:
     def connection_count(self, address: str) -> int:
         return self.broker.socket_server._limits._by_ip.get(address, 0)
 
+    def connection_limit(self, address: str) -> int:
+        limits = self.broker.socket_server._limits
+        return limits._overrides.get(address, limits._per_ip)
+
     def connection_rate(self, address: str) -> float | None:
         quotas, name = self.broker.socket_server._client_quotas(), address_quotas.NAME
         limits = address_quotas._by_address({key[0][1]: quota[name] for key, quota in quotas.items() if name in quota})

@@ -43,6 +43,9 @@ def builders(chosen: Path) -> dict[str, Builder]:
         "ControllerMutationQuotaTest$TestPrincipalBuilder": set_by_test,
         "DescribeCredentialsTest$TestPrincipalBuilderReturningAuthorized": lambda *_: ANONYMOUS,
         "DescribeCredentialsTest$TestPrincipalBuilderReturningUnauthorized": lambda *_: UNAUTHORIZED,
+        "GroupAuthorizerIntegrationTest$GroupPrincipalBuilder": lambda listener, _: (
+            "Group:client" if listener == "EXTERNAL" else "Group:broker"
+        ),
         "GroupEndToEndAuthorizationTest$GroupPrincipalBuilder": lambda _, user: {
             ANONYMOUS: ANONYMOUS,
             "User:scram-user": "Group:testGroup",

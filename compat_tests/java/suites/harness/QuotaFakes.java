@@ -30,8 +30,10 @@ public final class QuotaFakes {
             .get("socketServer", () -> new Fake()
                 .on("boundPort", arguments -> node.port(((ListenerName) arguments[0]).value()))
                 .on("connectionCount", arguments -> Probe.ask(node, "connection_count", host(arguments[0])).asInt())
-                .get("connectionQuotas", () -> new Fake().on("connectionRateForIp",
-                    arguments -> Probe.ask(node, "connection_rate", host(arguments[0])).asInt(Integer.MAX_VALUE))));
+                .get("connectionQuotas", () -> new Fake()
+                    .on("maxConnectionsPerIpForIp", arguments -> Probe.ask(node, "connection_limit", host(arguments[0])).asInt())
+                    .on("connectionRateForIp",
+                        arguments -> Probe.ask(node, "connection_rate", host(arguments[0])).asInt(Integer.MAX_VALUE))));
     }
 
     static Fake quotaManagers(Node node) {

@@ -103,6 +103,16 @@ def test_the_start_of_a_transaction_after_init_producer_id(version, is_kept):
         assert producer.described().transaction_start_time_ms == (start if is_kept else -1)
 
 
+@pytest.mark.parametrize(("version", "code"), [("3.9", "UNKNOWN_MEMBER_ID"), ("4.0", "ILLEGAL_GENERATION")])
+def test_a_transactional_commit_of_a_member_without_a_group(version, code):
+    with started(version) as (kafka, asker):
+        topic, producer = create(kafka, "t"), begun(asker)
+        find_coordinator(asker, "g", 0)
+        assert producer.add_offsets("g") == 0
+        member = {"member_id": "m", "generation_id_or_member_epoch": 1}
+        assert producer.commit_offset("g", topic, 1, version=3, **member) == ErrorCode[code]
+
+
 @pytest.mark.parametrize("deletes_topic", [False, True])
 @pytest.mark.parametrize(("version", "is_strict"), [("3.9", True), ("3.9", False), ("4.0", True)])
 def test_an_empty_group_ends_with_its_last_offset(version, is_strict, deletes_topic):

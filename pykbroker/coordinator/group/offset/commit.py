@@ -264,6 +264,8 @@ class OffsetWriter:
         group = self._groups.get(request.group_id)
         if group is None:
             if request.generation_id_or_member_epoch >= 0:
+                if self._is_before_kafka_4:
+                    raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)
                 raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND if knows_epochs else ErrorCode.ILLEGAL_GENERATION)
             return
         try:

@@ -70,6 +70,7 @@ class GroupShard:
         "_clock",
         "_emptied",
         "_expiring",
+        "_has_hashed_lists",
         "_image",
         "_modern",
         "_timers",
@@ -101,6 +102,7 @@ class GroupShard:
         self._timers = Timers()
         self.next_deadline = self._timers.next_deadline
         self._expiring: list[str] = []
+        self._has_hashed_lists = config.has_kafka_timing
         self._check_interval = config.offsets_retention_check_interval_ms / 1000
         self.groups = Groups(self.timeline)
         self.offsets = GroupOffsetTable(self.timeline)
@@ -319,19 +321,32 @@ class GroupShard:
         from pykbroker.coordinator.group.consumer.describe import described_consumer
 
         group = self.groups.require_consumer(group_id)
-        return described_consumer(group, self.consumers.settings.default_assignor, self._image().topics)
+        entry = described_consumer(group, self.consumers.settings.default_assignor, self._image().topics)
+        self._order(entry.members, "member_id")
+        return entry
 
     def describe_share_group(self, group_id: str) -> "DescribedShareGroup":
         """Describes a share group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         from pykbroker.coordinator.group.share.describe import described_share
 
-        return described_share(self.groups.require_share(group_id), self._image().topics)
+        entry = described_share(self.groups.require_share(group_id), self._image().topics)
+        self._order(entry.members, "member_id")
+        return entry
 
     def describe_streams_group(self, group_id: str) -> "DescribedStreamsGroup":
         """Describes a streams group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         from pykbroker.coordinator.group.streams.describe import described_streams
 
-        return described_streams(self.groups.require_streams(group_id), self.streams.settings.assignor(group_id))
+        entry = described_streams(self.groups.require_streams(group_id), self.streams.settings.assignor(group_id))
+        self._order(entry.members, "member_id")
+        return entry
+
+    def _order(self, entries: list[Any], id_field: str) -> None:
+        """Sorts groups or members by Kafka's hash of their ids under --kafka-timing. Otherwise the oldest is first."""
+        if self._has_hashed_lists:
+            from pykbroker.coordinator.group.assignor.java_order import timeline_position
+
+            entries.sort(key=lambda entry: timeline_position(getattr(entry, id_field)))
 
     # -- queries
 
@@ -342,7 +357,9 @@ class GroupShard:
         """
         from pykbroker.protocol.messages.list_groups import ListedGroup
 
-        for group in self.groups.committed():
+        groups = self.groups.committed()
+        self._order(groups, "group_id")
+        for group in groups:
             state = _listed_state(group)
             if (not states or _filtered_as(state) in states) and (not types or group.group_type in types):
                 yield ListedGroup(

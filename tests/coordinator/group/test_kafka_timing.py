@@ -12,6 +12,7 @@ from pykbroker.coordinator.group.share.settings import ShareSettings
 from pykbroker.coordinator.group.streams.settings import StreamsSettings
 from pykbroker.protocol.enums import ConfigSource
 from tests.coordinator.group.classic.test_adaptive_delay import DELAY, TOPICS, arrives, assignment, new_play
+from tests.coordinator.group.consumer.plays import ConsumerPlay, joins
 from tests.coordinator.group.plays import GROUP, in_state, sync
 from tests.support.playbook import after, answered, nothing
 
@@ -49,6 +50,17 @@ def test_kafkas_timings_are_described_as_defaults(version):
     assert described["consumer.assignment.interval.ms"] == ("1000", [("1000", default)])
     assert described["consumer.heartbeat.interval.ms"] == ("5000", [("5000", default)])
     assert described[DELAY] == ("3000", [("3000", default)])
+
+
+@pytest.mark.parametrize(("is_on", "step"), [(False, 1), (True, -1)])
+def test_groups_and_members_are_listed_in_kafkas_order(is_on, step):
+    groups, members = ["grp-1", "grp-4"], ["member-1", "member-2"]
+    play = ConsumerPlay(has_kafka_timing=is_on)
+    for group in groups:
+        for member in members:
+            play << joins(member, group_id=group) >> answered(member)
+    assert [entry.group_id for entry in play.shard.list_groups(frozenset(), frozenset())] == groups[::step]
+    assert [entry.member_id for entry in play.shard.describe_consumer_group("grp-1").members] == members[::step]
 
 
 def test_an_invalid_value_is_rejected():

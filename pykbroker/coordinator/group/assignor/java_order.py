@@ -12,6 +12,7 @@ T = TypeVar("T")
 
 _MASK: Final = 0xFFFFFFFF
 _MIN_CAPACITY: Final = 16
+_GOLDEN_RATIO: Final = 0x9E3779B97F4A7C15  # the factor of Fibonacci hashing
 
 
 def string_hash(text: str) -> int:
@@ -50,6 +51,16 @@ def java_order(keys: Iterable[T], hash_of: Callable[[T], int], table: int) -> li
         return (value ^ value >> 16) & mask
 
     return sorted(keys, key=bucket)
+
+
+def timeline_position(key: str) -> int:
+    """Returns a sort key for the order of Kafka's TimelineHashMap, whose buckets are the top bits of this number.
+
+    Within a bucket, Kafka's order depends on the table's history, which is not emulated.
+    """
+    value = string_hash(key)
+    signed = value - (value >> 31 << 32)
+    return signed * _GOLDEN_RATIO % (1 << 64)
 
 
 def grown_table(held: int, table: int = _MIN_CAPACITY) -> int:

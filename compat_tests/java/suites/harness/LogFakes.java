@@ -26,7 +26,7 @@ import org.apache.kafka.test.TestUtils;
 
 /** Supplies the state of a broker's logs, from their files where possible. */
 final class LogFakes {
-    private static final long CHECKPOINT_TIMEOUT_MS = 60_000;
+    private static final long CHECKPOINT_DELAY_MS = 30_000;
 
     static Fake logManager(Node node) {
         return new Fake()
@@ -90,15 +90,20 @@ final class LogFakes {
             });
     }
 
-    /** Waits until the broker's own periodic checkpoint has the current high watermarks. */
+    /** Waits until the broker's own periodic checkpoint has the current high watermarks, or has failed. */
     static void awaitCheckpoint(Node node) throws Exception {
         if (!node.isBrokerAlive()) return;
+        long timeout = node.config.getLong("replica.high.watermark.checkpoint.interval.ms") + CHECKPOINT_DELAY_MS;
+        for (File directory : directories(node)) {
+            if (directory.isDirectory()) continue;
+            TestUtils.waitForCondition(() -> !Requests.isOnline(node, directory.getPath()), timeout, directory + " is still online");
+        }
         for (TopicPartition partition : partitions(node)) {
             Path file = folder(node, partition, false).toPath().resolveSibling("replication-offset-checkpoint");
             TestUtils.waitForCondition(
                 () -> Files.exists(file) && Files.readAllLines(file).contains(
                     partition.topic() + " " + partition.partition() + " " + Requests.highWatermark(node, partition)),
-                CHECKPOINT_TIMEOUT_MS, "the checkpoint lacks the high watermark of " + partition);
+                timeout, "the checkpoint lacks the high watermark of " + partition);
         }
     }
 
@@ -121,6 +126,6 @@ final class LogFakes {
     }
 
     private static List<File> directories(Node node) {
-        return node.config.logDirs().stream().map(File::new).toList();
+        return node.config.logDirs().stream().map(File::new).map(File::getAbsoluteFile).toList();
     }
 }

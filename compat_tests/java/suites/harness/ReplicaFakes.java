@@ -10,7 +10,9 @@ import scala.jdk.javaapi.CollectionConverters;
 /** Supplies the state of a broker's replicas. */
 final class ReplicaFakes {
     static void addTo(Fake fake, Node node) {
-        fake.get("replicaManager", () -> replicaManager(node)).get("logManager", () -> LogFakes.logManager(node));
+        fake.get("replicaManager", () -> replicaManager(node)).get("logManager", () -> LogFakes.logManager(node))
+            .get("logDirFailureChannel", () -> new Fake()
+                .on("hasOfflineLogDir", arguments -> !Requests.isOnline(node, (String) arguments[0])));
     }
 
     private static Fake replicaManager(Node node) {

@@ -38,12 +38,13 @@ final class Requests {
 
     /**
      * Returns the last metadata offset that a broker has applied. ApiVersions has it as the epoch of the features, and
-     * needs no SASL. The result is empty if the node is not a ready broker, or has only TLS listeners.
+     * needs no SASL. The result is empty if the node is not a ready broker, or is Apache Kafka with only TLS listeners.
      */
     static Optional<Long> appliedOffset(Node node) throws IOException {
         Optional<String> listener = node.listeners(true).stream().filter(name -> node.protocol(name).endsWith("PLAINTEXT")).findFirst();
-        if (listener.isEmpty() || !node.isBrokerReady()) return Optional.empty();
+        if (!node.isBrokerReady() || listener.isEmpty() && !Probe.reaches(node)) return Optional.empty();
         try {
+            if (listener.isEmpty()) return Optional.of(Probe.ask(node, "applied_offset").asLong());
             ApiVersionsResponse response = send(new ApiVersionsRequest.Builder().build((short) 3), node.port(listener.get()));
             return Optional.of(response.data().finalizedFeaturesEpoch());
         } catch (IOException error) {

@@ -70,6 +70,11 @@ class ConnectionLimits:
         """Whether max.connections is reached. As in Kafka, new connections then wait in the backlog."""
         return self.count >= self._total
 
+    @property
+    def excess(self) -> int:
+        """The number of connections above max.connections."""
+        return max(self.count - self._total, 0)
+
     def when_free(self, callback: Callable[[], None]) -> None:
         """Calls `callback` once, the next time that a connection closes."""
         self._when_free.append(callback)

@@ -26,6 +26,7 @@ _OUT_OF_RESOURCES = frozenset((errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.
 # The errors that binding an IPv6 address raises on a machine without IPv6.
 _NO_SUCH_FAMILY = frozenset((errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT))
 _ATTEMPTS = 100  # attempts to find a port that is free on all addresses of a host name
+_MIN_THROTTLE = 0.5  # seconds; an otherwise idle Kafka closes throttled connections only this often
 _RETRY_AFTER = 0.1  # seconds before accepting again when the process has no file descriptors left
 
 
@@ -110,6 +111,10 @@ class Listener:
         """
         self.name = name
         self.own_limits = ConnectionLimits(windows=limits.windows)
+        self.own_connections: set[Connection] = set()
+        # Set for the inter-broker listener, which is exempt from the broker-wide limits, so that clients cannot block
+        # replication. It is called after each new connection, and closes a client's if there are too many.
+        self.push_out_client: Callable[[], None] | None = None
         self._sockets = sockets
         self._shared = shared
         self._limits = limits
@@ -196,9 +201,11 @@ class Listener:
         """Applies the limits on the connection rate, and starts the connection's task. Raises OSError."""
         now = self._shared.clock.monotonic()
         if throttle_time := self._throttle_time(plain_host(peer[0]), now):
-            accepting.start_soon(_close_later, client, throttle_time, name="throttled connection")
+            accepting.start_soon(_close_later, client, max(throttle_time, _MIN_THROTTLE), name="throttled connection")
             return
-        pause = max(self._limits.pause_after_accepting(now), self.own_limits.pause_after_accepting(now))
+        pause = self.own_limits.pause_after_accepting(now)
+        if self.push_out_client is None:
+            pause = max(pause, self._limits.pause_after_accepting(now))
         if pause:
             await _delay_connection(client, pause)
         self._start(client, peer, nursery)
@@ -210,7 +217,7 @@ class Listener:
             await slot_free.wait()
 
     def _full_limits(self) -> ConnectionLimits | None:
-        if self._limits.is_full:
+        if self._limits.is_full and self.push_out_client is None:
             return self._limits
         return self.own_limits if self.own_limits.is_full else None
 
@@ -229,8 +236,11 @@ class Listener:
             self._limits.forget(address.client_host)
             raise
         self._connections.add(connection)
+        self.own_connections.add(connection)
         self.own_limits.admit(address.client_host)
         nursery.start_soon(self._run, connection, address.client_host, name=connection.name)
+        if self.push_out_client is not None:
+            self.push_out_client()
 
     async def _run(self, connection: Connection, client_host: str) -> None:
         try:
@@ -239,6 +249,7 @@ class Listener:
             LOG.exception("Cannot clean up after %s because of a bug", connection.name)
         finally:
             self._connections.discard(connection)
+            self.own_connections.discard(connection)
             self.own_limits.forget(client_host)
             self._limits.forget(client_host)
 

@@ -129,6 +129,9 @@ class SocketServer:
         for sock in bound:
             _size_buffers(sock.sockets, config)
         self._listeners = [self._listener(sock, open_session) for sock in bound]
+        for listener in self._listeners:
+            if len(self._listeners) > 1 and listener.name == inter_broker_listener(config):
+                listener.push_out_client = self._push_out_client
         self._limit_listeners(config)
         idle = config.connections_max_idle_ms
         self._sweep = Sweep(self.connections, self.shared, idle / 1000 if idle >= 0 else None)
@@ -200,6 +203,21 @@ class SocketServer:
             PlainTransport if factory is None else _open_tls(factory),
             self._throttle_time,
         )
+
+    def _push_out_client(self) -> None:
+        """Closes the client connection that has been idle the longest, if max.connections is exceeded."""
+        if not self._limits.excess:
+            return
+        clients = [
+            connection
+            for listener in self._listeners
+            if listener.push_out_client is None
+            for connection in listener.own_connections
+        ]
+        staying = [connection for connection in clients if connection.why_closed is None]
+        if staying and len(clients) - len(staying) < self._limits.excess:
+            idlest = min(staying, key=lambda connection: connection.last_active)
+            idlest.close("the inter-broker listener needs its place, because max.connections is reached")
 
     def _throttle_time(self, host: str, now: float) -> float:
         quotas = self._client_quotas()

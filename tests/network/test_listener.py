@@ -366,3 +366,10 @@ async def test_throttled_connection_is_closed_later_without_delaying_others(
         assert trio.current_time() == began
         await refused.closed()
         assert trio.current_time() == pytest.approx(began + 0.7)
+
+
+async def test_throttled_client_cannot_retry_more_than_twice_a_second(autojump_clock: trio.testing.MockClock) -> None:
+    async with serving(throttle_time=lambda host, now: 0.01) as server:
+        began = trio.current_time()
+        await (await server.connect()).closed()
+        assert trio.current_time() == pytest.approx(began + 0.5)

@@ -238,3 +238,28 @@ def test_public_tls_listener_without_client_authentication_logs_a_warning(needs_
     bound.warn_of_exposure()
     bound.close()
     assert ("is open to other machines without authentication: anyone" in caplog.text) is warned
+
+
+async def test_inter_broker_listener_pushes_out_the_idlest_client(mock_clock: trio.testing.MockClock) -> None:
+    async with running(ENDPOINT, ENDPOINT._replace(listener="CLIENTS"), max_connections="3") as (server, bound, _):
+        peer, busy, idle = [await connect(bound[index]) for index in (0, 1, 1)]
+        for client in (peer, idle, busy):
+            mock_clock.jump(0.1)
+            await client.send(b"hello")
+            assert await client.receive() == b"hello"
+        new_peer = await connect(bound[0])
+        await run_tasks_until(lambda: server.connection_counts() == {"PLAINTEXT": 2, "CLIENTS": 1})
+        await idle.closed()
+        for client in (new_peer, peer, busy):
+            await client.send(b"again")
+            assert await client.receive() == b"again"
+            await client.stream.aclose()
+
+
+async def test_inter_broker_listener_is_exempt_from_the_brokers_connection_rate() -> None:
+    second = ENDPOINT._replace(listener="CLIENTS")
+    async with running(ENDPOINT, second, max_connection_creation_rate="0") as (server, bound, _):
+        clients = [await connect(one) for one in reversed(bound)]
+        await run_tasks_until(lambda: server.connection_counts() == {"PLAINTEXT": 1, "CLIENTS": 0})
+        for client in clients:
+            await client.stream.aclose()

@@ -18,6 +18,7 @@ from compat_tests.java.suites.build import SERVER, Jars, compiled, java
 from compat_tests.java.suites.results import Case, Result, result_of
 from pykbroker.system.scratch import make_scratch_folder
 from tools.oracle.cluster import reserve_port_block
+from tools.oracle.jars import HOME
 
 ROOT = Path(__file__).resolve().parents[3]
 TESTS_PER_BATCH = 4  # the tests of a batch share the setup of their class
@@ -53,6 +54,7 @@ class Worker:
         properties = {
             "java.io.tmpdir": data,
             "harness.logs": self._logs,
+            "harness.keys": HOME / "test-keys",
             "harness.nodeServer": self._node_server,
             "harness.firstPort": self._ports.start,
             "harness.ports": len(self._ports),

@@ -145,6 +145,9 @@ final class Node {
             if (listeners.isEmpty()) settings.remove(key);
             else settings.put(key, String.join(",", listeners));
         }
+        // Without this setting, pykbroker advertises the address that a client has connected to, not the name `localhost`.
+        String listeners = settings.getProperty("listeners", "");
+        if (listeners.matches("([^,]+://localhost:\\d+,?)+")) settings.putIfAbsent("advertised.listeners", listeners);
         if (!withBroker) settings.put("process.roles", "controller");
         // A server in the test's JVM ignores the default log directory, which all nodes would share.
         if (!settings.containsKey("log.dir")) settings.putIfAbsent("log.dirs", config.metadataLogDir());

@@ -36,7 +36,7 @@ final class NodeProcess {
         }
         socket = SocketChannel.open(UnixDomainSocketAddress.of(System.getProperty("harness.nodeServer")));
         String jaas = System.getProperty("java.security.auth.login.config", "");
-        socket.write(StandardCharsets.UTF_8.encode(file + "\t" + log + "\t" + jaas + "\n"));
+        socket.write(StandardCharsets.UTF_8.encode(file + "\t" + log + "\t" + jaas + "\t" + System.getProperty("user.dir") + "\n"));
         socket.configureBlocking(false);
         if (!await("\n")) throw new IOException("the node server has not started a process");
         handle = ProcessHandle.of(Long.parseLong(output.substring(0, output.indexOf("\n")))).orElse(null);

@@ -11,12 +11,14 @@ import static net.bytebuddy.matcher.ElementMatchers.not;
 import java.io.File;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.security.KeyPair;
 import net.bytebuddy.ByteBuddy;
 import net.bytebuddy.asm.Advice;
 import net.bytebuddy.description.type.TypeDescription;
 import net.bytebuddy.dynamic.ClassFileLocator;
 import net.bytebuddy.implementation.MethodDelegation;
 import net.bytebuddy.pool.TypePool;
+import org.apache.kafka.common.security.auth.KafkaPrincipal;
 
 /**
  * Writes copies of Kafka's server classes whose methods control a process instead. They come first on the class path.
@@ -38,6 +40,9 @@ public final class Rewriter {
         }
         advise("org.apache.kafka.server.ServerSocketFactory$KafkaServerSocketFactory", "openServerSocket", Bind.class, folder);
         advise("org.apache.kafka.common.test.KafkaClusterTestKit", "close", Close.class, folder);
+        advise("org.apache.kafka.test.TestSslUtils", "generateKeyPair", SavedKey.class, folder);
+        advise("kafka.server.ControllerMutationQuotaTest$", "principal_$eq", SetPrincipal.class, folder);
+        advise("kafka.server.RequestQuotaTest$", "principal_$eq", SetPrincipal.class, folder);
     }
 
     private static void advise(String type, String method, Class<?> advice, File folder) throws IOException {
@@ -58,6 +63,26 @@ public final class Rewriter {
         @Advice.OnMethodEnter
         static void enter(@Advice.This org.apache.kafka.common.test.KafkaClusterTestKit kit) {
             Servers.kill(kit);
+        }
+    }
+
+    static final class SavedKey {
+        @Advice.OnMethodEnter(skipOn = Advice.OnNonDefaultValue.class)
+        static KeyPair enter(@Advice.Argument(0) String algorithm) throws Exception {
+            return algorithm.equals("RSA") ? Keys.next() : null;
+        }
+
+        @Advice.OnMethodExit
+        static void exit(@Advice.Enter KeyPair saved, @Advice.Return(readOnly = false) KeyPair result) {
+            if (saved != null) result = saved;
+        }
+    }
+
+    /** Passes on the principal that a test sets in a variable, for its principal builder to return. */
+    static final class SetPrincipal {
+        @Advice.OnMethodEnter
+        static void enter(@Advice.Argument(0) KafkaPrincipal principal) throws IOException {
+            QuotaFakes.setPrincipal(principal);
         }
     }
 }

@@ -100,7 +100,6 @@ public final class Servers {
 
     private static void server(Fake fake, Node node) {
         fake.run("awaitShutdown", () -> {})
-            .get("socketServer", () -> new Fake().on("boundPort", arguments -> node.port(((ListenerName) arguments[0]).value())))
             .get("metadataCache", () -> new Fake().otherwise(node.metadata::cache))
             .get("raftManager", () -> QuorumFakes.raftManager(node));
         SecurityFakes.addTo(fake, node);

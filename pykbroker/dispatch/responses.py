@@ -190,6 +190,10 @@ def encode_response_frame(api: ServedApi, ctx: RequestContext, response: Any) ->
             raise
         del out[body:]
         response.encode_into(out, ctx.api_version)
+    except KafkaError:
+        # The handler has set a field that this version lacks. The client gets UNSUPPORTED_VERSION, as from Kafka.
+        LOG.exception("The response to %s cannot be encoded", request_name(api, ctx))
+        raise
     PREFIX.pack_into(out, 0, len(out) - 4, ctx.correlation_id)
     return out
 

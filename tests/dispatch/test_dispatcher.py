@@ -11,8 +11,8 @@ import trio
 import trio.testing
 
 from pykbroker.dispatch.dispatcher import Dispatcher
-from pykbroker.dispatch.responses import Suspended
-from pykbroker.dispatch.served import FORWARDED, SERVED, TELEMETRY, advertised
+from pykbroker.dispatch.responses import Suspended, encode_response_frame
+from pykbroker.dispatch.served import FORWARDED, SERVED, TELEMETRY, ServedApi, advertised
 from pykbroker.dispatch.session import MAX_CONTROL_REQUEST_BYTES, Session
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.handlers.errors import UNEXPECTED
@@ -23,6 +23,7 @@ from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from pykbroker.protocol.messages.create_topics import CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse
 from pykbroker.protocol.messages.delete_records import DeleteRecordsRequest, DeleteRecordsTopic
+from pykbroker.protocol.messages.describe_cluster import DescribeClusterBroker, DescribeClusterResponse
 from pykbroker.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
 from pykbroker.protocol.messages.produce import ProduceRequest
 from pykbroker.request import ANONYMOUS, RawResponse, RequestContext
@@ -334,6 +335,15 @@ def test_a_response_that_cannot_be_encoded_is_a_bug_too(caplog: pytest.LogCaptur
     answer = open_session(handle=handler(HeartbeatResponse(throttle_time_ms="late"))).begin(heartbeat_frame(), 0)
     assert heartbeat_response(answer).error_code == ErrorCode.UNKNOWN_SERVER_ERROR
     assert len(caplog.records) == 1
+
+
+def test_a_field_that_the_version_lacks_is_logged_as_a_bug(caplog: pytest.LogCaptureFixture) -> None:
+    unencodable = DescribeClusterResponse(brokers=[DescribeClusterBroker(is_fenced=True)])
+    api = ServedApi(API_TABLE[ApiKey.DESCRIBE_CLUSTER], "describe_cluster", unstable=False)
+    with pytest.raises(KafkaError, match="is_fenced is set but does not exist in version 1"):
+        encode_response_frame(api, RequestContext(ApiKey.DESCRIBE_CLUSTER, 1, 77), unencodable)
+    (record,) = caplog.records
+    assert (record.levelname, record.message) == ("ERROR", "The response to DescribeCluster v1 #77 cannot be encoded")
 
 
 def test_a_handler_may_build_its_own_error_response() -> None:

@@ -77,6 +77,13 @@ async def describe_configs(
     return DescribeConfigsResponse(results=results)
 
 
+def error_response(request: DescribeConfigsRequest, error: KafkaError, version: int) -> DescribeConfigsResponse:
+    """Sets the error on every resource, because the response has no top-level error."""
+    return DescribeConfigsResponse(
+        results=[DescribeConfigsResult(error.code, error.message, *_key(resource)) for resource in request.resources]
+    )
+
+
 def _describe_topic(
     known: KnownConfigs,
     request: DescribeConfigsRequest,

@@ -168,6 +168,10 @@ def test_describe_cluster_rejects_other_endpoint_types(wire: Wire, endpoint_type
     assert (response.error_code, response.brokers) == (code, [])
 
 
+def test_describe_cluster_version_0_gets_an_error_that_it_knows(wire: Wire) -> None:
+    assert wire.ask(DescribeClusterRequest(), 0).error_code == ErrorCode.INVALID_REQUEST
+
+
 def test_another_controller_registers(wire: Wire) -> None:
     assert wire.ask(ControllerRegistrationRequest(controller_id=3), 0).error_code == 0
     assert 3 in wire.node.image.controllers

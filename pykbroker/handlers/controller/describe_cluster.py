@@ -30,7 +30,7 @@ async def handle(
         )
     if request.endpoint_type == BROKERS:
         raise KafkaError(
-            ErrorCode.MISMATCHED_ENDPOINT_TYPE,
+            ErrorCode.MISMATCHED_ENDPOINT_TYPE if ctx.api_version else ErrorCode.INVALID_REQUEST,
             "The request was sent to an endpoint of type CONTROLLER, but we wanted an endpoint of type BROKER",
         )
     if request.endpoint_type != CONTROLLERS:

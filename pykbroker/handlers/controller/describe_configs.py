@@ -3,6 +3,7 @@
 from pykbroker.config.dynamic import DynamicBrokerConfig
 from pykbroker.controller.controller import Controller
 from pykbroker.handlers.configs_view import KnownConfigs, describe_configs
+from pykbroker.handlers.configs_view import error_response as error_response
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResponse
 from pykbroker.request import RequestContext
 

@@ -97,6 +97,13 @@ async def fetched(channel: SocketChannel, request: FetchRequest) -> Any:
     return response.responses[0].partitions[0]
 
 
+@pytest.mark.parametrize("version", [0, 1])
+async def test_a_registration_without_directories_suits_an_old_metadata_version(tmp_path: Path, version: int) -> None:
+    async with running(tmp_path, pykbroker_kafka_version="3.6") as (node, channel):
+        response = await ask(channel, registration(node), version)
+        assert (response.error_code, response.broker_epoch > 0) == (0, True)
+
+
 async def test_a_broker_joins(tmp_path: Path) -> None:
     async with running(tmp_path) as (node, channel):
         partition = await fetched(channel, fetch_request(0, 0, 0))

@@ -5,11 +5,13 @@ import java.lang.reflect.Modifier;
 import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.Type;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import org.mockito.MockMakers;
 import org.mockito.Mockito;
+import scala.jdk.javaapi.CollectionConverters;
 
 /**
  * The methods of an object that Kafka's tests expect in their own JVM. Each one queries or controls the real node, or
@@ -86,6 +88,7 @@ final class Fake {
         Type raw = type instanceof ParameterizedType generic ? generic.getRawType() : type;
         if (raw == scala.Option.class && !(value instanceof scala.Option)) return scala.Option.apply(content(value, type));
         if (raw == Optional.class && !(value instanceof Optional)) return Optional.ofNullable(content(value, type));
+        if (raw == scala.collection.Seq.class && value instanceof List<?> list) return CollectionConverters.asScala(list);
         if (!(value instanceof Fake fake)) return value;
         Class<?> wanted = fake.subclass != null ? fake.subclass : (Class<?>) raw;
         return fake.mock(wanted);

@@ -49,6 +49,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.groups import Groups
     from pykbroker.coordinator.timers import Timers
     from pykbroker.metadata.image import MetadataImage
+    from pykbroker.metadata.topics import TopicsImage
     from pykbroker.protocol.messages.consumer_group_heartbeat import (
         ConsumerGroupHeartbeatRequest,
         ConsumerGroupHeartbeatResponse,
@@ -250,7 +251,8 @@ class ConsumerGroups:
         epochs = group.epochs
         topics = self.image().topics
         seen = group.refreshed_for
-        if not bump and seen is not None and seen[0] is topics and seen[1] <= epochs.group:
+        if not bump and seen is not None and seen[1] <= epochs.group and _is_unaffected(group, seen[0], topics):
+            group.refreshed_for = topics, seen[1]
             return epochs.group
         metadata_hash = self._hash(group, group.with_member(updated))
         epoch = epochs.group
@@ -389,6 +391,15 @@ class ConsumerGroups:
                 self.timers.restart_session(group.group_id, member.member_id, timeout)
                 if member.state == MemberState.UNREVOKED_PARTITIONS:
                     self.timers.after_step(group.group_id, member)
+
+
+def _is_unaffected(group: ConsumerGroup, old: "TopicsImage", new: "TopicsImage") -> bool:
+    """Returns whether the group's subscribed topics are the same in both images."""
+    if old is new:
+        return True
+    subscribed = frozenset[str]().union(*{group.topics_of(member) for _, member in group.members.items()})
+    names = old.existing(subscribed) | new.existing(subscribed)
+    return list(map(old.by_name.get, names)) == list(map(new.by_name.get, names))
 
 
 def _reported(request: "ConsumerGroupHeartbeatRequest") -> Partitions | None:

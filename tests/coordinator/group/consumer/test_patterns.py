@@ -142,3 +142,11 @@ def test_topics_that_the_member_may_not_describe_are_left_out() -> None:
     assert resolved(play) == {".1": {"t1"}}
     play << after(21) << beat("a", 1, host="10.0.0.2") << after(0.01)
     assert resolved(play) == {".1": {"t1", "u1"}}
+
+
+def test_an_unrelated_topic_does_not_bump_the_epoch_while_a_pattern_is_unresolved() -> None:
+    play = ConsumerPlay({"t1": 1})
+    play << joins("a", **by("t.")) << after(0.01) << beat("a", 1)
+    play.set_topics({"t1": 1, "other": 1})
+    play << beat("a", 2, **by("t1"))
+    assert play.consumers.epochs.group == 2

@@ -3,6 +3,7 @@
 Probe.java sends a line of JSON with the name of a method of `Probe` and its arguments, and gets the result as JSON.
 """
 
+import inspect
 import json
 import math
 import re
@@ -14,13 +15,16 @@ from pathlib import Path
 import trio
 
 from pykbroker.dispatch import metered_request
+from pykbroker.handlers.broker import describe_configs
 from pykbroker.ids import TopicPartition
 from pykbroker.network import address_quotas
 from pykbroker.network.socket_server import SocketServer
 from pykbroker.node.broker import Broker
 from pykbroker.node.shared_server import SharedServer
+from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
 from pykbroker.quota.client_quota_manager import ClientQuotaManager
 from pykbroker.quota.quota_managers import Usage
+from pykbroker.request import NODE, RequestContext
 
 
 class Probe:
@@ -31,6 +35,14 @@ class Probe:
 
     def applied_offset(self) -> int:
         return self.shared.image.offset
+
+    async def configs(self, resource_type: int, name: str) -> dict[str, str]:
+        """Handles DescribeConfigs, for a broker whose listeners all need credentials."""
+        request = DescribeConfigsRequest(resources=[DescribeConfigsResource(resource_type, name, None)])
+        response = await describe_configs.handle(
+            self.broker, RequestContext(request.API_KEY, 4, principal=NODE), request
+        )
+        return {config.name: config.value for config in response.results[0].configs if config.value is not None}
 
     def client_quota(self, manager: str, user: str, client_id: str) -> float | None:
         quotas = self.broker.dispatcher.quotas if self.broker else self.shared.quotas()
@@ -67,6 +79,10 @@ class Probe:
 
     def is_throttled(self, role: str, topic: str, partition: int) -> bool:
         return self._throttle(role).is_throttled(self.broker.replicas.partition(TopicPartition(topic, partition)))
+
+    def roll(self, topic: str, partition: int) -> None:
+        """Starts a new segment, so that the cleaner can compact all records. This is the only method that writes."""
+        self.broker.replicas.partition(TopicPartition(topic, partition)).log.roll(self.broker.clock.wall_ms())
 
     def _throttle(self, role: str):
         return getattr(self.broker.replicas.replication, f"{role}_throttle")
@@ -134,6 +150,7 @@ async def serve(probe: Probe, listener: socket.socket) -> None:
         with suppress(trio.BrokenResourceError):  # the test has been interrupted
             if query := b"".join([chunk async for chunk in stream]):
                 name, *arguments = json.loads(query)
-                await stream.send_all(json.dumps(getattr(probe, name)(*arguments)).encode())
+                result = getattr(probe, name)(*arguments)
+                await stream.send_all(json.dumps(await result if inspect.isawaitable(result) else result).encode())
 
     await trio.serve_listeners(respond, [trio.SocketListener(trio.socket.from_stdlib_socket(listener))])

@@ -1,5 +1,6 @@
 package harness;
 
+import com.fasterxml.jackson.core.type.TypeReference;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
@@ -9,6 +10,8 @@ import java.nio.channels.Channels;
 import java.nio.channels.SocketChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Map;
+import org.apache.kafka.common.config.ConfigResource;
 
 /** Reads the state of a pykbroker node that no request shows. probe.py has the queries. */
 final class Probe {
@@ -27,6 +30,11 @@ final class Probe {
             channel.shutdownOutput();
             return JSON.readValue(Channels.newInputStream(channel).readAllBytes(), JsonNode.class);
         }
+    }
+
+    /** Returns the configs that a broker describes with a value. */
+    static Map<String, String> configs(Node node, ConfigResource.Type type, String name) throws IOException {
+        return JSON.convertValue(ask(node, "configs", type.id(), name), new TypeReference<Map<String, String>>() {});
     }
 
     private static Path socket(Node node) {

@@ -35,6 +35,8 @@ final class LogFakes {
                 .map(partition -> log(node, partition, false).mock(UnifiedLog.class)).toList())
             .get("liveLogDirs", () -> directories(node).stream().filter(File::isDirectory).toList())
             .on("isLogDirOnline", arguments -> Requests.isOnline(node, (String) arguments[0]))
+            .get("cleaner", () -> new Fake().on("awaitCleaned", arguments ->
+                awaitCleaned(node, (TopicPartition) arguments[0], (long) arguments[1], (long) arguments[2])))
             .get("initialDefaultConfig", () -> defaultConfig(node))
             .get("currentDefaultConfig", () -> defaultConfig(node))
             .get("producerStateManagerConfig", () -> new Fake()
@@ -58,9 +60,16 @@ final class LogFakes {
     static Fake log(Node node, TopicPartition partition, boolean isFuture) {
         File folder = folder(node, partition, isFuture);
         if (folder == null) return null;
-        return new Fake()
+        Fake log = new Fake();
+        return log
             .get("topicPartition", () -> partition)
             .get("dir", () -> folder)
+            .on("renameDir", arguments -> {
+                if (node.isBrokerAlive()) throw Evidence.needsMemory("UnifiedLog.renameDir of a running broker");
+                File renamed = Files.move(folder.toPath(), folder.toPath().resolveSibling((String) arguments[0])).toFile();
+                log.get("dir", () -> renamed);
+                return null;
+            })
             .get("parentDir", folder::getParent)
             .get("parentDirFile", folder::getParentFile)
             .get("partitionMetadataFile", () -> new PartitionMetadataFile(PartitionMetadataFile.newFile(folder), null))
@@ -69,6 +78,7 @@ final class LogFakes {
             .get("highWatermark", () -> Requests.highWatermark(node, partition))
             .get("logEndOffset", () -> Segments.endOffset(folder.toPath()))
             .get("size", () -> segments(folder).stream().mapToLong(LogSegment::size).sum())
+            .run("roll", () -> Probe.ask(node, "roll", partition.topic(), partition.partition()))
             .get("numberOfSegments", () -> segments(folder).size())
             .get("logSegments", () -> segments(folder))
             .get("activeSegment", () -> segments(folder).stream().reduce((earlier, later) -> later).orElseThrow());
@@ -83,11 +93,20 @@ final class LogFakes {
             .get("baseOffset", () -> Segments.baseOffset(file))
             .get("size", () -> (int) file.toFile().length())
             .get("log", () -> FileRecords.open(file.toFile(), false))
-            .on("read", arguments -> {
-                if ((long) arguments[0] > Segments.baseOffset(file)) throw Evidence.needsMemory("LogSegment.read");
-                MemoryRecords records = Segments.records(file);
-                return new FetchDataInfo(new LogOffsetMetadata(Segments.baseOffset(file)), records);
-            });
+            .on("read", arguments -> read(file, (long) arguments[0]));
+    }
+
+    /** Returns the rest of a segment from the batch with this offset, or null if there is none. */
+    private static FetchDataInfo read(Path file, long offset) throws IOException {
+        MemoryRecords records = Segments.records(file);
+        int position = 0;
+        for (var batch : records.batches()) {
+            if (batch.lastOffset() >= offset) {
+                return new FetchDataInfo(new LogOffsetMetadata(offset), MemoryRecords.readableRecords(records.buffer().position(position).slice()));
+            }
+            position += batch.sizeInBytes();
+        }
+        return null;
     }
 
     /** Waits until the broker's own periodic checkpoint has the current high watermarks, or has failed. */
@@ -105,6 +124,17 @@ final class LogFakes {
                     partition.topic() + " " + partition.partition() + " " + Requests.highWatermark(node, partition)),
                 timeout, "the checkpoint lacks the high watermark of " + partition);
         }
+    }
+
+    /** Waits until the cleaner's checkpoint has reached the offset. */
+    private static boolean awaitCleaned(Node node, TopicPartition partition, long offset, long timeoutMs) throws Exception {
+        Path file = folder(node, partition, false).toPath().resolveSibling("cleaner-offset-checkpoint");
+        String key = partition.topic() + " " + partition.partition() + " ";
+        TestUtils.waitForCondition(
+            () -> Files.exists(file) && Files.readAllLines(file).stream()
+                .anyMatch(line -> line.startsWith(key) && Long.parseLong(line.substring(key.length())) >= offset),
+            timeoutMs, "the cleaner has not reached offset " + offset + " of " + partition);
+        return true;
     }
 
     private static List<TopicPartition> partitions(Node node) throws IOException {

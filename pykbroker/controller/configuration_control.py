@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.config.definitions import BROKER, TOPIC
 from pykbroker.config.dynamic import CLUSTER_DEFAULT, config_of
+from pykbroker.config.listeners import controller_listener_names
 from pykbroker.config.releases.removed import is_of_other_release
 from pykbroker.config.types import LIST, to_text
 from pykbroker.config.validate import validate_topic_overrides
@@ -12,7 +13,7 @@ from pykbroker.config.validate_group import validate_client_metrics, validate_gr
 from pykbroker.controller.result import ControllerResult
 from pykbroker.controller.topic_control import MIN_INSYNC_REPLICAS, check_size
 from pykbroker.errors import KafkaError, drop_traceback
-from pykbroker.metadata.features import ELR_VERSION
+from pykbroker.metadata.features import ELR_VERSION, allows_cordoned_directories
 from pykbroker.metadata.image import (
     BROKER_RESOURCE,
     CLIENT_METRICS_RESOURCE,
@@ -23,12 +24,14 @@ from pykbroker.metadata.image import (
 from pykbroker.metadata.topic_names import why_invalid
 from pykbroker.protocol.enums import AlterConfigOp
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.request import FORWARDED, RequestContext
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.protocol.message import Message
 
 MAX_VALUE_LENGTH = 32767
+CORDONED_LOG_DIRS = "cordoned.log.dirs"
 _SPLITTABLE = {TOPIC_RESOURCE: TOPIC, BROKER_RESOURCE: BROKER}
 
 Resource = tuple[int, str]  # (resource type, resource name)
@@ -53,9 +56,16 @@ class ConfigurationControl:
     `config` is the static broker config. Results map each resource to its error, or to None on success.
     """
 
-    def __init__(self, image: MetadataImage, config: "BrokerConfig", node_id: int) -> None:
+    def __init__(
+        self, image: MetadataImage, config: "BrokerConfig", node_id: int, ctx: RequestContext | None = None
+    ) -> None:
         self._image = image
         self._config = config_of(config, image, node_id)
+        self._bypasses_brokers = (
+            ctx is not None
+            and ctx.security_protocol != FORWARDED
+            and ctx.listener_name in controller_listener_names(config)
+        )
 
     def incremental_alter(
         self, changes: Mapping[Resource, Sequence[Operation]]
@@ -120,6 +130,9 @@ class ConfigurationControl:
             configs = {n: v for n, v in configs.items() if not is_of_other_release(definitions, "topic", n, v)}
         for name, value in changes.items():
             self._check_min_insync_replicas(resource, name, value)
+            # Without Kafka's timing these changes are accepted, because earlier pykbrokers have accepted them.
+            if (resource[0], name) == (BROKER_RESOURCE, CORDONED_LOG_DIRS) and self._config.has_kafka_timing:
+                self._check_cordoned(configs.get(name), value)
             if value is None:
                 configs.pop(name, None)
             elif len(value) > MAX_VALUE_LENGTH:
@@ -146,6 +159,24 @@ class ConfigurationControl:
         if value is None:
             raise KafkaError(
                 ErrorCode.INVALID_CONFIG, "Cluster-level min.insync.replicas cannot be removed while ELR is enabled."
+            )
+
+    def _check_cordoned(self, old: str | None, new: str | None) -> None:
+        """Raises KafkaError if cordoned.log.dirs cannot change in this way (KIP-1066).
+
+        Only a broker can check the names of its directories, so a request that bypasses it can only remove names.
+        """
+        if not allows_cordoned_directories(self._image.features.metadata_version):
+            raise KafkaError(
+                ErrorCode.INVALID_CONFIG,
+                f"The {CORDONED_LOG_DIRS} configuration value cannot be set because it requires "
+                "metadata.version >= 4.3-IV0",
+            )
+        if self._bypasses_brokers and not _names(new) <= _names(old):
+            raise KafkaError(
+                ErrorCode.INVALID_CONFIG,
+                f"When updating {CORDONED_LOG_DIRS} via controllers, the new value must be a subset of the current "
+                "configuration value.",
             )
 
     def _check_configs(self, resource: Resource, configs: Mapping[str, str]) -> None:
@@ -211,6 +242,10 @@ def _value_after(resource: Resource, name: str, operation: int, old: str | None,
         elif part not in parts:
             parts.append(part)
     return ",".join(parts)
+
+
+def _names(text: str | None) -> set[str]:
+    return {name.strip() for name in text.split(",")} if text and text.strip() else set()
 
 
 def _java_split(text: str) -> list[str]:

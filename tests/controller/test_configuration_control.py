@@ -8,12 +8,13 @@ from typing import Any
 import pytest
 
 from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.config.known_names import KAFKA_TIMING
 from pykbroker.controller.configuration_control import ConfigurationControl, Operation, Resource
 from pykbroker.controller.result import ControllerResult
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
 from pykbroker.metadata.delta import MetadataDelta
-from pykbroker.metadata.features import ELR_VERSION
+from pykbroker.metadata.features import ELR_VERSION, METADATA_VERSION
 from pykbroker.metadata.image import (
     BROKER_RESOURCE,
     CLIENT_METRICS_RESOURCE,
@@ -28,6 +29,7 @@ from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
 from pykbroker.protocol.persisted.metadata.feature_level_record import FeatureLevelRecord
 from pykbroker.protocol.persisted.metadata.register_broker_record import RegisterBrokerRecord
 from pykbroker.protocol.persisted.metadata.topic_record import TopicRecord
+from pykbroker.request import FORWARDED, RequestContext
 
 SET, DELETE, APPEND, SUBTRACT = AlterConfigOp
 T, U = (TOPIC_RESOURCE, "t"), (TOPIC_RESOURCE, "u")
@@ -237,3 +239,29 @@ def test_request_with_too_many_records_is_rejected() -> None:
     with pytest.raises(KafkaError) as caught:
         control().legacy_alter(names)
     assert caught.value.code == ErrorCode.POLICY_VIOLATION
+
+
+@pytest.mark.parametrize(
+    ("level", "listener", "protocol", "value", "is_rejected"),
+    [
+        (29, "PLAINTEXT", "PLAINTEXT", "", True),  # 4.2-IV1
+        (30, "PLAINTEXT", "PLAINTEXT", "/c", False),
+        (30, "CONTROLLER", FORWARDED, "/c", False),
+        (30, "CONTROLLER", "PLAINTEXT", "/a,/c", True),
+        (30, "CONTROLLER", "PLAINTEXT", " /b ", False),
+        (30, "CONTROLLER", "PLAINTEXT", "", False),
+    ],
+)
+@pytest.mark.parametrize("kafka_timing", [False, True])
+def test_cordoning_needs_its_metadata_version_and_a_broker_that_has_checked_the_names(
+    level: int, listener: str, protocol: str, value: str, is_rejected: bool, kafka_timing: bool
+) -> None:
+    delta = MetadataDelta(image({NODE: {"cordoned.log.dirs": "/a, /b"}}))
+    delta.replay(FeatureLevelRecord(name=METADATA_VERSION, feature_level=level))
+    config = BrokerConfig({"controller.listener.names": "CONTROLLER", KAFKA_TIMING: str(kafka_timing).lower()})
+    ctx = RequestContext(44, 1, listener_name=listener, security_protocol=protocol)
+    result = ConfigurationControl(delta.apply(1, 1), config, 1, ctx).incremental_alter(
+        {NODE: [Operation("cordoned.log.dirs", SET, value)]}
+    )
+    failure = result.response[NODE]
+    assert (failure and failure.code) == (ErrorCode.INVALID_CONFIG if is_rejected and kafka_timing else None)

@@ -24,7 +24,7 @@ async def handle(controller: Controller, ctx: RequestContext, request: AlterConf
 
     def decide(image: MetadataImage) -> ControllerResult[dict[Resource, KafkaError | None]]:
         configs = {key: {c.name: c.value or "" for c in resource.configs} for key, resource in resources.items()}
-        control = ConfigurationControl(image, controller.config, controller.node_id)
+        control = ConfigurationControl(image, controller.config, controller.node_id, ctx)
         result = control.legacy_alter(configs)
         return ControllerResult([], result.response) if request.validate_only else result
 

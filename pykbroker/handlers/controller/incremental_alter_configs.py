@@ -28,7 +28,7 @@ async def handle(
             key: [Operation(config.name, config.config_operation, config.value) for config in resource.configs]
             for key, resource in resources.items()
         }
-        control = ConfigurationControl(image, controller.config, controller.node_id)
+        control = ConfigurationControl(image, controller.config, controller.node_id, ctx)
         result = control.incremental_alter(changes)
         return ControllerResult([], result.response) if request.validate_only else result
 

@@ -79,11 +79,22 @@ def validate_group(overrides: Mapping[str, str], config: "BrokerConfig") -> None
         _reject("errors.deadletterqueue.topic.name: DLQ topic name must not start with '__'")
 
 
-def _check_bounds(name: str, value: int, config: "BrokerConfig") -> None:
+def within_bounds(name: str, value: int, config: "BrokerConfig") -> int:
+    """Limits the value of a group config to the broker's range, which may have changed since the value was stored."""
+    low, high = _bounds(name, config)
+    if low is not None and value < low:
+        return low
+    return value if high is None else min(value, high)
+
+
+def _bounds(name: str, config: "BrokerConfig") -> tuple[int | None, int | None]:
     kind, _, rest = name.partition(".")
     minimum, maximum = f"group.{kind}.min.{rest}", _MAXIMUM.get(name, f"group.{kind}.max.{rest}")
-    low = config.get(minimum) if minimum in BROKER else None
-    high = config.get(maximum) if maximum in BROKER else None
+    return config.get(minimum) if minimum in BROKER else None, config.get(maximum) if maximum in BROKER else None
+
+
+def _check_bounds(name: str, value: int, config: "BrokerConfig") -> None:
+    low, high = _bounds(name, config)
     if low is not None and high is not None:
         if not low <= value <= high:
             _reject(f"{name} must be in the range {low} to {high} inclusive.")

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
+from pykbroker.config.validate_group import within_bounds
 from pykbroker.metadata.features import SHARE_VERSION
 from pykbroker.share.in_flight import Limits, RecordState
 from pykbroker.text.iso_duration import parse_duration
@@ -16,6 +17,7 @@ READ_COMMITTED: Final = 1
 LATEST: Final = "latest"
 EARLIEST: Final = "earliest"
 _BY_DURATION: Final = "by_duration:"
+_LIMITS: Final = ("share.record.lock.duration.ms", "share.delivery.count.limit", "share.partition.max.record.locks")
 _QUEUES_FROM: Final = 2  # first share.version with dead letter queues
 _NANOSECONDS_IN_MS: Final = 1_000_000
 
@@ -39,20 +41,8 @@ class GroupLimits:
                 config.group_share_partition_max_record_locks,
                 True,
             )
-        lock_ms = _between(
-            config.group_share_min_record_lock_duration_ms,
-            int(overrides.get("share.record.lock.duration.ms", config.group_share_record_lock_duration_ms)),
-            config.group_share_max_record_lock_duration_ms,
-        )
-        delivery_count = _between(
-            config.group_share_min_delivery_count_limit,
-            int(overrides.get("share.delivery.count.limit", config.group_share_delivery_count_limit)),
-            config.group_share_max_delivery_count_limit,
-        )
-        record_locks = _between(
-            config.group_share_min_partition_max_record_locks,
-            int(overrides.get("share.partition.max.record.locks", config.group_share_partition_max_record_locks)),
-            config.group_share_max_partition_max_record_locks,
+        lock_ms, delivery_count, record_locks = (
+            within_bounds(name, int(overrides.get(name, config.get(f"group.{name}"))), config) for name in _LIMITS
         )
         allows_renewal = overrides.get("share.renew.acknowledge.enable", "true").lower() == "true"
         given_up = RecordState.ARCHIVED
@@ -73,7 +63,3 @@ def timestamp_of(reset: str, now_ms: int) -> int:
     """Returns the timestamp, in epoch milliseconds, for a by_duration:… reset strategy. Raises ValueError."""
     nanoseconds = parse_duration(reset.removeprefix(_BY_DURATION))
     return (now_ms * _NANOSECONDS_IN_MS - nanoseconds) // _NANOSECONDS_IN_MS
-
-
-def _between(low: int, value: int, high: int) -> int:
-    return max(low, min(value, high))

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from pykbroker.clock import age_ms
+from pykbroker.config.validate_group import within_bounds
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
@@ -81,4 +82,4 @@ class GroupSettings:
 
     def _of(self, group_id: str, name: str, default: int) -> int:
         value = self._image().configs.group(group_id).get(name)
-        return default if value is None else int(value)
+        return default if value is None else within_bounds(name, int(value), self._config)

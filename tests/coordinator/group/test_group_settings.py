@@ -26,6 +26,14 @@ def test_intervals_between_assignments_follow_the_broker_and_the_group(kind: str
     assert (settings.assignment_interval_ms("g"), settings.assignment_interval_ms("h")) == (8, 7)
 
 
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_stored_config_is_limited_to_the_brokers_range(kind: str) -> None:
+    stored = {f"{kind}.session.timeout.ms": "55000", f"{kind}.heartbeat.interval.ms": "500"}
+    image = MetadataImage.empty()._replace(configs=ConfigsImage({(GROUP_RESOURCE, "g"): stored}))
+    settings = KINDS[kind](BrokerConfig({f"group.{kind}.max.session.timeout.ms": "50000"}), lambda: image)
+    assert (settings.session_timeout_ms("g"), settings.heartbeat_interval_ms("g")) == (50_000, 5000)
+
+
 def test_streams_group_configs_override_the_broker_settings() -> None:
     broker = BrokerConfig(
         {"group.streams.rack.aware.assignment.tags": "zone", "group.streams.assignors": "com.acme.Assignor,sticky"}

@@ -22,20 +22,20 @@ class ProducerIdsBlock(NamedTuple):
 
 
 def allocate_producer_ids(
-    image: MetadataImage, broker_id: int, broker_epoch: int, rng: random.Random
+    image: MetadataImage, broker_id: int, broker_epoch: int, rng: random.Random, *, from_zero: bool = False
 ) -> ControllerResult[ProducerIdsBlock]:
     """Allocates the next block of producer ids.
 
     The first block is random because a producer may outlive a wipe of the data. If a new producer got the same id, its
-    batches would be treated as duplicates. Raises KafkaError: STALE_BROKER_EPOCH, or UNKNOWN_SERVER_ERROR when ids run
-    out.
+    batches would be treated as duplicates. With `from_zero`, the ids start at 0 as in Kafka. Raises KafkaError:
+    STALE_BROKER_EPOCH, or UNKNOWN_SERVER_ERROR when ids run out.
     """
     from pykbroker.protocol.persisted.metadata.producer_ids_record import ProducerIdsRecord
 
     check_broker_epoch(image, broker_id, broker_epoch)
     first = image.producer_ids.next_producer_id
     if first < 0:
-        first = rng.randrange(FIRST_BLOCKS) * BLOCK_SIZE
+        first = 0 if from_zero else rng.randrange(FIRST_BLOCKS) * BLOCK_SIZE
     if first > MAX_PRODUCER_ID - BLOCK_SIZE:
         raise KafkaError(
             ErrorCode.UNKNOWN_SERVER_ERROR,

@@ -75,8 +75,10 @@ class LocalControllerLink:
             return await self.remote.allocate_producer_ids()
         broker = self.controller.image.brokers.get(self._node_id)
         epoch = -1 if broker is None else broker.epoch
-        rng = self.controller.rng
-        block = await self.controller.execute(lambda image: allocate_producer_ids(image, self._node_id, epoch, rng))
+        rng, from_zero = self.controller.rng, self.controller.config.has_kafka_timing
+        block = await self.controller.execute(
+            lambda image: allocate_producer_ids(image, self._node_id, epoch, rng, from_zero=from_zero)
+        )
         return block.first, block.size
 
     async def call(self, api_key: int, request: "Message") -> "Message":

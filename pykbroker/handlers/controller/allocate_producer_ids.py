@@ -11,7 +11,8 @@ CLUSTER_OPERATION = "CLUSTER_ACTION"
 async def handle(
     controller: Controller, ctx: RequestContext, request: AllocateProducerIdsRequest
 ) -> AllocateProducerIdsResponse:
+    rng, from_zero = controller.rng, controller.config.has_kafka_timing
     block = await controller.execute(
-        lambda image: allocate_producer_ids(image, request.broker_id, request.broker_epoch, controller.rng)
+        lambda image: allocate_producer_ids(image, request.broker_id, request.broker_epoch, rng, from_zero=from_zero)
     )
     return AllocateProducerIdsResponse(producer_id_start=block.first, producer_id_len=block.size)

@@ -25,6 +25,13 @@ def test_allocates_consecutive_blocks_of_a_thousand_ids(node):
     assert allocate(node) == AllocateProducerIdsResponse(producer_id_start=first + 1000, producer_id_len=1000)
 
 
+def test_the_first_id_is_zero_with_kafka_timing(tmp_path):
+    node = ControllerNode(tmp_path)
+    node.config.has_kafka_timing = True
+    node.start().bring_up(1)
+    assert allocate(node).producer_id_start == 0
+
+
 def test_no_block_is_given_twice_after_a_restart(node):
     first = allocate(node).producer_id_start
     again = node.again()

@@ -50,6 +50,7 @@ def test_kafkas_timings_are_described_as_defaults(version):
     assert described["consumer.assignment.interval.ms"] == ("1000", [("1000", default)])
     assert described["consumer.heartbeat.interval.ms"] == ("5000", [("5000", default)])
     assert described[DELAY] == ("3000", [("3000", default)])
+    assert not [name for name in described if name.startswith("pykbroker.")]
 
 
 @pytest.mark.parametrize(("is_on", "step"), [(False, 1), (True, -1)])

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import trio
 
+from pykbroker.coordinator.group.consumer.settings import ConsumerSettings
 from pykbroker.dispatch import metered_request
 from pykbroker.handlers.broker import describe_configs
 from pykbroker.ids import TopicPartition
@@ -43,6 +44,12 @@ class Probe:
             self.broker, RequestContext(request.API_KEY, 4, principal=NODE), request
         )
         return {config.name: config.value for config in response.results[0].configs if config.value is not None}
+
+    def group_configs(self, group: str) -> dict[str, str]:
+        """Returns the group's own numeric configs as its coordinator applies them."""
+        settings = ConsumerSettings(self.broker.config, lambda: self.shared.image)
+        stored = self.shared.image.configs.group(group)
+        return {name: str(settings._of(group, name, 0)) for name, value in stored.items() if value.isdigit()}
 
     def client_quota(self, manager: str, user: str, client_id: str) -> float | None:
         quotas = self.broker.dispatcher.quotas if self.broker else self.shared.quotas()

@@ -39,12 +39,17 @@ final class BrokerFakes {
         return new Fake().on("groupConfig", arguments -> groupConfig(node, (String) arguments[0]));
     }
 
-    /** Returns the values that the broker describes for the group's own configs, or null if it has none. */
+    /** Returns the group's own configs as the broker applies them, or null if it has none. */
     private static GroupConfig groupConfig(Node node, String group) throws Exception {
         var stored = node.metadata.image().configs().configMapForResource(new ConfigResource(ConfigResource.Type.GROUP, group));
         if (stored.isEmpty()) return null;
         var described = Requests.configs(node, ConfigResource.Type.GROUP, group);
         described.keySet().retainAll(stored.keySet());
+        // DescribeConfigs shows the stored numbers, which the coordinator may have limited to the broker's bounds.
+        if (Probe.reaches(node)) {
+            Probe.ask(node, "group_configs", group).properties()
+                .forEach(config -> described.put(config.getKey(), config.getValue().asText()));
+        }
         return new GroupConfig(described);
     }
 

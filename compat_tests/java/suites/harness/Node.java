@@ -14,6 +14,7 @@ import java.util.stream.Collectors;
 import kafka.server.KafkaConfig;
 import kafka.server.SharedServer;
 import org.apache.kafka.common.config.types.Password;
+import org.apache.kafka.metadata.BrokerState;
 
 /** A node with the settings and the formatted directories that the test has prepared for a server in its own JVM. */
 final class Node {
@@ -47,6 +48,12 @@ final class Node {
 
     boolean isBrokerReady() {
         return isBrokerAlive() && process.isReady();
+    }
+
+    /** A broker that has stopped remains in SHUTTING_DOWN, as in Kafka. */
+    BrokerState brokerState() {
+        if (isBrokerReady()) return BrokerState.RUNNING;
+        return process == null || isBrokerAlive() ? BrokerState.NOT_RUNNING : BrokerState.SHUTTING_DOWN;
     }
 
     /** Starts all roles of the node, unless they are running. */

@@ -1,7 +1,9 @@
 package harness;
 
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.NetworkInterface;
 import java.net.ServerSocket;
 
 /** Cycles through the ports that runner.py has reserved for this JVM. */
@@ -9,6 +11,10 @@ public final class Ports {
     private static final int FIRST = Integer.getInteger("harness.firstPort");
     private static final int COUNT = Integer.getInteger("harness.ports");
     private static int taken;
+
+    public static boolean isLocal(InetAddress address) throws IOException {
+        return address.isLoopbackAddress() || address.isAnyLocalAddress() || NetworkInterface.getByInetAddress(address) != null;
+    }
 
     public static synchronized int next() {
         IOException failure = null;

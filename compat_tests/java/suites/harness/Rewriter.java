@@ -1,19 +1,23 @@
 package harness;
 
+import static net.bytebuddy.matcher.ElementMatchers.any;
 import static net.bytebuddy.matcher.ElementMatchers.isDeclaredBy;
 import static net.bytebuddy.matcher.ElementMatchers.isPublic;
 import static net.bytebuddy.matcher.ElementMatchers.isStatic;
 import static net.bytebuddy.matcher.ElementMatchers.nameContains;
 import static net.bytebuddy.matcher.ElementMatchers.named;
 import static net.bytebuddy.matcher.ElementMatchers.namedOneOf;
+import static net.bytebuddy.matcher.ElementMatchers.none;
 import static net.bytebuddy.matcher.ElementMatchers.not;
 
 import java.io.File;
 import java.io.IOException;
+import java.net.ConnectException;
 import java.net.InetSocketAddress;
 import java.security.KeyPair;
 import net.bytebuddy.ByteBuddy;
 import net.bytebuddy.asm.Advice;
+import net.bytebuddy.asm.MemberSubstitution;
 import net.bytebuddy.description.type.TypeDescription;
 import net.bytebuddy.dynamic.ClassFileLocator;
 import net.bytebuddy.implementation.MethodDelegation;
@@ -28,7 +32,7 @@ public final class Rewriter {
     private static final ClassFileLocator CLASSES = ClassFileLocator.ForClassLoader.ofSystemLoader();
     private static final TypePool TYPES = TypePool.Default.of(CLASSES);
 
-    public static void main(String[] arguments) throws IOException {
+    public static void main(String[] arguments) throws Exception {
         File folder = new File(arguments[0]);
         for (String name : new String[] {"BrokerServer", "ControllerServer", "SharedServer"}) {
             TypeDescription type = TYPES.describe("kafka.server." + name).resolve();
@@ -40,9 +44,21 @@ public final class Rewriter {
         }
         advise("org.apache.kafka.server.ServerSocketFactory$KafkaServerSocketFactory", "openServerSocket", Bind.class, folder);
         advise("org.apache.kafka.common.test.KafkaClusterTestKit", "close", Close.class, folder);
+        advise("org.apache.kafka.common.network.Selector", "doConnect", Connect.class, folder);
         advise("org.apache.kafka.test.TestSslUtils", "generateKeyPair", SavedKey.class, folder);
         advise("kafka.server.ControllerMutationQuotaTest$", "principal_$eq", SetPrincipal.class, folder);
         advise("kafka.server.RequestQuotaTest$", "principal_$eq", SetPrincipal.class, folder);
+        replaceExit(folder);
+    }
+
+    /** Some tests let a tool call System.exit, which would end the other tests too. */
+    private static void replaceExit(File folder) throws IOException, NoSuchMethodException {
+        var exit = TYPES.describe("org.apache.kafka.common.utils.internals.Exit");
+        if (!exit.isResolved()) exit = TYPES.describe("org.apache.kafka.common.utils.Exit"); // before Kafka 4.4
+        new ByteBuddy().ignore(none()).redefine(exit.resolve(), CLASSES)
+            .visit(MemberSubstitution.relaxed().method(isDeclaredBy(System.class).and(named("exit")))
+                .replaceWith(Worker.class.getMethod("exit", int.class)).on(any()))
+            .make().saveIn(folder);
     }
 
     private static void advise(String type, String method, Class<?> advice, File folder) throws IOException {
@@ -63,6 +79,16 @@ public final class Rewriter {
         @Advice.OnMethodEnter
         static void enter(@Advice.This org.apache.kafka.common.test.KafkaClusterTestKit kit) {
             Servers.kill(kit);
+        }
+    }
+
+    /** Keeps the clients on this machine. A test of a wrong address would otherwise send packets there. */
+    static final class Connect {
+        @Advice.OnMethodEnter
+        static void enter(@Advice.Argument(1) InetSocketAddress address) throws IOException {
+            if (!address.isUnresolved() && !Ports.isLocal(address.getAddress())) {
+                throw new ConnectException("the harness allows only addresses of this machine");
+            }
         }
     }
 

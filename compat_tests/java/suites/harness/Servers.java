@@ -3,6 +3,8 @@ package harness;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.reflect.Method;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.IdentityHashMap;
 import java.util.Map;
 import java.util.Set;
@@ -17,7 +19,7 @@ import net.bytebuddy.implementation.bind.annotation.SuperCall;
 import net.bytebuddy.implementation.bind.annotation.This;
 import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.common.test.KafkaClusterTestKit;
-import org.apache.kafka.metadata.BrokerState;
+import org.apache.kafka.metadata.util.BatchFileWriter;
 
 /** Connects each server object of a test with its node, and supplies the methods of its lifecycle. */
 public final class Servers {
@@ -81,7 +83,7 @@ public final class Servers {
         fake.run("startup", node::start)
             .run("shutdown", node::stopBroker)
             .get("isShutdown", () -> !node.isBrokerAlive())
-            .get("brokerState", () -> node.isBrokerReady() ? BrokerState.RUNNING : BrokerState.NOT_RUNNING)
+            .get("brokerState", node::brokerState)
             .on("boundPort", arguments -> node.port(((ListenerName) arguments[0]).value()));
         server(fake, node);
         BrokerFakes.addTo(fake, node);
@@ -92,10 +94,20 @@ public final class Servers {
         Node node = node(controller.sharedServer());
         fake.run("shutdown", node::stop).run("startup", () -> {
             controller.socketServerFirstBoundPortFuture().complete(node.controllerPort());
+            storeBootstrapRecords(controller, node);
             node.start();
         });
         server(fake, node);
         QuorumFakes.addToController(fake, node);
+    }
+
+    /** Replaces the formatter's file, because Kafka 4.3's test cluster passes a test's feature levels only in memory. */
+    private static void storeBootstrapRecords(ControllerServer controller, Node node) throws IOException {
+        Path file = Path.of(node.config.metadataLogDir(), "bootstrap.checkpoint");
+        if (!Files.deleteIfExists(file)) return;
+        try (BatchFileWriter writer = BatchFileWriter.open(file)) {
+            writer.append(controller.bootstrapMetadata().records());
+        }
     }
 
     private static void server(Fake fake, Node node) {

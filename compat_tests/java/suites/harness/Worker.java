@@ -50,6 +50,10 @@ public final class Worker implements TestExecutionListener {
         Runtime.getRuntime().halt(0);
     }
 
+    public static void exit(int status) {
+        throw new IllegalStateException("the test has called System.exit(" + status + ")");
+    }
+
     /** Returns whether the tests have left no client running and no login behind, which would fail later tests. */
     private static boolean isClean() {
         return System.getProperty("java.security.auth.login.config") == null && Thread.getAllStackTraces().values().stream()

@@ -16,6 +16,8 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.record.internal.FileRecords;
 import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.requests.ListOffsetsRequest;
+import org.apache.kafka.server.config.ConfigSynonym;
+import org.apache.kafka.server.config.ServerTopicConfigSynonyms;
 import org.apache.kafka.storage.internals.checkpoint.PartitionMetadataFile;
 import org.apache.kafka.storage.internals.log.FetchDataInfo;
 import org.apache.kafka.storage.internals.log.LogConfig;
@@ -52,7 +54,9 @@ final class LogFakes {
     /** Returns the broker's settings for logs under the names that they have for a topic. */
     private static LogConfig defaultConfig(Node node) throws IOException {
         Map<String, Object> settings = new HashMap<>(node.config.originals());
-        settings.putAll(brokerConfigs(node));
+        Map<String, String> current = brokerConfigs(node);
+        ServerTopicConfigSynonyms.ALL_TOPIC_CONFIG_SYNONYMS.values().stream().flatMap(List::stream).map(ConfigSynonym::name)
+            .filter(current::containsKey).forEach(name -> settings.put(name, current.get(name)));
         return new LogConfig(new KafkaConfig(settings, false).extractLogConfigMap());
     }
 

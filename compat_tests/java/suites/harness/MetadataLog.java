@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Optional;
 import org.apache.kafka.common.metadata.BeginTransactionRecord;
 import org.apache.kafka.common.metadata.EndTransactionRecord;
+import org.apache.kafka.common.metadata.PartitionChangeRecord;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
 import org.apache.kafka.common.record.internal.RecordBatch;
@@ -14,6 +15,7 @@ import org.apache.kafka.image.MetadataDelta;
 import org.apache.kafka.image.MetadataImage;
 import org.apache.kafka.image.MetadataProvenance;
 import org.apache.kafka.metadata.KRaftMetadataCache;
+import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.MetadataRecordSerde;
 import org.apache.kafka.server.common.KRaftVersion;
 import org.apache.kafka.server.common.OffsetAndEpoch;
@@ -25,6 +27,7 @@ final class MetadataLog {
     private final Node node;
     private MetadataImage image = MetadataImage.EMPTY;
     private long nextOffset;
+    private long uncleanElections;
 
     MetadataLog(Node node) {
         this.node = node;
@@ -70,6 +73,11 @@ final class MetadataLog {
         return cache;
     }
 
+    synchronized long uncleanElections() throws IOException {
+        image();
+        return uncleanElections;
+    }
+
     long endOffset() throws IOException {
         return Segments.endOffset(folder());
     }
@@ -80,10 +88,12 @@ final class MetadataLog {
             .filter(id -> id.offset() > 0).max(Comparator.naturalOrder());
     }
 
-    private static void replay(RecordBatch batch, MetadataDelta delta) {
+    private void replay(RecordBatch batch, MetadataDelta delta) {
         if (batch.isControlBatch()) return;
         batch.forEach(record -> {
             ApiMessage message = MetadataRecordSerde.INSTANCE.read(new ByteBufferAccessor(record.value()), record.valueSize()).message();
+            if (message instanceof PartitionChangeRecord change && change.leader() >= 0
+                && change.leaderRecoveryState() == LeaderRecoveryState.RECOVERING.value()) uncleanElections++;
             if (!(message instanceof BeginTransactionRecord || message instanceof EndTransactionRecord)) delta.replay(message);
         });
     }

@@ -1,6 +1,12 @@
 package harness;
 
+import com.yammer.metrics.core.Meter;
+import com.yammer.metrics.core.Metric;
+import com.yammer.metrics.core.MetricName;
+import com.yammer.metrics.core.MetricsRegistry;
+import java.io.File;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.Map;
@@ -19,9 +25,12 @@ import org.apache.kafka.common.requests.IncrementalAlterConfigsResponse;
 import org.apache.kafka.controller.QuorumController;
 import org.apache.kafka.controller.ResultOrError;
 import org.apache.kafka.metadata.BrokerRegistrationReply;
+import org.apache.kafka.metadata.properties.PropertiesUtils;
 import org.apache.kafka.raft.KafkaRaftClient;
 import org.apache.kafka.raft.LogOffsetMetadata;
+import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.snapshot.FileRawSnapshotReader;
+import org.apache.kafka.snapshot.Snapshots;
 import org.apache.kafka.test.TestUtils;
 
 /** Supplies the state of the controllers and of the metadata log. */
@@ -30,12 +39,37 @@ final class QuorumFakes {
 
     static void addToSharedServer(Fake fake, Node node) {
         fake.get("raftManager", () -> raftManager(node))
+            .get("snapshotEmitter", () -> new Fake().get("metrics", () -> new Fake().get("latestSnapshotGeneratedBytes", () ->
+                Files.size(Snapshots.snapshotPath(node.metadata.folder(), node.metadata.latestSnapshotId().orElseThrow())))))
             .get("loader", () -> new Fake().get("lastAppliedOffset", () -> node.metadata.image().offset()));
     }
 
     static void addToController(Fake fake, Node node) {
         fake.get("controller", () -> controller(node))
             .get("registrationsPublisher", () -> new Fake().get("controllers", () -> node.metadata.image().cluster().controllers()));
+        registerUncleanElections(node);
+    }
+
+    /** Writes the directory ids that a server in the test's JVM would use. The test's formatter may have chosen others. */
+    static void writeDirectoryIds(Node node) throws IOException {
+        for (var directory : node.shared.metaPropsEnsemble().logDirProps().entrySet()) {
+            File file = new File(directory.getKey(), "meta.properties");
+            if (file.exists()) PropertiesUtils.writePropertiesFile(directory.getValue().toProperties(), file.getPath(), false);
+        }
+    }
+
+    /** Registers the controller's metric, which counts the unclean elections in its metadata log. */
+    private static void registerUncleanElections(Node node) {
+        MetricName name = KafkaYammerMetrics.getMetricName("kafka.controller", "ControllerStats", "UncleanLeaderElectionsPerSec");
+        Fake meter = new Fake().get("count", node.metadata::uncleanElections).run("stop", () -> {}).run("processWith", () -> {});
+        KafkaYammerMetrics.defaultRegistry().removeMetric(name);
+        try {
+            var add = MetricsRegistry.class.getDeclaredMethod("getOrAdd", MetricName.class, Metric.class);
+            add.setAccessible(true);
+            add.invoke(KafkaYammerMetrics.defaultRegistry(), name, meter.mock(Meter.class));
+        } catch (ReflectiveOperationException error) {
+            throw new IllegalStateException(error);
+        }
     }
 
     private static Fake controller(Node node) {

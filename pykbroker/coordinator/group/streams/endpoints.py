@@ -21,7 +21,7 @@ def endpoint_partitions(
 ) -> list[EndpointToPartitions]:
     """Returns the partitions that each member with an endpoint serves. The member `updated` comes last.
 
-    Several members may have the same endpoint. Raises KafkaError if the topology is not configured yet.
+    Several members may have the same endpoint. None serves partitions while topics are missing. Raises KafkaError.
     """
     members = group.with_member(updated)
     del members[updated.member_id]
@@ -34,16 +34,17 @@ def endpoint_partitions(
 
 def _endpoint_entry(member: StreamsMember, topology: ConfiguredTopology, topics: "TopicsImage") -> EndpointToPartitions:
     endpoint = member.user_endpoint
-    if topology.subtopologies is None or endpoint is None:
-        # Kafka throws NoSuchElementException here, which gives this error code.
-        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)
+    assert endpoint is not None
+    address = Endpoint(host=endpoint.host, port=endpoint.port)
+    if topology.subtopologies is None:  # Kafka 4.4 fails with UNKNOWN_SERVER_ERROR
+        return EndpointToPartitions(user_endpoint=address)
     held = member.held
     replicas = {
         key: held.standby.get(key, frozenset()) | held.warmup.get(key, frozenset())
         for key in held.standby.keys() | held.warmup.keys()
     }
     return EndpointToPartitions(
-        user_endpoint=Endpoint(host=endpoint.host, port=endpoint.port),
+        user_endpoint=address,
         active_partitions=_partitions(held.active, topology.subtopologies, topics),
         standby_partitions=_partitions(replicas, topology.subtopologies, topics),
     )

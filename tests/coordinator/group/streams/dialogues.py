@@ -311,8 +311,6 @@ async def streams_endpoints(s: Speaker) -> None:
     await s.call("b", beat(s, "b", 3, {}, endpoint_information_epoch=2), 0)
     await s.call("b", beat(s, "b", 3, {"0": [1]}, endpoint_information_epoch=3), 0)
     await describe(s)
-    missing = first(s, "a", topology(sub(sources=("nosuch",))), group_id=s.group("m"), user_endpoint=here)
-    await s.call("a", missing, 0)
 
 
 @dialogue

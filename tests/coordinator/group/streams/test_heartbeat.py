@@ -10,6 +10,7 @@ from pykbroker.coordinator.group.streams.records import current_assignment_recor
 from pykbroker.coordinator.shard import Outcome
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode as E
+from pykbroker.protocol.messages.streams_group_heartbeat import Endpoint
 from tests.coordinator.group.plays import (
     GROUP,
     commit,
@@ -377,3 +378,10 @@ def test_an_empty_group_is_deleted_or_expires() -> None:
     assert play.group is None
     with pytest.raises(KafkaError):
         play.shard.describe_streams_group("g")
+
+
+def test_member_with_an_endpoint_is_told_of_a_missing_source_topic() -> None:
+    """Kafka 4.4.0 returns UNKNOWN_SERVER_ERROR instead."""
+    play = StreamsPlay({})
+    play << joins("a", user_endpoint=Endpoint(host="a.example", port=80))
+    play >> receives("a", 2, {}, None, Status.MISSING_SOURCE_TOPICS)

@@ -12,6 +12,7 @@ behaviours
   explicit_delete_policy    # rejects DeleteRecords if cleanup.policy is empty (KIP-1161)
   no_token_acls             # rejects ACLs for CREATE_TOKENS and DESCRIBE_TOKENS (KIP-373)
   no_two_phase_acls         # rejects ACLs for TWO_PHASE_COMMIT (KIP-939)
+  broker_topic_defaults     # an automatically created topic ignores the controller's defaults (KAFKA-19655)
   leaderless_new_topics     # Metadata reports LEADER_NOT_AVAILABLE for a topic that it creates
   asynchronous_admin        # an admin request with a timeout of 0 takes effect (KIP-4)
 
@@ -27,7 +28,7 @@ release 2.8 zookeeper
   apis AlterUserScramCredentials=0 UpdateFeatures=0 DescribeCluster=0 DescribeProducers=0
   starts removed_request_versions old_group_coordinator unverified_transactions hidden_assignments
   starts groups_end_with_offsets old_min_isr kept_transaction_start zstd_needs_fetch_10 explicit_delete_policy
-  starts no_token_acls no_two_phase_acls
+  starts no_token_acls no_two_phase_acls broker_topic_defaults
   zookeeper starts leaderless_new_topics asynchronous_admin
 
 release 3.0 zookeeper
@@ -103,6 +104,7 @@ release 4.2 kraft
 release 4.3 kraft
   apis DescribeLogDirs=5
   features metadata.version=30
+  ends broker_topic_defaults
 
 release 4.4 kraft
   apis ApiVersions=5 TxnOffsetCommit=6 DeleteGroups=3 StreamsGroupHeartbeat=1 StreamsGroupDescribe=1

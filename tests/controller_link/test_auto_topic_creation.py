@@ -100,6 +100,7 @@ async def test_ordinary_topics_get_the_brokers_defaults(link: Link) -> None:
         ({"num_partitions": "1"}, (1, -1)),
         ({"default_replication_factor": "1"}, (-1, 1)),
         ({"pykbroker_kafka_version": "4.4"}, (-1, -1)),
+        ({"pykbroker_kafka_version": "4.3"}, (-1, -1)),
         ({"pykbroker_kafka_version": "4.2"}, (1, 1)),
         ({"zookeeper_connect": "zookeeper:2181"}, (1, 1)),
     ],

@@ -16,6 +16,7 @@ Behaviour = Literal[
     'explicit_delete_policy',
     'no_token_acls',
     'no_two_phase_acls',
+    'broker_topic_defaults',
     'leaderless_new_topics',
     'asynchronous_admin',
 ]
@@ -102,6 +103,7 @@ CHANGES: list[tuple[str, str | None, str, str, int]] = [
     ('2.8', None, 'behaviours', 'explicit_delete_policy', 1),
     ('2.8', None, 'behaviours', 'no_token_acls', 1),
     ('2.8', None, 'behaviours', 'no_two_phase_acls', 1),
+    ('2.8', None, 'behaviours', 'broker_topic_defaults', 1),
     ('2.8', 'zookeeper', 'behaviours', 'leaderless_new_topics', 1),
     ('2.8', 'zookeeper', 'behaviours', 'asynchronous_admin', 1),
     ('3.0', None, 'apis', 'ListOffsets', 7),
@@ -233,6 +235,7 @@ CHANGES: list[tuple[str, str | None, str, str, int]] = [
     ('4.2', None, 'behaviours', 'explicit_delete_policy', 0),
     ('4.3', None, 'apis', 'DescribeLogDirs', 5),
     ('4.3', None, 'features', 'metadata.version', 30),
+    ('4.3', None, 'behaviours', 'broker_topic_defaults', 0),
     ('4.4', None, 'apis', 'ApiVersions', 5),
     ('4.4', None, 'apis', 'TxnOffsetCommit', 6),
     ('4.4', None, 'apis', 'DeleteGroups', 3),

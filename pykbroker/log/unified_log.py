@@ -159,10 +159,14 @@ class UnifiedLog(LocalLog):
             log_append_time = result.log_append_time
             header = result.header if result.header.producer_id >= 0 else None
         if header is not None:
-            if len(records) > self.config.segment_bytes:  # Kafka reports this before the producer's errors
-                raise self._too_large(len(records))
-            duplicate = self.producer_state.check(header, next_offset, is_client=True, check_sequence=check_sequence)
+            state = self.producer_state
+            try:
+                duplicate = state.check(header, next_offset, is_client=True, check_sequence=check_sequence)
+            except KafkaError:
+                self._make_room(len(records), last_offset, max_timestamp, now_ms)
+                raise
             if duplicate is not None:
+                self._make_room(len(records), last_offset, max_timestamp, now_ms)
                 first, last, timestamp = duplicate.first_offset, duplicate.last_offset, duplicate.timestamp
                 # The response to a duplicate may have to wait for a flush too, because the original batch may not be
                 # flushed yet.
@@ -194,6 +198,19 @@ class UnifiedLog(LocalLog):
             now_ms=now_ms,
             must_not_block=must_not_block,
         )
+
+    def _make_room(self, size: int, last_offset: int, max_timestamp: int, now_ms: int) -> None:
+        """Checks the size and rolls for a batch that is not written, because Kafka does so before the producer checks.
+
+        Raises KafkaError RECORD_LIST_TOO_LARGE or KAFKA_STORAGE_ERROR.
+        """
+        if size > self.config.segment_bytes:
+            raise self._too_large(size)
+        try:
+            if self.active.ahead is None and self.active.should_roll(size, max_timestamp, last_offset, now_ms):
+                self.roll(now_ms)
+        except OSError as error:
+            raise self.storage_error(error) from error
 
     def _has_to_wait(self, size: int) -> bool:
         """Returns whether a client's append must wait, for a slow disk or for an earlier write in a thread."""

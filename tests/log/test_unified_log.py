@@ -2,6 +2,7 @@
 
 import errno
 import os
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -77,6 +78,14 @@ class TestAppend:
         info = log.append_as_leader(batch((NOW, NOW + 1), **fields), 0, NOW)
         assert (info.first_offset, info.last_offset, info.duplicate, info.num_bytes) == (0, 1, True, 0)
         assert log.log_end_offset == 3
+
+    @pytest.mark.parametrize("sequence", [0, 2], ids=["duplicate", "gap"])
+    def test_batch_that_is_not_written_still_rolls_the_segment(self, tmp_path: Path, sequence: int) -> None:
+        log = open_log(tmp_path / "t-0", segment_bytes=len(batch((NOW,))) + 1)
+        produce(log, NOW, producer_id=7, producer_epoch=0, base_sequence=0)
+        with suppress(KafkaError):
+            produce(log, NOW, producer_id=7, producer_epoch=0, base_sequence=sequence)
+        assert (log.active.base_offset, log.log_end_offset) == (1, 1)
 
     def test_sequence_gap_is_rejected(self, log: UnifiedLog) -> None:
         produce(log, producer_id=7, producer_epoch=0, base_sequence=0)

@@ -569,18 +569,19 @@ def error_response(request: ProduceRequest, error: KafkaError, version: int) -> 
     if request.acks == 0:
         raise MalformedFrame(f"Produce with acks=0 failed: {error}")
     message = None if error.code == ErrorCode.UNKNOWN_SERVER_ERROR else error.message
+    topics: dict[tuple[str, Uuid], list[int]] = {}
+    for topic in request.topic_data:
+        topics.setdefault((topic.name, topic.topic_id), []).extend(data.index for data in topic.partition_data)
     return ProduceResponse(
         responses=[
             TopicProduceResponse(
-                name=topic.name,
-                topic_id=topic.topic_id,
+                name=name,
+                topic_id=topic_id,
                 partition_responses=[
-                    PartitionProduceResponse(
-                        index=data.index, error_code=error.code, base_offset=-1, error_message=message
-                    )
-                    for data in topic.partition_data
+                    PartitionProduceResponse(index=index, error_code=error.code, base_offset=-1, error_message=message)
+                    for index in dict.fromkeys(indexes)
                 ],
             )
-            for topic in request.topic_data
+            for (name, topic_id), indexes in topics.items()
         ]
     )

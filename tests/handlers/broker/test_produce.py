@@ -211,6 +211,14 @@ def test_transactional_batches_need_a_transactional_id(asker: Asker) -> None:
     assert rows[0].log_start_offset == -1
 
 
+def test_a_failed_request_lists_a_repeated_partition_once(asker: Asker) -> None:
+    transactional = batch(producer_id=4003, producer_epoch=0, base_sequence=0, is_transactional=True)
+    request = produce_request(asker.create(), [(0, transactional)])
+    request.topic_data *= 2
+    (entry,) = asker.ask(for_version(request, 12), 12).responses
+    assert [row.error_code for row in entry.partition_responses] == [ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED]
+
+
 def test_a_transactional_id_alone_changes_nothing(asker: Asker) -> None:
     topic = asker.create()
     assert codes(produce(asker, topic, [(0, batch())], 12, transactional_id="tx")) == {0: 0}

@@ -97,7 +97,7 @@ def _why_wrong(name: str, value: float, definitions: Mapping[str, Row], allows_i
     kind = definitions[name][0]
     if kind == DOUBLE:
         return None
-    if value > _MAX_VALUES[kind]:
+    if value > float(_MAX_VALUES[kind]):  # a client sends the largest LONG as a double, which rounds it up
         return _invalid(f"Proposed value for {name} is too large for a {TYPE_NAMES[kind]}.")
     return _invalid(f"{name} cannot be a fractional value.") if abs(value % 1) > _FRACTION else None
 

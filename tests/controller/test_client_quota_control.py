@@ -45,6 +45,11 @@ def test_invalid_quota_is_rejected(entity, quota, message):
     assert error.startswith(message)
 
 
+def test_largest_long_is_accepted_although_a_double_rounds_it_up():
+    changes, _ = alter((ALICE, [("producer_byte_rate", float(2**63 - 1))]))
+    assert len(changes) == 1
+
+
 def test_duplicate_keys_and_entities_are_rejected():
     _, (error,) = alter((ALICE, [("producer_byte_rate", 1.0), ("producer_byte_rate", 2.0)]))
     assert error.startswith("Duplicate quota key producer_byte_rate")

@@ -8,6 +8,7 @@ import json
 import math
 import re
 import socket
+from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -16,6 +17,8 @@ import trio
 
 from pykbroker.coordinator.group.consumer.settings import ConsumerSettings
 from pykbroker.dispatch import metered_request
+from pykbroker.dispatch.sasl_session import SaslSession
+from pykbroker.errors import AuthenticationFailed
 from pykbroker.handlers.broker import describe_configs
 from pykbroker.ids import TopicPartition
 from pykbroker.network import address_quotas
@@ -60,12 +63,18 @@ class Probe:
         """Returns the longest time for which this quota has throttled a request of the client."""
         return max((usage.throttle_ms for usage in THROTTLED if usage.cause == (quota, client_id)), default=None)
 
+    def authentications(self) -> Counter[str]:
+        return AUTHENTICATIONS
+
     def connection_count(self, address: str) -> int:
         return self.broker.socket_server._limits._by_ip.get(address, 0)
 
     def connection_limit(self, address: str) -> int:
         limits = self.broker.socket_server._limits
         return limits._overrides.get(address, limits._per_ip)
+
+    def connection_override(self, address: str) -> int | None:
+        return self.broker.socket_server._limits._overrides.get(address)
 
     def connection_rate(self, address: str) -> float | None:
         quotas, name = self.broker.socket_server._client_quotas(), address_quotas.NAME
@@ -109,6 +118,24 @@ class ObservedUsage(Usage):
 
 
 THROTTLED: set[ObservedUsage] = set()
+AUTHENTICATIONS: Counter[str] = Counter()  # by the name of Kafka's metric
+
+
+def observe_authentications() -> None:
+    log_in = SaslSession._log_in
+
+    def observed(session: SaslSession, *request: object) -> object:
+        was_known = session.may_stay
+        try:
+            response = log_in(session, *request)
+        except AuthenticationFailed as error:
+            failure = "failed-reauthentication-total" if was_known else "failed-authentication-total"
+            AUTHENTICATIONS["expired-connections-killed-count" if "session has expired" in str(error) else failure] += 1
+            raise
+        AUTHENTICATIONS["successful-authentication-total"] += session.may_stay and not was_known
+        return response
+
+    SaslSession._log_in = observed
 
 
 def observe_throttling() -> None:
@@ -138,6 +165,7 @@ def install(settings: Mapping[str, str], folder: Path) -> None:
     SocketServer.run = run_with_probe
     remember(SharedServer, probe, "shared")
     remember(Broker, probe, "broker")
+    observe_authentications()
     observe_throttling()
 
 

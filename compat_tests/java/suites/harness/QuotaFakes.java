@@ -29,9 +29,11 @@ public final class QuotaFakes {
             .get("metrics", () -> metrics(node))
             .get("socketServer", () -> new Fake()
                 .on("boundPort", arguments -> node.port(((ListenerName) arguments[0]).value()))
+                .get("config", () -> node.config)
                 .on("connectionCount", arguments -> Probe.ask(node, "connection_count", host(arguments[0])).asInt())
                 .get("connectionQuotas", () -> new Fake()
                     .on("maxConnectionsPerIpForIp", arguments -> Probe.ask(node, "connection_limit", host(arguments[0])).asInt())
+                    .on("maxConnectionsPerIpOverrideForIp", arguments -> Probe.ask(node, "connection_override", host(arguments[0])).numberValue())
                     .on("connectionRateForIp",
                         arguments -> Probe.ask(node, "connection_rate", host(arguments[0])).asInt(Integer.MAX_VALUE))));
     }
@@ -77,10 +79,12 @@ public final class QuotaFakes {
             });
     }
 
-    /** Supplies only the look-up of a metric of quotas, so that no test takes a missing metric for a removed one. */
+    /** Supplies only metrics of quotas and of authentication. A test that looks for any other one needs Kafka's memory. */
     private static Fake metrics(Node node) {
         return new Fake()
-            .get("metrics", () -> new Fake().on("get", arguments -> metric(node, (MetricName) arguments[0])))
+            .get("metrics", () -> new Fake()
+                .on("get", arguments -> metric(node, (MetricName) arguments[0]))
+                .get("values", () -> SecurityFakes.authenticationMetrics(node)))
             .on("metricName", arguments -> {
                 Object tags = arguments[arguments.length - 1];
                 try (Metrics names = new Metrics()) {
@@ -107,7 +111,7 @@ public final class QuotaFakes {
         throw Evidence.needsMemory("the metric " + name.name());
     }
 
-    private static KafkaMetric metric(MetricName name, java.util.concurrent.Callable<Double> value) {
+    static KafkaMetric metric(MetricName name, java.util.concurrent.Callable<Double> value) {
         Measurable measurable = (config, now) -> {
             try {
                 return value.call();

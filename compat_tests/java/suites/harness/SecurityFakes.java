@@ -1,14 +1,19 @@
 package harness;
 
+import com.yammer.metrics.core.Gauge;
+import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import org.apache.kafka.clients.admin.ScramMechanism;
+import org.apache.kafka.common.MetricName;
 import org.apache.kafka.common.acl.AclBinding;
 import org.apache.kafka.common.acl.AclBindingFilter;
 import org.apache.kafka.common.internals.Plugin;
 import org.apache.kafka.common.message.CreateAclsRequestData;
 import org.apache.kafka.common.message.DeleteAclsRequestData;
+import org.apache.kafka.common.metrics.KafkaMetric;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.CreateAclsRequest;
 import org.apache.kafka.common.requests.CreateAclsResponse;
@@ -23,6 +28,7 @@ import org.apache.kafka.security.CredentialProvider;
 import org.apache.kafka.server.authorizer.AclCreateResult;
 import org.apache.kafka.server.authorizer.AclDeleteResult;
 import org.apache.kafka.server.authorizer.Authorizer;
+import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.test.TestUtils;
 
 /** Supplies the ACLs, credentials and delegation tokens that a node has applied. */
@@ -36,6 +42,36 @@ final class SecurityFakes {
             .get("tokenCache", () -> new Fake().get("tokens", () -> applied(node).delegationTokens().tokens().values().stream()
                 .map(DelegationTokenData::tokenInformation).toList()));
         QuotaFakes.addTo(fake, node);
+        if (node.config.getLong("connections.max.reauth.ms") > 0) registerExpiredConnections(node);
+    }
+
+    /** Returns the counts of authentications to the tests that look only for these among all metrics. */
+    static List<KafkaMetric> authenticationMetrics(Node node) throws IOException {
+        if (StackWalker.getInstance().walk(frames -> frames.noneMatch(frame -> frame.getClassName().endsWith("EndToEndAuthorizationTest")))) {
+            throw Evidence.needsMemory("all metrics");
+        }
+        return Probe.ask(node, "authentications").properties().stream()
+            .map(count -> QuotaFakes.metric(new MetricName(count.getKey(), "", "", Map.of()), count.getValue()::asDouble)).toList();
+    }
+
+    /** Replaces the JVM's gauge of the connections that the cluster has closed because their SASL session expired. */
+    private static void registerExpiredConnections(Node node) {
+        var name = new com.yammer.metrics.core.MetricName("kafka.network", "SocketServer", "ExpiredConnectionsKilledCount");
+        KafkaYammerMetrics.defaultRegistry().removeMetric(name);
+        KafkaYammerMetrics.defaultRegistry().newGauge(name, new Gauge<Double>() {
+            @Override
+            public Double value() {
+                double count = 0;
+                try {
+                    for (Node peer : Servers.peers(node)) {
+                        count += Probe.ask(peer, "authentications").path("expired-connections-killed-count").asDouble();
+                    }
+                } catch (IOException error) {
+                    throw new UncheckedIOException(error);
+                }
+                return count;
+            }
+        });
     }
 
     /** Returns null without an authorizer. It only lists and changes ACLs: a decision would be Kafka's, not the node's. */

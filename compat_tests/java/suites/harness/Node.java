@@ -82,6 +82,7 @@ final class Node {
     }
 
     private void run(boolean withBroker) throws Exception {
+        if (process == null) QuorumFakes.writeDirectoryIds(this);
         runsBroker = withBroker;
         process = new NodeProcess(id, settings(withBroker));
         process.awaitReady();

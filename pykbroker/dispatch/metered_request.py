@@ -2,8 +2,8 @@
 
 A throttled client gets a throttle time in its response, and is muted: the broker reads nothing from it for that long.
 This module counts the bytes of Produce requests and the processing time of every request. The Fetch handler counts its
-own bytes, and the controller counts partition creations and deletions. Requests between nodes are exempt. Kafka:
-RequestHandlerHelper, ThrottledChannel.
+own bytes, and the controller counts partition creations and deletions. Requests between nodes are exempt,
+unless they are denied. Kafka: RequestHandlerHelper, ThrottledChannel.
 
 A throttled ShareFetch gets its full response, whereas Kafka sends an empty one. The records are already acquired, so
 after an empty response no consumer would get them until their locks expire.
@@ -50,8 +50,10 @@ def begin_metered(
     usage.pause()
     key, version = _START.unpack_from(frame)
     api = session.apis[key]
-    if is_for_nodes(api) or version > api.max_version or not session.may_stay:
+    if version > api.max_version or not session.may_stay:
         return response
+    if is_for_nodes(api):
+        usage.exempt()
     produced = _INT32.size + len(frame) if key == ApiKey.PRODUCE else 0
     if response is None or isinstance(response, (bytearray, tuple)):
         usage.settle(session.principal, session.client_id, produced, is_answered=response is not None)

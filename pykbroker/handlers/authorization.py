@@ -99,7 +99,10 @@ def may_cluster(node: Guarded, ctx: RequestContext, operation: AclOperation, *, 
 
 def require_cluster(node: Guarded, ctx: RequestContext, operation: AclOperation) -> None:
     """Raises KafkaError(CLUSTER_AUTHORIZATION_FAILED) unless the operation is allowed on the cluster."""
-    require(node, ctx, operation, ResourceType.CLUSTER, CLUSTER_NAME)
+    if not may_cluster(node, ctx, operation, is_requested=True):
+        if ctx.usage is not None:
+            ctx.usage.is_denied = True
+        raise refusal(ResourceType.CLUSTER)
 
 
 def require_acls(node: Guarded, ctx: RequestContext, operation: AclOperation) -> "StandardAuthorizer":

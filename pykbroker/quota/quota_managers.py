@@ -34,7 +34,7 @@ class QuotaManagers:
 class Usage:
     """The quota usage of one request. `throttle_ms` is how long the client is throttled after the response."""
 
-    __slots__ = ("_is_settled", "_is_timed", "_quotas", "_since", "_spent", "throttle_ms")
+    __slots__ = ("_is_exempt", "_is_settled", "_is_timed", "_quotas", "_since", "_spent", "is_denied", "throttle_ms")
 
     def __init__(self, quotas: QuotaManagers) -> None:
         self._quotas = quotas
@@ -42,6 +42,8 @@ class Usage:
         self._spent = 0.0
         self._since = 0.0
         self._is_settled = False
+        self._is_exempt = False
+        self.is_denied = False  # true if the client lacks the permission on the cluster that the request needs
         self.throttle_ms = 0
 
     def go_on(self) -> None:
@@ -61,7 +63,7 @@ class Usage:
 
         The time is not counted if the request gets no response.
         """
-        if self._is_settled or not (produced or consumed or self._is_timed):
+        if self._is_settled or (self._is_exempt and not self.is_denied) or not (produced or consumed or self._is_timed):
             return
         self._is_settled = True
         quotas, now = self._quotas, self._quotas.clock.monotonic()
@@ -86,8 +88,8 @@ class Usage:
         return self.throttle_ms > 0
 
     def exempt(self) -> None:
-        """Exempts the request from quotas. Used for requests from other nodes."""
-        self._is_settled = True
+        """Exempts the request from quotas, unless it is denied. Used for requests from other nodes."""
+        self._is_exempt = True
 
     def max_fetch_bytes(self, principal: str, client_id: str | None) -> float | None:
         """Returns the largest fetch response, in bytes, that can avoid throttling, or None if unlimited."""

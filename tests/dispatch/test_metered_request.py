@@ -16,7 +16,9 @@ from pykbroker.dispatch.metered_request import MeteredRequest, is_for_nodes
 from pykbroker.dispatch.responses import LARGE_REQUEST
 from pykbroker.dispatch.served import FORWARDED, SERVED
 from pykbroker.dispatch.session import Session
+from pykbroker.handlers.authorization import require_cluster
 from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.enums import AclOperation
 from pykbroker.protocol.headers import encode_request_header
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.message_classes import response_class
@@ -34,6 +36,7 @@ from pykbroker.protocol.messages.share_fetch import (
 )
 from pykbroker.protocol.messages.write_txn_markers import WriteTxnMarkersRequest, WriteTxnMarkersResponse
 from pykbroker.quota.quota_managers import QuotaManagers
+from pykbroker.security.authorizer import StandardAuthorizer
 
 
 class Metered:
@@ -157,6 +160,23 @@ def test_share_fetch_records_are_sent_even_over_the_quota() -> None:
 def test_inter_broker_requests_are_exempt() -> None:
     metered = Metered(WriteTxnMarkersResponse(), seconds=5.0, request_percentage=1.0)
     assert isinstance(metered.begin(WriteTxnMarkersRequest(), 1), bytearray)
+
+
+@pytest.mark.parametrize("waits", [False, True])
+def test_denied_inter_broker_request_is_throttled(waits: bool) -> None:
+    metered = Metered(seconds=5.0, request_percentage=1.0)
+    node = SimpleNamespace(authorizer=StandardAuthorizer(dict, (), allow_if_no_acl=False))
+
+    def deny(_: Any, ctx: Any, __: Any) -> None:
+        metered.clock.advance(5.0)
+        require_cluster(node, ctx, AclOperation.CLUSTER_ACTION)
+
+    async def deny_later(*arguments: Any) -> None:
+        deny(*arguments)
+
+    request = metered.begin(WriteTxnMarkersRequest(), 1, handle=deny_later if waits else deny)
+    finished(request)
+    assert request.throttle_time == 1
 
 
 @pytest.mark.parametrize(("served", "package"), [(SERVED, "broker"), (SERVED_BY_CONTROLLER, "controller")])

@@ -5,7 +5,6 @@ Probe.java sends a line of JSON with the name of a method of `Probe` and its arg
 
 import inspect
 import json
-import math
 import re
 import socket
 from collections import Counter
@@ -61,7 +60,8 @@ class Probe:
 
     def throttle_time(self, quota: str, client_id: str) -> int | None:
         """Returns the longest time for which this quota has throttled a request of the client."""
-        return max((usage.throttle_ms for usage in THROTTLED if usage.cause == (quota, client_id)), default=None)
+        times = (usage.throttle_ms for usage in THROTTLED if (usage.cause, usage.client_id) == (quota, client_id))
+        return max(times, default=None)
 
     def authentications(self) -> Counter[str]:
         return AUTHENTICATIONS
@@ -107,12 +107,17 @@ class Probe:
 class ObservedUsage(Usage):
     """Remembers which quota has throttled a request the longest, and for which client id."""
 
-    latest: tuple[float, tuple[str, str | None] | None] = (math.nan, None)  # the last result of a quota, and its cause
-    cause = None
+    latest = 0, ""  # the last throttle time that any quota has returned, and the name of that quota
+    cause = client_id = None
+
+    def settle(self, principal: str, client_id: str | None, *sizes: int, **options: bool) -> None:
+        self.client_id = client_id
+        super().settle(principal, client_id, *sizes, **options)
 
     def throttle(self, milliseconds: int) -> None:
-        if milliseconds > self.throttle_ms and milliseconds == self.latest[0]:
-            self.cause = self.latest[1]
+        if milliseconds > self.throttle_ms:
+            # Kafka counts the throttle time of a controller's response as one of the request quota.
+            self.cause = self.latest[1] if milliseconds == self.latest[0] else "request_percentage"
             THROTTLED.add(self)
         super().throttle(milliseconds)
 
@@ -141,9 +146,9 @@ def observe_authentications() -> None:
 def observe_throttling() -> None:
     record = ClientQuotaManager.record
 
-    def observed(manager: ClientQuotaManager, principal: str, client_id: str | None, *usage: float) -> int:
-        milliseconds = record(manager, principal, client_id, *usage)
-        ObservedUsage.latest = milliseconds, (manager._sensors._name, client_id)
+    def observed(manager: ClientQuotaManager, *usage: object) -> int:
+        milliseconds = record(manager, *usage)
+        ObservedUsage.latest = milliseconds, manager._sensors._name
         return milliseconds
 
     ClientQuotaManager.record, metered_request.Usage = observed, ObservedUsage

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from pykbroker.config.dynamic import CLUSTER_DEFAULT, effective, levels_of
 from pykbroker.config.listeners import WILDCARDS, advertised_controllers, controller_listeners
 from pykbroker.config.quorum import has_other_voters, own_listed_address
 from pykbroker.controller.controller import Controller
@@ -13,8 +14,9 @@ from pykbroker.controller.controller_loop import ControllerLoop
 from pykbroker.controller_link.local import LocalControllerLink
 from pykbroker.ids import Endpoint
 from pykbroker.log.directory.log_dir import as_log_dir_error, is_case_insensitive
+from pykbroker.metadata.image import BROKER_RESOURCE
 from pykbroker.network.socket_server import BoundListener
-from pykbroker.node.shared_server import as_start_error, logins
+from pykbroker.node.shared_server import as_start_error, logins, reconfigure_logins
 from pykbroker.raft.control import Quorum
 from pykbroker.raft.opening import check_for_damage, describe_missing_log, is_fresh, open_metadata_log
 from pykbroker.raft.replicated_log import MetadataLost
@@ -24,6 +26,7 @@ from pykbroker.raft.voter_set import to_record
 if TYPE_CHECKING:
     from pykbroker.dispatch.session import Session
     from pykbroker.log.log_manager import LogDirectory
+    from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.network.listener import Address
     from pykbroker.network.socket_server import SocketServer
@@ -31,6 +34,7 @@ if TYPE_CHECKING:
     from pykbroker.node.shared_server import SharedServer
     from pykbroker.protocol.embedded.voters import VotersRecord
     from pykbroker.raft.replicated_log import ReplicatedLog
+    from pykbroker.security.sasl.listener import SaslSettings
 
 # Seconds to wait at shutdown for the other brokers to fetch the latest metadata.
 FINAL_FETCH_TIMEOUT = 3.0
@@ -54,6 +58,7 @@ class ControllerServer:
         self._system: trio.Nursery
         self._advertised = advertised_controllers(shared.config)
         self._server: SocketServer | None = None
+        self._logins: dict[str, SaslSettings] = {}
         self._stopped = trio.Event()
         self._is_folding: bool | None = None
         self.bound: list[BoundListener] = []
@@ -228,7 +233,7 @@ class ControllerServer:
 
         shared = self._shared
         dispatcher = ControllerDispatcher(self.controller, unstable=shared.config.unstable_api_versions_enable)
-        dispatcher.logins = logins(shared.config, controller_listeners(shared.config), self._credentials)
+        dispatcher.logins = self._logins = logins(shared.config, controller_listeners(shared.config), self._credentials)
         self.controller.open_forwarded = dispatcher.open_forwarded
 
         def open_session(listener: str, protocol: str, address: "Address") -> "Session":
@@ -239,6 +244,22 @@ class ControllerServer:
             self.bound, shared.config, shared.clock, open_session, lambda: shared.image.client_quotas
         )
         await system.start(self._run_server, name="socket server of the controller")
+        # Earlier pykbrokers applied a broker's dynamic limits only to brokers. Here they could lock out other nodes.
+        if shared.config.has_kafka_timing or "broker" not in shared.config.process_roles:
+            shared.publisher.subscribe(self)
+
+    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+        """Applies dynamic connection limits, and TLS and SASL settings, to the controller's listeners (KIP-919)."""
+        shared, static = self._shared, self._shared.config
+        ours = {(BROKER_RESOURCE, CLUSTER_DEFAULT), (BROKER_RESOURCE, str(shared.node_id))}
+        if self._server is None or ours.isdisjoint(delta.changed_configs):
+            return
+        levels = levels_of(static, image, shared.node_id)
+        config = effective(static, levels if static.has_kafka_timing else levels._replace(cluster={}))
+        self._server.update(config)
+        reconfigure_logins(self._logins, config)
+        if "broker" not in static.process_roles:  # a broker does this for its node
+            shared.reconfigure_security(config)
 
     def _credentials(self) -> "MetadataImage":
         image = self.controller.image

@@ -2,6 +2,7 @@
 
 import errno
 import socket
+import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -26,6 +27,7 @@ from pykbroker.protocol.messages.describe_quorum import DescribeQuorumRequest, P
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic, ReplicaState
 from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
 from pykbroker.raft.formatting import write_bootstrap
+from tests.support.certificates import authority, name, server, sign
 from tests.support.metadata_logs import FRESH_LEVELS, SUPPORTED
 from tests.support.topic_logs import FailingFiles
 
@@ -236,3 +238,41 @@ async def test_disk_failure_stops_the_controller_with_a_clear_message(tmp_path: 
 
     with pytest.raises(BrokerFailure, match=r"metadata log, .*/data, has failed: no space is left on its disk"):
         await node.run(on_ready)
+
+
+async def set_dynamic(node: ControllerNode, resource: str, setting: str, value: str) -> None:
+    record = ConfigRecord(resource_type=4, resource_name=resource, name=setting, value=value)
+    await node.server.controller.execute(lambda _: ControllerResult([record], None))
+
+
+@pytest.mark.parametrize(
+    ("resource", "timing", "is_limited"),
+    [(str(CONTROLLER_ID), "false", True), ("", "true", True), ("", "false", False)],
+)
+async def test_a_dynamic_connection_limit_applies_to_the_controller(
+    tmp_path: Path, resource: str, timing: str, is_limited: bool
+) -> None:
+    async with running(tmp_path, pykbroker_kafka_timing=timing) as (node, channel):
+        await ask(channel, registration(node), 4)
+        await set_dynamic(node, resource, "max.connections", "1")
+        assert node.server._server is not None
+        assert node.server._server._limits.is_full == is_limited
+
+
+@pytest.mark.slow
+async def test_a_replaced_key_store_applies_to_the_controller_also_after_a_restart(tmp_path: Path) -> None:
+    second = sign(name("localhost"), authority())
+    for file, signed in (("first.pem", server()), ("second.pem", second)):
+        (tmp_path / file).write_text(signed.key_pem + signed.pem)
+    settings = {
+        "listener.security.protocol.map": "CONTROLLER:SSL",
+        "ssl.keystore.type": "PEM",
+        "ssl.keystore.location": str(tmp_path / "first.pem"),
+    }
+    for is_restart in (False, True):
+        async with running(tmp_path, **settings) as (node, _):
+            if not is_restart:
+                location = "listener.name.controller.ssl.keystore.location"
+                await set_dynamic(node, str(CONTROLLER_ID), location, str(tmp_path / "second.pem"))
+            address = "127.0.0.1", node.server.bound[0].endpoint.port
+            assert await trio.to_thread.run_sync(ssl.get_server_certificate, address) == second.pem

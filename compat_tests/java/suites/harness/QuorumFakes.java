@@ -6,7 +6,6 @@ import com.yammer.metrics.core.MetricName;
 import com.yammer.metrics.core.MetricsRegistry;
 import java.io.File;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.Map;
@@ -30,7 +29,6 @@ import org.apache.kafka.raft.KafkaRaftClient;
 import org.apache.kafka.raft.LogOffsetMetadata;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.snapshot.FileRawSnapshotReader;
-import org.apache.kafka.snapshot.Snapshots;
 import org.apache.kafka.test.TestUtils;
 
 /** Supplies the state of the controllers and of the metadata log. */
@@ -39,8 +37,6 @@ final class QuorumFakes {
 
     static void addToSharedServer(Fake fake, Node node) {
         fake.get("raftManager", () -> raftManager(node))
-            .get("snapshotEmitter", () -> new Fake().get("metrics", () -> new Fake().get("latestSnapshotGeneratedBytes", () ->
-                Files.size(Snapshots.snapshotPath(node.metadata.folder(), node.metadata.latestSnapshotId().orElseThrow())))))
             .get("loader", () -> new Fake().get("lastAppliedOffset", () -> node.metadata.image().offset()));
     }
 

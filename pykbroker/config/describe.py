@@ -15,7 +15,7 @@ from pykbroker.config.definitions import (
     Row,
 )
 from pykbroker.config.dynamic import BrokerLevels, levels_of
-from pykbroker.config.known_names import KAFKA_TIMING, KAFKA_VERSION, base_name, definition_of, is_dynamic
+from pykbroker.config.known_names import EMULATION_SETTINGS, base_name, definition_of, is_dynamic
 from pykbroker.config.levels import broker_value
 from pykbroker.config.topic_config import GroupConfig, TopicConfig
 from pykbroker.config.types import INTERNAL, PASSWORD, Definitions, parse_valid, to_text
@@ -83,7 +83,7 @@ def describe_broker(current: BrokerConfig, levels: BrokerLevels) -> list[ConfigE
     """Returns every config of this broker, including unknown ones that were set."""
     entries = []
     for name in _names(current.TABLE, current.texts):
-        if current.has_kafka_timing and name in (KAFKA_TIMING, KAFKA_VERSION):
+        if current.has_kafka_timing and name in EMULATION_SETTINGS:
             continue  # The Kafka that they emulate has no such settings.
         value = _text(current.get(name)) if name in current.TABLE else current.texts[name]
         entries.append(_broker_entry(levels.definitions.broker, name, value, level_synonyms(levels, name)))

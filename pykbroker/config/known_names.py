@@ -77,6 +77,9 @@ CREATE_TOPICS = "create.topics"
 KAFKA_VERSION = "pykbroker.kafka.version"
 # If true, all group timings default to Kafka's values.
 KAFKA_TIMING = "pykbroker.kafka.timing"
+# If true, a new cluster's producer ids start at 0 as in Kafka, instead of at a random number.
+KAFKA_PRODUCER_IDS = "pykbroker.kafka.producer.ids"
+EMULATION_SETTINGS = (KAFKA_VERSION, KAFKA_TIMING, KAFKA_PRODUCER_IDS)
 # The prefix of a cluster-wide dynamic config, which holds the id of a topic whose replicas a user has chosen.
 # It cannot be a topic config, because Kafka rejects unknown names there.
 REASSIGNED = "pykbroker.reassigned."
@@ -121,7 +124,7 @@ def is_effective_without_definition(name: str) -> bool:
     That is true for pykbroker's own settings. It is also true for the settings of the authorizer, a listener, a SASL
     mechanism or a config provider.
     """
-    if name in (CREATE_TOPICS, KAFKA_VERSION, KAFKA_TIMING) or name.startswith(REASSIGNED) or name in _OF_AUTHORIZER:
+    if name in (CREATE_TOPICS, *EMULATION_SETTINGS) or name.startswith(REASSIGNED) or name in _OF_AUTHORIZER:
         return True
     config = base_name(name) or name
     if re.fullmatch(_PER_MECHANISM, config):

@@ -10,6 +10,7 @@ from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, Row
 from pykbroker.config.errors import ConfigError as ConfigError
 from pykbroker.config.known_names import (
+    KAFKA_PRODUCER_IDS,
     KAFKA_TIMING,
     base_name,
     enforced_definition,
@@ -31,7 +32,7 @@ from pykbroker.config.sources.setting import Setting as Setting
 from pykbroker.config.types import INERT, InvalidValue, is_valid, parse_valid
 from pykbroker.config.validate import validate_broker
 from pykbroker.config.validate_coordinator import clamp_intervals
-from pykbroker.config.values import definitions_for, kafka_timing_in, release_in
+from pykbroker.config.values import definitions_for, is_enabled, release_in
 
 LOG = logging.getLogger("pykbroker.config")
 
@@ -73,10 +74,11 @@ def load(
     table = definitions_for(release_in(_texts(merged))).broker
     unknown = [setting for setting in merged.values() if not _is_known(setting, table)]
     remarks += _check_directories(merged)
-    try:
-        kafka_timing_in(_texts(merged))
-    except InvalidValue as error:
-        raise ConfigError(escaped(f"{merged[KAFKA_TIMING]}: {error.reason}")) from None
+    for name in (KAFKA_TIMING, KAFKA_PRODUCER_IDS):
+        try:
+            is_enabled(name, _texts(merged))
+        except InvalidValue as error:
+            raise ConfigError(escaped(f"{merged[name]}: {error.reason}")) from None
     config = BrokerConfig(_texts(merged))
     try:
         validate_broker(config)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, OUR_DEFAULTS, Row
 from pykbroker.config.errors import ConfigError
-from pykbroker.config.known_names import KAFKA_TIMING, KAFKA_VERSION
+from pykbroker.config.known_names import KAFKA_PRODUCER_IDS, KAFKA_TIMING, KAFKA_VERSION
 from pykbroker.config.types import BOOLEAN, LATEST, Definitions, is_valid, parse, parse_valid
 
 if TYPE_CHECKING:
@@ -71,12 +71,16 @@ class BrokerValues(ConfigValues):
     release: "Release | None"  # the Kafka release that the node acts as, or None for the default
     definitions: Definitions
     has_kafka_timing: bool  # whether the group timings have Kafka's defaults, none of which is adaptive
+    has_kafka_producer_ids: bool
 
     def __init__(self, texts: Mapping[str, str] | None = None, *, static: "BrokerValues | None" = None) -> None:
         """Parses `texts` for the release of `static`, or else for their own. Raises InvalidValue or ConfigError."""
         texts = dict(texts or {})
         self.release = release_in(texts) if static is None else static.release
         self.has_kafka_timing = kafka_timing_in(texts) if static is None else static.has_kafka_timing
+        self.has_kafka_producer_ids = (
+            is_enabled(KAFKA_PRODUCER_IDS, texts) if static is None else static.has_kafka_producer_ids
+        )
         self.definitions = definitions_for(self.release, kafka_timing=self.has_kafka_timing)
         table, valid = self.definitions.broker, dict(texts)
         for name, default in self.definitions.broker_defaults.items():
@@ -111,7 +115,12 @@ def definitions_for(release: "Release | None", *, kafka_timing: bool = False) ->
 
 def kafka_timing_in(texts: Mapping[str, str]) -> bool:
     """Returns whether a node's settings ask for Kafka's group timings. Raises InvalidValue."""
-    return KAFKA_TIMING in texts and bool(parse(KAFKA_TIMING, texts[KAFKA_TIMING], BOOLEAN))
+    return is_enabled(KAFKA_TIMING, texts)
+
+
+def is_enabled(name: str, texts: Mapping[str, str]) -> bool:
+    """Returns the value of one of pykbroker's own boolean settings. Raises InvalidValue."""
+    return name in texts and bool(parse(name, texts[name], BOOLEAN))
 
 
 def release_in(texts: Mapping[str, str]) -> "Release | None":

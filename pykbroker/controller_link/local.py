@@ -75,7 +75,7 @@ class LocalControllerLink:
             return await self.remote.allocate_producer_ids()
         broker = self.controller.image.brokers.get(self._node_id)
         epoch = -1 if broker is None else broker.epoch
-        rng, from_zero = self.controller.rng, self.controller.config.has_kafka_timing
+        rng, from_zero = self.controller.rng, self.controller.config.has_kafka_producer_ids
         block = await self.controller.execute(
             lambda image: allocate_producer_ids(image, self._node_id, epoch, rng, from_zero=from_zero)
         )

@@ -21,7 +21,14 @@ from pykbroker.cli.main import entry_point
 from pykbroker.config.properties import parse_properties
 
 NOT_FOR_NODES = ("__main__", "testing", "kit_server", "image", "demo", "sdk", "shake", "web", "client", "schemas")
-OPTIONS = ("--stop-with-stdin", "--kafka-timing", "--no-project", "--http-port", "off")
+OPTIONS = (
+    "--stop-with-stdin",
+    "--kafka-timing",
+    "--set=pykbroker.kafka.producer.ids=true",
+    "--no-project",
+    "--http-port",
+    "off",
+)
 
 
 def import_modules(package: str, path: list[str]) -> None:

@@ -11,7 +11,7 @@ CLUSTER_OPERATION = "CLUSTER_ACTION"
 async def handle(
     controller: Controller, ctx: RequestContext, request: AllocateProducerIdsRequest
 ) -> AllocateProducerIdsResponse:
-    rng, from_zero = controller.rng, controller.config.has_kafka_timing
+    rng, from_zero = controller.rng, controller.config.has_kafka_producer_ids
     block = await controller.execute(
         lambda image: allocate_producer_ids(image, request.broker_id, request.broker_epoch, rng, from_zero=from_zero)
     )

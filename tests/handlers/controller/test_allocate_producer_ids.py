@@ -1,5 +1,6 @@
 import pytest
 
+from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.controller.allocate_producer_ids import handle
 from pykbroker.protocol.error_codes import ErrorCode
@@ -25,11 +26,12 @@ def test_allocates_consecutive_blocks_of_a_thousand_ids(node):
     assert allocate(node) == AllocateProducerIdsResponse(producer_id_start=first + 1000, producer_id_len=1000)
 
 
-def test_the_first_id_is_zero_with_kafka_timing(tmp_path):
+@pytest.mark.parametrize(("setting", "is_zero"), [("producer.ids", True), ("timing", False)])
+def test_the_first_id_is_zero_only_on_request(tmp_path, setting, is_zero):
     node = ControllerNode(tmp_path)
-    node.config.has_kafka_timing = True
+    node.config.has_kafka_producer_ids = BrokerConfig({f"pykbroker.kafka.{setting}": "true"}).has_kafka_producer_ids
     node.start().bring_up(1)
-    assert allocate(node).producer_id_start == 0
+    assert (allocate(node).producer_id_start == 0) == is_zero
 
 
 def test_no_block_is_given_twice_after_a_restart(node):

@@ -34,6 +34,7 @@ MAX_RESPONSE: Final = 100 * 1024 * 1024
 SMALL: Final = 16 * 1024
 # A receive buffer larger than this many bytes is kept only as long as the responses fill a good part of it.
 _LARGE: Final = 1 << 20
+_SESSION_SHARE: Final = 0.8  # of a SASL session's lifetime, after which the connection is replaced (KIP-368)
 _INT32: Final = Struct(">i")
 
 
@@ -68,6 +69,7 @@ class SocketChannel:
         self._failures = 0  # consecutive connection failures
         self._turn = trio.Lock()
         self._transport: Transport | None = None
+        self._expires_at = math.inf  # when the connection must be replaced, because its SASL session ends soon
         self._scope = trio.CancelScope()  # cancels the request in flight
         self._is_closing = False
         self._correlation_id = 0
@@ -210,7 +212,7 @@ class SocketChannel:
     # The connection
 
     async def _connected(self) -> Transport:
-        """Returns the connection, reconnecting if the peer closed it while it was idle. Raises OSError."""
+        """Returns the connection, reconnecting if it has ended while it was idle. Raises OSError."""
         if self._transport is not None and self._has_ended(self._transport):
             self._drop()
         if self._transport is None:
@@ -248,18 +250,22 @@ class SocketChannel:
         steps = login.steps()
         message = next(steps)
         while message is not None:
-            request = SaslAuthenticateRequest(message).encode(2)
+            request, sent_at = SaslAuthenticateRequest(message).encode(2), trio.current_time()
             reply = bytes(await self._round_trip(transport, ApiKey.SASL_AUTHENTICATE, 2, request))
             response = SaslAuthenticateResponse.decode(reply, 2)[0]
             if response.error_code:
                 raise AuthenticationFailed(response.error_message or error_of(response.error_code).name)
+            if response.session_lifetime_ms > 0:
+                self._expires_at = sent_at + response.session_lifetime_ms / 1000 * _SESSION_SHARE
             try:
                 message = steps.send(response.auth_bytes)
             except StopIteration:
                 return
 
     def _has_ended(self, transport: Transport) -> bool:
-        """Returns whether an idle connection is unusable, because it was closed or has unexpected data."""
+        """Returns whether an idle connection is unusable, because it was closed, expires or has unexpected data."""
+        if self._expires_at != math.inf and trio.current_time() >= self._expires_at:
+            return True
         try:
             transport.recv_into(self._buffer[:1])
         except BlockingIOError:
@@ -270,6 +276,7 @@ class SocketChannel:
 
     def _drop(self) -> None:
         transport, self._transport, self._versions = self._transport, None, None
+        self._expires_at = math.inf
         if transport is not None:
             transport.close()
 

@@ -1,7 +1,10 @@
-"""SASL credentials that are changed at runtime survive a restart."""
+"""SASL credentials that are changed at runtime survive a restart, and nodes renew their SASL sessions."""
 
 from pathlib import Path
 
+import trio
+
+from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.incremental_alter_configs import (
@@ -9,6 +12,7 @@ from pykbroker.protocol.messages.incremental_alter_configs import (
     AlterConfigsResource,
     IncrementalAlterConfigsRequest,
 )
+from pykbroker.protocol.messages.metadata import MetadataRequest
 from pykbroker.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
 from pykbroker.protocol.messages.sasl_handshake import SaslHandshakeRequest
 from tests.node.test_broker import NODE_ID, Client, running
@@ -49,3 +53,15 @@ async def test_changed_password_survives_a_restart(tmp_path: Path) -> None:
         assert await log_in(client, "first") == ErrorCode.SASL_AUTHENTICATION_FAILED
     async with running(tmp_path, **SETTINGS) as (_, client):
         assert await log_in(client, "second") == 0
+
+
+async def test_requests_between_nodes_outlast_a_sasl_session(tmp_path: Path) -> None:
+    login = line("first").replace("required", 'required username="alice" password="first"')
+    settings = {SETTING: login, "sasl_mechanism_inter_broker_protocol": "PLAIN", "connections_max_reauth_ms": "5000"}
+    async with running(tmp_path, **SETTINGS | settings) as (broker, _):
+        channel = broker.connect(broker.endpoint_of(NODE_ID), "peer")
+        for _ in range(4):
+            response = await channel.send(ApiKey.METADATA, 12, MetadataRequest(topics=[]), timeout=60)
+            assert len(response.brokers) == 1
+            await trio.sleep(3)  # on the stopped clock
+        channel.close()

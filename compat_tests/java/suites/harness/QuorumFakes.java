@@ -37,7 +37,8 @@ final class QuorumFakes {
 
     static void addToSharedServer(Fake fake, Node node) {
         fake.get("raftManager", () -> raftManager(node))
-            .get("loader", () -> new Fake().get("lastAppliedOffset", () -> node.metadata.image().offset()));
+            // Tests skip a node without a loader, as a stopped one.
+            .get("loader", () -> node.isAlive() ? new Fake().get("lastAppliedOffset", () -> node.metadata.image().offset()) : null);
     }
 
     static void addToController(Fake fake, Node node) {

@@ -73,6 +73,7 @@ final class Requests {
 
     /** Returns the configs that a broker describes with a value. */
     static Map<String, String> configs(Node node, ConfigResource.Type type, String name) throws IOException {
+        if (plaintextListener(node).isEmpty()) return Probe.configs(node, type, name);
         var resource = new DescribeConfigsRequestData.DescribeConfigsResource()
             .setResourceType(type.id()).setResourceName(name).setConfigurationKeys(null);
         var request = new DescribeConfigsRequest.Builder(new DescribeConfigsRequestData().setResources(List.of(resource)));
@@ -121,9 +122,12 @@ final class Requests {
 
     /** Sends a request to the first listener of a broker that needs no authentication. */
     static <T extends AbstractResponse> T send(AbstractRequest request, Node node) throws IOException {
-        String listener = node.listeners(true).stream().filter(name -> node.protocol(name).equals("PLAINTEXT")).findFirst()
-            .orElseThrow(() -> Evidence.needsMemory("the state of a broker without a plaintext listener"));
+        String listener = plaintextListener(node).orElseThrow(() -> Evidence.needsMemory("the state of a broker without a plaintext listener"));
         return send(request, node.port(listener));
+    }
+
+    private static Optional<String> plaintextListener(Node node) {
+        return node.listeners(true).stream().filter(name -> node.protocol(name).equals("PLAINTEXT")).findFirst();
     }
 
     private static <T extends AbstractResponse> T send(AbstractRequest request, int port) throws IOException {

@@ -32,18 +32,21 @@ class Worker:
         self._folder, self._node_server, self._classes = folder, node_server, classes
         self._ports = reserve_port_block()
         self._jars: Jars | None = None
+        self._used_up: set[str] = set()  # the classes whose static cluster this JVM has started and closed
         self._resources = ExitStack()
 
     def run(self, test_jars: Jars, tests: Sequence[str]) -> list[Result]:
-        if test_jars != self._jars:
+        name = tests[0].partition("#")[0]
+        if test_jars != self._jars or name in self._used_up:
             self._start(test_jars)
-        line = " ".join([tests[0].partition("#")[0], *(test.partition("#")[2] for test in tests)])
+        line = " ".join([name, *(test.partition("#")[2] for test in tests)])
         self._process.stdin.write(f"{line}\n".encode())
-        cases = list(self._read_cases())
+        cases = list(self._read_cases(name))
         return [result_of(test, cases) for test in tests]
 
     def close(self) -> None:
         self._jars = None
+        self._used_up.clear()
         self._resources.close()
 
     def _start(self, test_jars: Jars) -> None:
@@ -67,14 +70,16 @@ class Worker:
         self._resources.callback(self._process.kill)
         self._jars = test_jars
 
-    def _read_cases(self) -> Iterator[Case]:
+    def _read_cases(self, name: str) -> Iterator[Case]:
         output, pending = self._process.stdout, b""
         while select.select([output], [], [], CASE_TIMEOUT_SECONDS)[0] and (chunk := os.read(output.fileno(), 65536)):
             *lines, pending = (pending + chunk).split(b"\n")
             for line in lines:
                 if line == b"dirty":
                     self.close()
-                if line in (b"clean", b"dirty"):
+                if line == b"once":
+                    self._used_up.add(name)
+                if line in (b"clean", b"dirty", b"once"):
                     return
                 if line.startswith(b"{"):  # the JVM prints its own warnings there too
                     yield Case(**json.loads(line))

@@ -38,7 +38,7 @@ public final class Rewriter {
             TypeDescription type = TYPES.describe("kafka.server." + name).resolve();
             var methods = isDeclaredBy(type).and(isPublic()).and(not(isStatic())).and(not(nameContains("$")));
             new ByteBuddy().rebase(type, CLASSES)
-                .method(name.equals("SharedServer") ? methods.and(namedOneOf("raftManager", "loader", "snapshotEmitter")) : methods)
+                .method(name.equals("SharedServer") ? methods.and(namedOneOf("raftManager", "loader")) : methods)
                 .intercept(MethodDelegation.to(Servers.Calls.class))
                 .make().saveIn(folder);
         }

@@ -6,6 +6,7 @@ import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.lang.reflect.Modifier;
 import java.util.List;
 import java.util.Map;
 import org.junit.platform.engine.FilterResult;
@@ -20,7 +21,7 @@ import org.junit.platform.launcher.core.LauncherFactory;
 
 /**
  * Runs the tests of each input line `CLASS METHOD...`. Prints a line of JSON for each case of a test, and for each
- * failure outside of a case, and then `clean` or `dirty`.
+ * failure outside of a case, and then `clean`, `dirty`, or `once` if the class cannot run again in this JVM.
  */
 public final class Worker implements TestExecutionListener {
     private static final PrintStream OUTPUT = System.out;
@@ -45,7 +46,7 @@ public final class Worker implements TestExecutionListener {
             if (!Evidence.FAULTS.isEmpty()) worker.print("", "the class", "FAILED", "");
             Evidence.MISSING.clear();
             Evidence.LOGS.clear();
-            OUTPUT.println(isClean() ? "clean" : "dirty");
+            OUTPUT.println(!isClean() ? "dirty" : hasStaticCluster(Class.forName(words.get(0))) ? "once" : "clean");
         }
         Runtime.getRuntime().halt(0);
     }
@@ -58,6 +59,11 @@ public final class Worker implements TestExecutionListener {
     private static boolean isClean() {
         return System.getProperty("java.security.auth.login.config") == null && Thread.getAllStackTraces().values().stream()
             .flatMap(java.util.Arrays::stream).noneMatch(frame -> frame.getClassName().contains("kafka."));
+    }
+
+    private static boolean hasStaticCluster(Class<?> type) {
+        return type != null && (hasStaticCluster(type.getSuperclass()) || java.util.Arrays.stream(type.getDeclaredFields())
+            .anyMatch(field -> Modifier.isStatic(field.getModifiers()) && field.getType().getSimpleName().startsWith("Embedded")));
     }
 
     @Override

@@ -75,7 +75,7 @@ _PER_MECHANISM = (
 CREATE_TOPICS = "create.topics"
 # The Kafka release that the node acts as, such as 3.9 or 3.9-zookeeper.
 KAFKA_VERSION = "pykbroker.kafka.version"
-# If true, all group timings default to Kafka's values.
+# If true, all group timings default to Kafka's values, and checks that earlier pykbrokers lacked apply.
 KAFKA_TIMING = "pykbroker.kafka.timing"
 # If true, a new cluster's producer ids start at 0 as in Kafka, instead of at a random number.
 KAFKA_PRODUCER_IDS = "pykbroker.kafka.producer.ids"

@@ -40,6 +40,9 @@ def builders(chosen: Path) -> dict[str, Builder]:
         ),
         "AlterCredentialsTest$TestPrincipalBuilderReturningAuthorized": lambda *_: ANONYMOUS,
         "AlterCredentialsTest$TestPrincipalBuilderReturningUnauthorized": lambda *_: UNAUTHORIZED,
+        "ConsumerGroupCommandAuthorizationTest$PrincipalBuilder": lambda listener, _: (
+            "User:client" if listener == "EXTERNAL" else "User:broker"
+        ),
         "ControllerMutationQuotaTest$TestPrincipalBuilder": set_by_test,
         "DescribeCredentialsTest$TestPrincipalBuilderReturningAuthorized": lambda *_: ANONYMOUS,
         "DescribeCredentialsTest$TestPrincipalBuilderReturningUnauthorized": lambda *_: UNAUTHORIZED,

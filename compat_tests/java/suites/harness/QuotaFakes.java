@@ -5,6 +5,8 @@ import java.net.InetAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.common.MetricName;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.metrics.KafkaMetric;
@@ -19,6 +21,8 @@ import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 
 /** Supplies the quotas that a node enforces, and the throttling that they have caused. */
 public final class QuotaFakes {
+    private static final long SAMPLE_NANOS = 200_000_000;
+    private static final long PAUSE_NANOS = 200_000;
     /** The quota of each of Kafka's groups of metrics. */
     private static final Map<String, String> CLIENT_QUOTAS =
         Map.of("Produce", "producer_byte_rate", "Fetch", "consumer_byte_rate", "Request", "request_percentage");
@@ -103,7 +107,7 @@ public final class QuotaFakes {
     private static KafkaMetric metric(Node node, MetricName name) {
         if (name.name().equals("request-time")) return null; // tests read it only for the text of a failure
         if (name.name().equals("throttle-time") && CLIENT_QUOTAS.containsKey(name.group())) {
-            return metric(name, () -> throttleTime(node, name));
+            return metric(name, sampled(() -> throttleTime(node, name)));
         }
         if (name.name().equals("byte-rate") && REPLICATION_ROLES.containsKey(name.group())) {
             return metric(name, () -> Probe.ask(node, "replication_rate", REPLICATION_ROLES.get(name.group())).asDouble());
@@ -111,7 +115,7 @@ public final class QuotaFakes {
         throw Evidence.needsMemory("the metric " + name.name());
     }
 
-    static KafkaMetric metric(MetricName name, java.util.concurrent.Callable<Double> value) {
+    static KafkaMetric metric(MetricName name, Callable<Double> value) {
         Measurable measurable = (config, now) -> {
             try {
                 return value.call();
@@ -120,6 +124,25 @@ public final class QuotaFakes {
             }
         };
         return new KafkaMetric(new Object(), name, measurable, new MetricConfig(), Time.SYSTEM);
+    }
+
+    /** Reuses a value briefly. Tests read it in a busy loop, which would slow the node too much to reach a quota. */
+    private static Callable<Double> sampled(Callable<Double> source) {
+        return new Callable<>() {
+            private Double value;
+            private long readAt;
+
+            @Override
+            public Double call() throws Exception {
+                if (value != null && System.nanoTime() - readAt < SAMPLE_NANOS) {
+                    LockSupport.parkNanos(PAUSE_NANOS);
+                } else {
+                    value = source.call();
+                    readAt = System.nanoTime();
+                }
+                return value;
+            }
+        };
     }
 
     /** Returns NaN if the client was never throttled. Also sets the histogram of the API, which tests read next. */

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 LOG = getLogger(__name__)
 
 _NAMES_IN_A_LINE = 5
+KAFKAS_MIN_ISR = 2  # the default of transaction.state.log.min.isr in Kafka
 _MIN_SEGMENT_BYTES = 1 << 20  # the smallest valid segment.bytes of a topic
 _CREATED = (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS)
 _COORDINATED = frozenset((GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC))
@@ -182,7 +183,7 @@ def _settings(name: str, config: "BrokerConfig") -> tuple[int, int, dict[str, st
         configs = {
             "cleanup.policy": "compact",
             "compression.type": "uncompressed",
-            "min.insync.replicas": str(config.transaction_state_log_min_isr),
+            "min.insync.replicas": str(_transaction_min_isr(config)),
             "segment.bytes": _segment_bytes(config.transaction_state_log_segment_bytes),
             "unclean.leader.election.enable": "false",
         }
@@ -210,6 +211,20 @@ def topic_defaults(config: "BrokerConfig") -> tuple[int, int]:
         partitions if config.is_set("num.partitions") else -1,
         factor if config.is_set("default.replication.factor") else -1,
     )
+
+
+def _transaction_min_isr(config: "BrokerConfig") -> int:
+    """Returns Kafka's default instead of ours where it makes an old release fail: with only the factor set to 1."""
+    is_default = not config.is_set("transaction.state.log.min.isr")
+    has_one_replica = config.transaction_state_log_replication_factor == 1
+    if config.release and is_default and has_one_replica and config.is_set("transaction.state.log.replication.factor"):
+        from pykbroker.config.releases.tolerance import OWN_SETTINGS, tolerance_for
+
+        if tolerance := tolerance_for(config, "old_min_isr"):
+            if tolerance.is_strict:
+                return KAFKAS_MIN_ISR
+            tolerance.note("transactions with one replica, since transaction.state.log.min.isr is 2", OWN_SETTINGS)
+    return config.transaction_state_log_min_isr
 
 
 def _segment_bytes(size: int) -> str:

@@ -39,14 +39,14 @@ class _Search(NamedTuple):
 
     def create_topics(self, request: Any) -> Findings:
         for topic in request.topics:
-            yield from self._settings("topic", topic.configs)
+            yield from self._settings("topic", topic.name, topic.configs)
 
     def alter_configs(self, request: Any) -> Findings:
         for resource in request.resources:
             missing = self._missing_type(resource.resource_type)
             yield missing
             if missing is None and resource.resource_type in _KINDS:
-                yield from self._settings(_KINDS[resource.resource_type], resource.configs)
+                yield from self._settings(_KINDS[resource.resource_type], resource.resource_name, resource.configs)
 
     def describe_configs(self, request: Any) -> Findings:
         return (self._missing_type(resource.resource_type) for resource in request.resources)
@@ -71,12 +71,13 @@ class _Search(NamedTuple):
                 what = "DeleteRecords with an empty cleanup.policy"
                 yield Tolerated(what, f"topic {topic.name}") if is_empty else None
 
-    def _settings(self, kind: str, configs: Iterable[Any]) -> Findings:
+    def _settings(self, kind: str, name: str, configs: Iterable[Any]) -> Findings:
+        subject = self.client if kind == "broker" else f"{kind} {words.name(name)}"
         yield None
         for config in configs:
             yield None
             if config.value is not None and getattr(config, "config_operation", None) != AlterConfigOp.DELETE:
-                yield from later_settings(self.release, kind, config.name, config.value, self.client)
+                yield from later_settings(self.release, kind, config.name, config.value, subject)
 
     def _missing_type(self, resource_type: int) -> Tolerated | None:
         if resource_type == ConfigResourceType.GROUP and "old_group_coordinator" in self.release.behaviours:

@@ -267,7 +267,7 @@ class Partition:
                 f"The size of the current ISR {self.isr} is insufficient to satisfy the min.isr requirement of "
                 f"{self.log.config.min_insync_replicas} for partition {self.topic_partition}",
             )
-        if self.old_min_isr is not None and self._has_too_few_replicas:
+        if self.old_min_isr is not None and self.has_too_few_replicas:
             what = "acks=all with fewer replicas than min.insync.replicas"
             self.old_min_isr.note(what, f"topic {self.topic_partition.topic}")
 
@@ -293,12 +293,12 @@ class Partition:
 
         A release from before KIP-966 has no cap if the node is strict.
         """
-        if self.old_min_isr is not None and self.old_min_isr.is_strict and self._has_too_few_replicas:
+        if self.old_min_isr is not None and self.old_min_isr.is_strict and self.has_too_few_replicas:
             return self.is_leader
         return self.in_sync is not None and self.in_sync.is_under_min(self.log.config.min_insync_replicas)
 
     @property
-    def _has_too_few_replicas(self) -> bool:
+    def has_too_few_replicas(self) -> bool:
         return len(self.image.replicas) < self.log.config.min_insync_replicas
 
     @property

@@ -44,6 +44,14 @@ def run(pykbroker, versions, script, *options):
 
 
 @pytest.mark.slow
+def test_a_run_on_one_release_lists_what_it_would_not_accept(pykbroker):
+    options = ["--kafka-version", "3.5", "--set", "group.coordinator.append.linger.ms=1"]
+    done = subprocess.run([*pykbroker, "run", *options, "--", sys.executable, "-c", ""], capture_output=True, text=True)
+    assert done.returncode == 0
+    assert "Apache Kafka 3.5 would have ignored these:\n  the broker setting group.coordinator.append" in done.stderr
+
+
+@pytest.mark.slow
 def test_the_kits_of_a_command_get_each_release(pykbroker):
     code, output = run(pykbroker, "4.4,2.8", OLD_CLIENT)
     assert output.splitlines()[-6:] == [

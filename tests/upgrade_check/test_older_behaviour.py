@@ -8,6 +8,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from pykbroker.admin.report import diagnoses
 from pykbroker.admin.upgrade.observation import Observation, observe_removed
 from pykbroker.admin.upgrade.summary import fails_run, summary
 from pykbroker.config.definitions import BROKER, GROUP, TOPIC
@@ -77,6 +78,18 @@ def test_min_isr_above_the_replica_count(version, is_strict, is_rejected, is_rep
         assert tolerated(kafka) == (reported if is_reported else set())
 
 
+@pytest.mark.parametrize(("version", "is_strict"), [("3.6", True), ("3.6", False), ("3.7", True)])
+def test_transaction_log_with_one_replica_and_kafkas_default_min_isr(version, is_strict):
+    settings = {"transaction.state.log.replication.factor": 1}
+    with started(version, kafka_timing=is_strict, settings=settings) as (kafka, asker):
+        producer = TransactionalProducer(asker)
+        code = eventually(lambda: producer.try_init(4), lambda code: code != ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+        assert code == (ErrorCode.COORDINATOR_NOT_AVAILABLE if (version, is_strict) == ("3.6", True) else 0)
+        assert [subject for _, subject in tolerated(kafka)] == ([] if is_strict else ["the broker's configuration"])
+        if code:
+            assert "__transaction_state-0 refuses" in " ".join(eventually(lambda: method(diagnoses)(kafka)))
+
+
 @pytest.mark.parametrize(("version", "assignment"), [("3.9", b""), ("4.0", b"mine")])
 def test_assignments_during_a_rebalance(version, assignment):
     def described():
@@ -144,8 +157,8 @@ def test_an_empty_group_ends_with_its_last_offset(version, is_strict, deletes_to
                 "  a request for the settings of a group (client raw)",
                 "  a request for the settings of client metrics (client raw)",
                 "  the ACL operation TWO_PHASE_COMMIT (client raw)",
-                "  the topic setting compression.zstd.level (the test kit)",
-                "  the topic setting message.timestamp.after.max.ms (client raw)",
+                "  the topic setting compression.zstd.level (topic t)",
+                "  the topic setting message.timestamp.after.max.ms (topic t)",
                 "Apache Kafka 3.5 would have ignored these:",
                 "  the broker setting group.coordinator.append.linger.ms (the broker's configuration)",
                 "  the broker setting log.message.timestamp.before.max.ms (client raw)",
@@ -157,7 +170,7 @@ def test_an_empty_group_ends_with_its_last_offset(version, is_strict, deletes_to
                 "Apache Kafka 4.1 would have rejected these:",
                 "  DeleteRecords with an empty cleanup.policy (topic t)",
                 "  the broker setting group.coordinator.append.linger.ms=-1 (the broker's configuration)",
-                "  the group setting share.delivery.count.limit (client raw)",
+                "  the group setting share.delivery.count.limit (group g)",
             ],
         ),
         ("4.4", []),

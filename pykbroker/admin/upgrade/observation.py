@@ -5,11 +5,9 @@ from typing import NamedTuple
 from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
-from pykbroker.config.releases.tolerance import later_settings
+from pykbroker.config.releases.tolerance import OWN_SETTINGS, later_settings
 from pykbroker.config.sources.old_values import is_old_value
 from pykbroker.events.removed import REMOVED_USES, RemovedInKafka4, Tolerated
-
-OWN_SETTINGS = "the broker's configuration"
 
 
 class Observation(NamedTuple):

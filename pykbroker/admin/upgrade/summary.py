@@ -4,8 +4,9 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 
-from pykbroker.admin.upgrade.observation import OWN_SETTINGS, Observation
+from pykbroker.admin.upgrade.observation import Observation
 from pykbroker.config.errors import ConfigError
+from pykbroker.config.releases.tolerance import OWN_SETTINGS
 from pykbroker.config.values import checked_release
 from pykbroker.events.removed import MAX_USES, OTHER_CLIENTS, RemovedInKafka4
 from pykbroker.protocol.releases.release import RELEASES
@@ -38,7 +39,7 @@ def summary(
 ) -> list[str]:
     """Returns the lines. `results` describes the run of each version, and `gaps` says what was not observed."""
     lines = [f"Kafka {version}: {_verdict(version, result, observations)}" for version, result in results.items()]
-    lines += _tolerated_lines(observations)
+    lines += tolerated_lines(observations)
     if any(each.is_incomplete for each in observations):
         gaps = [*gaps, f"a broker has recorded only its first {MAX_USES:,} request versions and settings"]
     uses = [use for each in observations for use in each.uses]
@@ -88,7 +89,7 @@ def _failure_lines(versions: Sequence[str], outcomes: Outcomes) -> list[str]:
     return lines
 
 
-def _tolerated_lines(observations: Sequence[Observation]) -> list[str]:
+def tolerated_lines(observations: Sequence[Observation]) -> list[str]:
     """Returns, for each release, what pykbroker has accepted although that release would not have."""
     found: defaultdict[tuple[str, bool], defaultdict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
     for each in observations:

@@ -188,6 +188,10 @@ def _run_in_mode(command: list[str], options: Namespace) -> "tuple[Outcome, int]
 
         return run_and_list(command, setup), 0
     if not options.shake and options.mishap is None:
+        if options.kafka_version:
+            from pykbroker.cli.run.versions import run_on_one
+
+            return run_on_one(command, setup), 0
         return run_once(command, setup), 0
     from pykbroker.cli.run.replay import replay
     from pykbroker.cli.run.shake import Choices, shake

@@ -1,15 +1,25 @@
-"""pykbroker run --kafka-versions: runs the command once on each release, and prints a summary."""
+"""pykbroker run --kafka-version and --kafka-versions: runs the command once on each release, and prints a summary."""
 
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from pykbroker.admin.upgrade.observation import Observation, observe_removed
-from pykbroker.admin.upgrade.summary import fails_run, summary
+from pykbroker.admin.upgrade.summary import fails_run, summary, tolerated_lines
 from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.cli.run.reading import KitReader
 from pykbroker.config.errors import ConfigError
 from pykbroker.system.exit_codes import BROKEN, MISUSED
+
+
+def run_on_one(command: Sequence[str], setup: Setup) -> Outcome:
+    """Runs the command on the kit's release, and prints what the real release would have rejected or ignored."""
+    reader = KitReader(observe_removed, with_unnamed=True)
+    outcome = run_once(command, setup._replace(observer=reader))
+    with suppress(OSError):  # after a hangup the terminal is gone
+        for line in tolerated_lines(reader.results):
+            print(line, file=sys.stderr)
+    return outcome
 
 
 def run_on_each(

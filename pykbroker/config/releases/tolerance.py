@@ -12,6 +12,7 @@ from pykbroker.protocol.releases.release import RELEASES, Release
 from pykbroker.protocol.releases.table import Behaviour
 
 LOG = logging.getLogger("pykbroker.config")
+OWN_SETTINGS = "the broker's configuration"
 _MAX_ELEMENTS = 10  # more than any list with a later value can have
 
 

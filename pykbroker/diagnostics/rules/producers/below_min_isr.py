@@ -6,6 +6,7 @@ from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.events.produced import BatchRejected
+from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
 
@@ -30,6 +31,8 @@ class BelowMinIsr(Rule):
         return ()
 
     def sweep(self, view: View) -> Findings:
+        if view.broker.replicas.old_min_isr is not None:
+            self._add_coordinator_topics(view)
         for topic, number in list(self._rejecting.items()):
             partition = view.broker.replicas.find(topic, number)
             if partition is not None and partition.is_under_min_isr:
@@ -37,6 +40,13 @@ class BelowMinIsr(Rule):
             else:
                 del self._rejecting[topic]
                 yield Over(topic, is_silent=partition is None or not partition.is_leader)
+
+    def _add_coordinator_topics(self, view: View) -> None:
+        """Tracks the internal topics that can never take a write. A coordinator's rejected batch causes no event."""
+        for name in (GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC):
+            partition = view.broker.replicas.find(name, 0)
+            if partition is not None and partition.is_under_min_isr and partition.has_too_few_replicas:
+                self._rejecting[name] = 0
 
 
 def _text(partition: "Partition", view: View) -> str:
@@ -48,7 +58,7 @@ def _text(partition: "Partition", view: View) -> str:
     ]
     named = f"broker{'s' if len(down or missing) > 1 else ''} {words.names(map(str, down or missing))}"
     advice = f"Start {named}." if down else f"Look in the log of {named} for why replication lags."
-    if partition.old_min_isr is not None and partition.old_min_isr.is_strict and len(replicas) < needed:
+    if partition.old_min_isr is not None and partition.old_min_isr.is_strict and partition.has_too_few_replicas:
         advice = f"Kafka {partition.old_min_isr.release} needs that many: add replicas, or lower the setting."
     return (
         f"Partition {words.name(str(partition.topic_partition))} refuses records with acks=all: it has "

@@ -77,7 +77,7 @@ final class LogFakes {
             .get("parentDir", folder::getParent)
             .get("parentDirFile", folder::getParentFile)
             .get("partitionMetadataFile", () -> new PartitionMetadataFile(PartitionMetadataFile.newFile(folder), null))
-            .get("config", () -> new LogConfig(Requests.configs(node, ConfigResource.Type.TOPIC, partition.topic())))
+            .get("config", () -> topicConfig(node, partition.topic()))
             .get("logStartOffset", () -> Requests.replicaOffset(node, partition, ListOffsetsRequest.EARLIEST_TIMESTAMP))
             .get("highWatermark", () -> Requests.highWatermark(node, partition))
             .get("logEndOffset", () -> Segments.endOffset(folder.toPath()))
@@ -139,6 +139,14 @@ final class LogFakes {
                 .anyMatch(line -> line.startsWith(key) && Long.parseLong(line.substring(key.length())) >= offset),
             timeoutMs, "the cleaner has not reached offset " + offset + " of " + partition);
         return true;
+    }
+
+    /** Returns the values that the broker describes. As in Kafka, an inherited cleanup policy is already a list. */
+    private static LogConfig topicConfig(Node node, String topic) throws IOException {
+        var own = node.metadata.image().configs().configMapForResource(new ConfigResource(ConfigResource.Type.TOPIC, topic)).keySet();
+        var values = new java.util.HashMap<String, Object>(Requests.configs(node, ConfigResource.Type.TOPIC, topic));
+        if (!own.contains("cleanup.policy")) values.computeIfPresent("cleanup.policy", (name, text) -> List.of(((String) text).split(",")));
+        return new LogConfig(values, own);
     }
 
     private static List<TopicPartition> partitions(Node node) throws IOException {

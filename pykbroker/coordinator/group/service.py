@@ -174,7 +174,11 @@ class GroupCoordinatorService:
         reply: Pending[JoinGroupResponse] = Pending()
         protocols = await compute(partial(protocols_of, request), len(request.protocols))
         try:
-            await self._write(request.group_id, lambda shard: shard.classic.join(ctx, request, reply, protocols))
+            partition = self.partition_for(request.group_id)
+            _, waiter = self.runtime.begin(partition, lambda shard: shard.classic.join(ctx, request, reply, protocols))
+            # If the member that creates a group waited for its id until the commit, it would miss the first rebalance.
+            if waiter is not None and not reply.done:
+                await waiter.wait()
         except KafkaError as error:
             reply.try_complete(_join_error("", client_error(error.code)))
         return await reply.wait()

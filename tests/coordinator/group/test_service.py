@@ -136,6 +136,19 @@ async def test_log_errors_are_mapped_to_coordinator_errors(failure: E, answer: E
     assert joined.error_code in (answer, E.MEMBER_ID_REQUIRED)
 
 
+async def test_first_member_gets_its_id_before_the_new_group_is_replicated(nursery: trio.Nursery) -> None:
+    log, codes = MemoryLog(), []
+    log.auto_commit = False
+    service = make(log)
+
+    async def join() -> None:
+        codes.append((await service.join_group(RequestContext(11, 9, client_id="c"), join_request())).error_code)
+
+    nursery.start_soon(join)
+    await trio.testing.wait_all_tasks_blocked()
+    assert codes == [E.MEMBER_ID_REQUIRED]
+
+
 @pytest.mark.parametrize("session", [5999, 1_800_001, -1, 2**31 - 1])
 async def test_session_timeout_out_of_bounds_is_rejected(session: int) -> None:
     answer = await make().join_group(CTX, join_request(session))

@@ -23,6 +23,7 @@ import net.bytebuddy.dynamic.ClassFileLocator;
 import net.bytebuddy.implementation.MethodDelegation;
 import net.bytebuddy.pool.TypePool;
 import org.apache.kafka.common.security.auth.KafkaPrincipal;
+import org.apache.kafka.connect.runtime.isolation.PluginDiscoveryMode;
 
 /**
  * Writes copies of Kafka's server classes whose methods control a process instead. They come first on the class path.
@@ -48,6 +49,7 @@ public final class Rewriter {
         advise("org.apache.kafka.test.TestSslUtils", "generateKeyPair", SavedKey.class, folder);
         advise("kafka.server.ControllerMutationQuotaTest$", "principal_$eq", SetPrincipal.class, folder);
         advise("kafka.server.RequestQuotaTest$", "principal_$eq", SetPrincipal.class, folder);
+        advise("org.apache.kafka.connect.runtime.WorkerConfig", "pluginDiscovery", NoScan.class, folder);
         replaceExit(folder);
     }
 
@@ -89,6 +91,14 @@ public final class Rewriter {
             if (!address.isUnresolved() && !Ports.isLocal(address.getAddress())) {
                 throw new ConnectException("the harness allows only addresses of this machine");
             }
+        }
+    }
+
+    /** Keeps each worker of Kafka Connect from scanning all jars for plug-ins, which would take most of a test's time. */
+    static final class NoScan {
+        @Advice.OnMethodExit
+        static void exit(@Advice.Return(readOnly = false) PluginDiscoveryMode mode) {
+            mode = PluginDiscoveryMode.SERVICE_LOAD;
         }
     }
 

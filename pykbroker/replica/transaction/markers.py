@@ -9,7 +9,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.control import end_transaction_batch
 from pykbroker.replica.delayed_produce import DelayedProduce
 from pykbroker.replica.partition import ACKS_ALL, Partition
-from pykbroker.replica.transaction.verifications import forget_verification, is_open
+from pykbroker.replica.transaction.verifications import end_verification, is_open
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.shard import Marker
@@ -36,7 +36,7 @@ def append_marker(partition: Partition, marker: "Marker", now_ms: int) -> int:
         timestamp=now_ms,
     )
     end = partition.append(batch, ACKS_ALL, now_ms, COORDINATOR).last_offset + 1
-    forget_verification(partition, marker.producer_id)
+    end_verification(partition, marker.producer_id, marker.epoch)
     return end
 
 

@@ -1,8 +1,8 @@
 """Ensures that transactional records are appended only if the coordinator knows the transaction (KIP-890).
 
 Before the coordinator verifies a producer's first batch, the partition issues a token (the guard), which the append
-must present. Appending that batch or a marker invalidates the guard. A late verification therefore cannot reopen a
-finished transaction, which would then stay open forever.
+must present. Appending that batch or the transaction's marker invalidates the guard. A late verification therefore
+cannot reopen a finished transaction, which would then stay open forever.
 (VerificationGuard, VerificationStateEntry, UnifiedLog.maybeStartTransactionVerification)
 """
 
@@ -77,9 +77,19 @@ def check_first_sequence(partition: "Partition", header: BatchHeader) -> None:
 
 
 def forget_verification(partition: "Partition", producer_id: int) -> None:
-    """Removes the producer's guard after its batch or marker was appended."""
+    """Removes the producer's guard after its batch was appended."""
     if partition.verifications:
         partition.verifications.pop(producer_id, None)
+
+
+def end_verification(partition: "Partition", producer_id: int, marker_epoch: int) -> None:
+    """Removes the producer's guard after a marker, unless the guard belongs to the next transaction.
+
+    With transactions v2, a marker has the next transaction's epoch, and may arrive after that one's first batch.
+    """
+    verification = (partition.verifications or {}).get(producer_id)
+    if verification is not None and not (verification.bumps_epochs and verification.epoch == marker_epoch):
+        forget_verification(partition, producer_id)
 
 
 def _check_epoch(entry: ProducerEntry | None, epoch: int) -> None:

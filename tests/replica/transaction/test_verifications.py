@@ -73,15 +73,26 @@ def test_only_the_first_batch_of_a_transaction_needs_a_guard(stand: MemoryBroker
     check_verified(partition, header(1), None)
 
 
-def test_a_marker_invalidates_the_guard(stand: MemoryBroker, partition: Partition) -> None:
+@pytest.mark.parametrize("bumps_epochs", [False, True])
+def test_a_marker_invalidates_the_guard(stand: MemoryBroker, partition: Partition, bumps_epochs: bool) -> None:
     """The transaction is aborted before the coordinator's response arrives."""
-    guard = start(partition)
-    stand.replicas.append_marker(TP, Marker(7, 0, 0, False), 0)
-    assert error_code_of(check_verified, partition, header(), guard) == E.INVALID_TXN_STATE
-    again = start(partition)
+    guard, epoch = start(partition, bumps_epochs=bumps_epochs), int(bumps_epochs)
+    stand.replicas.append_marker(TP, Marker(7, epoch, 0, False), 0)
+    assert error_code_of(check_verified, partition, header(epoch=epoch), guard) == E.INVALID_TXN_STATE
+    again = start(partition, epoch=epoch, bumps_epochs=bumps_epochs)
     assert again is not guard
-    assert error_code_of(check_verified, partition, header(), guard) == E.INVALID_TXN_STATE
-    check_verified(partition, header(), again)
+    assert error_code_of(check_verified, partition, header(epoch=epoch), guard) == E.INVALID_TXN_STATE
+    check_verified(partition, header(epoch=epoch), again)
+
+
+def test_the_previous_transactions_marker_keeps_the_guard(stand: MemoryBroker, partition: Partition) -> None:
+    """With transactions v2, a producer starts its next transaction before the markers are written."""
+    start(partition)
+    append(stand, partition, batch())
+    guard = start(partition, epoch=1)
+    stand.replicas.append_marker(TP, Marker(7, 1, 0, True), 0)
+    check_verified(partition, header(epoch=1), guard)
+    assert partition.verifications == {7: guard}
 
 
 def test_an_ended_transaction_is_not_open(stand: MemoryBroker, partition: Partition) -> None:

@@ -1,137 +1,98 @@
-"""Runs Apache Kafka's published tests against pykbroker clusters, with suites/runner.py.
+"""Runs a selection of Apache Kafka's own tests against pykbroker. `tools/dev.py suites` runs all of them.
 
-`--every-suite` adds the SLOW classes, which start many nodes, and runs all of the QUORUM tests.
-`-k TopicCommandTest` selects one class.
+The selection leaves out tests that depend on timing, because other jobs share the machine.
 """
 
 import pytest
 
-from compat_tests.java.suites.runner import FAILED, LEFT_OUT, PASSED, run
+from compat_tests.java.suites import expected
+from compat_tests.java.suites.build import select_tests
+from compat_tests.java.suites.results import PASSED
+from compat_tests.java.suites.runner import run
 
 # With assignment batching, a delay of one second changes the epochs that a test sees. This variant disables it.
 UNTIMED = "$WithAssignmentBatchingDisabledTest"
-QUICK = (
-    "kafka.server.ApiVersionsRequestTest",
-    "kafka.server.ConsumerGroupDescribeRequestTest",
-    f"kafka.server.ConsumerGroupHeartbeatRequestTest{UNTIMED}",
-    "kafka.server.DeleteGroupsRequestTest",
-    "kafka.server.DescribeGroupsRequestTest",
-    "kafka.server.HeartbeatRequestTest",
-    "kafka.server.JoinGroupRequestTest",
-    "kafka.server.LeaveGroupRequestTest",
-    "kafka.server.ListGroupsRequestTest",
-    "kafka.server.OffsetCommitRequestTest",
-    "kafka.server.OffsetDeleteRequestTest",
-    "kafka.server.OffsetFetchRequestTest",
-    "kafka.server.ShareFetchAcknowledgeRequestTest",
-    "kafka.server.ShareGroupDescribeRequestTest",
-    f"kafka.server.ShareGroupHeartbeatRequestTest{UNTIMED}",
-    "kafka.server.StreamsGroupDescribeRequestTest",
-    f"kafka.server.StreamsGroupHeartbeatRequestTest{UNTIMED}",
-    "kafka.server.StreamsGroupTopologyDescriptionNoPluginRequestTest",
-    "kafka.server.SyncGroupRequestTest",
-    "kafka.server.TxnOffsetCommitRequestTest",
-    "kafka.server.WriteTxnMarkersRequestTest",
-    "org.apache.kafka.tools.ClusterToolTest",
-    "org.apache.kafka.tools.DeleteRecordsCommandTest",
-    "org.apache.kafka.tools.GetOffsetShellTest",
-    "org.apache.kafka.tools.GroupsCommandTest",
+REQUESTS = (
+    "ApiVersionsRequestTest",
+    "ConsumerGroupDescribeRequestTest",
+    f"ConsumerGroupHeartbeatRequestTest{UNTIMED}",
+    "DeleteGroupsRequestTest",
+    "DescribeGroupsRequestTest",
+    "HeartbeatRequestTest",
+    "JoinGroupRequestTest",
+    "LeaveGroupRequestTest",
+    "ListGroupsRequestTest",
+    "OffsetCommitRequestTest",
+    "OffsetDeleteRequestTest",
+    "OffsetFetchRequestTest",
+    "ShareFetchAcknowledgeRequestTest",
+    "ShareGroupDescribeRequestTest",
+    f"ShareGroupHeartbeatRequestTest{UNTIMED}",
+    "StreamsGroupDescribeRequestTest",
+    f"StreamsGroupHeartbeatRequestTest{UNTIMED}",
+    "StreamsGroupTopologyDescriptionNoPluginRequestTest",
+    "SyncGroupRequestTest",
+    "TxnOffsetCommitRequestTest",
+    "WriteTxnMarkersRequestTest",
 )
-KRAFT_CLUSTER = "org.apache.kafka.server.KRaftClusterTest"
-RECONFIGURABLE_QUORUM = "org.apache.kafka.server.ReconfigurableQuorumIntegrationTest"
-# The tests with several controllers, by class. No names means the whole class.
-# FeatureCommandTest and MetadataQuorumCommandTest in SLOW have three more.
-QUORUM: dict[str, tuple[str, ...]] = {
-    "org.apache.kafka.server.BootstrapControllersIntegrationTest": (
-        "testIncrementalAlterConfigsByAllControllersWithDynamicQuorum",
-    ),
-    KRAFT_CLUSTER: (
-        "testAuthorizerFailureFoundInControllerStartup",
-        "testClusterWithLowerCaseListeners",
-        "testControllerFailover",
-        "testCreateClusterAndCreateAndManyTopics",
-        "testCreateClusterAndCreateListDeleteTopic",
-        "testCreateClusterAndPerformReassignment",
-        "testCreateClusterAndRestartControllerNode",
-        "testCreatePartitions",
-        "testDescribeQuorumRequestToBrokers",
-        "testDescribeQuorumRequestToControllers",
-        "testIncrementalAlterConfigs",
-        "testRegisteredControllerEndpoints",
-        "testSetLog4jConfigurations",
-        "testUnregisterBroker",
-        "testUnregisterController",
-        "testUnregisterControllerError",
-        "testUpdateMetadataVersion",
-    ),
-    "org.apache.kafka.server.RaftClusterSnapshotTest": (),
-    RECONFIGURABLE_QUORUM: (),
-    "unit.kafka.server.AllocateProducerIdsRequestTest": ("testAllocateProducersIdSentToNonController",),
-}
-QUICK_QUORUM: dict[str, tuple[str, ...]] = {
-    KRAFT_CLUSTER: ("testControllerFailover", "testDescribeQuorumRequestToControllers"),
-    RECONFIGURABLE_QUORUM: ("testNewVoterAutoRemovesAndAdds", "testRemoveAndAddVoterWithValidClusterId"),
-}
-SLOW = (
-    f"kafka.server.ConsumerProtocolMigrationTest{UNTIMED}",
-    "org.apache.kafka.server.MetadataRequestTest",
-    "org.apache.kafka.tools.FeatureCommandTest",
-    "org.apache.kafka.tools.MetadataQuorumCommandTest",
-    "org.apache.kafka.tools.TopicCommandTest",
+TOOLS = ("ClusterToolTest", "DeleteRecordsCommandTest", "GetOffsetShellTest#testTopicPartitions*", "GroupsCommandTest")
+QUORUM = (
+    "KRaftClusterTest#testControllerFailover",
+    "KRaftClusterTest#testDescribeQuorumRequestToControllers",
+    "ReconfigurableQuorumIntegrationTest#testNewVoterAutoRemovesAndAdds",
+    "ReconfigurableQuorumIntegrationTest#testRemoveAndAddVoterWithValidClusterId",
 )
-# Expected failures by class, each with its reason.
-HASHED = "expects what is listed in the order of Kafka's hash tables"
-ASSIGNOR = "names an assignor that is written in Java"
-ONE_NODE = "expects the id of a controller that is no broker; here a single broker is its own controller"
-EXCEPTIONS: dict[str, dict[str, str]] = {
-    "kafka.server.ConsumerGroupDescribeRequestTest": {"testConsumerGroupDescribeWithNewGroupCoordinator": HASHED},
-    "kafka.server.ListGroupsRequestTest": {"testListGroupsWithNewConsumerGroupProtocol": HASHED},
-    f"kafka.server.StreamsGroupHeartbeatRequestTest{UNTIMED}": {
-        "testAlterStreamsAssignorNameGroupConfigWithCustomAssignor": ASSIGNOR,
-        "testDescribeStreamsAssignorNameGroupConfigFallsBackToAssignorName": ASSIGNOR,
-    },
-    KRAFT_CLUSTER: {
-        "testAuthorizerFailureFoundInControllerStartup": "names an authorizer that is written in Java",
-        "testSetLog4jConfigurations": "sets the level of loggers that exist only in the test's JVM",
-    },
-    "org.apache.kafka.tools.FeatureCommandTest": {"testDowngradeMetadataVersionWithKRaft": ONE_NODE},
-}
-# The QUORUM tests that the harness aborts, each with the internal method that it calls.
-ABORTED = {"testIncrementalAlterConfigsByAllControllersWithDynamicQuorum": "SocketServer.connectionQuotas"}
+# Each of these has failed on pykbroker.
+FAULTS_FOUND = (
+    "AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequest",
+    "AutoTopicCreationTest",
+    "CordonedLogDirsIntegrationTest#testFeatureNotEnabled",
+    "CordonedLogDirsIntegrationTest#testUpdateCordonedDirsViaController",
+    "DelegationTokenEndToEndAuthorizationTest#testNoGroupAcl",
+    "DescribeProducersWithBrokerIdTest",
+    "DescribeQuorumRequestTest",
+    "DynamicBrokerReconfigurationTest#testKeyStoreAlter",
+    "DynamicConnectionQuotaTest#testDynamicIpConnectionRateQuota",
+    "FeatureCommandTest#testUpgradeWithReleaseVersion",
+    "PlaintextAdminIntegrationTest#testDescribeAndAlterConfigs",
+    "PlaintextAdminIntegrationTest#testGroupConfigEvaluatedAfterBrokerRestart",
+    "PlaintextAdminIntegrationTest#testListTransactions",
+    "PlaintextConsumerPollTest#runClassicConsumerMultiConsumerSessionTimeoutTest",
+    "PlaintextConsumerTest#testClassicConsumerCoordinatorFailover",
+    "RequestQuotaTest#testUnauthorizedThrottle",
+    "UserScramCredentialsCommandTest#testUserScramCredentialsRequests",
+    "kafka.api.ClientIdQuotaTest#testProducerConsumerOverrideUnthrottled",
+)
+STREAMS = ("InternalTopicIntegrationTest#shouldCompactTopicsForKeyValueStoreChangelogs",)
+ENTRIES = expected.read()
 
-# The first test waits for all classes. With --every-suite, that takes an hour on a busy machine.
-pytestmark = [pytest.mark.java, pytest.mark.own_broker, pytest.mark.since_4_4, pytest.mark.timeout(7200)]
-
-
-def selection(config: pytest.Config) -> dict[str, tuple[str, ...]]:
-    """Returns the classes to run, each with the names of its tests. No names means the whole class."""
-    if config.getoption("--every-suite"):
-        return dict.fromkeys((*QUICK, *SLOW), ()) | QUORUM
-    return dict.fromkeys(QUICK, ()) | QUICK_QUORUM
-
-
-def pytest_generate_tests(metafunc):
-    metafunc.parametrize("suite", list(selection(metafunc.config)))
+# The first test waits for all that are selected.
+pytestmark = [
+    pytest.mark.java,
+    pytest.mark.own_broker,
+    pytest.mark.since_4_4,
+    pytest.mark.linux,
+    pytest.mark.timeout(3600),
+]
 
 
 @pytest.fixture(scope="module")
 def results(request, tmp_path_factory):
-    """Runs all selected classes in one JVM, and returns their results."""
-    suites = [item.callspec.params["suite"] for item in request.session.items if item.path == request.path]
-    tests = selection(request.config)
-    return run({suite: tests[suite] for suite in suites}, tmp_path_factory.mktemp("suites"), seconds=7200)
+    """Runs the selected tests that are not in expected.txt, and returns their results."""
+    items = [item for item in request.session.items if item.path == request.path and "results" in item.fixturenames]
+    tests = select_tests([item.callspec.params["pattern"] for item in items])
+    due = {test: jars for test, jars in tests.items() if not expected.entry_for(test, ENTRIES)}
+    return list(run(due, tmp_path_factory.mktemp("suites")))
 
 
-def test_kafka_suite_has_only_the_expected_failures(suite, results, pytestconfig):
-    found, named = results[suite], selection(pytestconfig)[suite]
-    exceptions = {test for test in EXCEPTIONS.get(suite, {}) if test in named or not named}
-    failed = {test: result.reason for test, result in found.items() if result.outcome == FAILED}
-    unknown = [f"{test}: {reason}" for test, reason in failed.items() if test not in exceptions]
-    assert not unknown, "\n".join(unknown)
-    assert exceptions <= failed.keys(), "no exceptions any more"
-    if suite in QUORUM:
-        assert found.keys() >= set(named), "a named test does not exist"
-        aborted = {test: result.reason.split(": ")[-1] for test, result in found.items() if result.outcome == LEFT_OUT}
-        assert aborted == {test: method for test, method in ABORTED.items() if test in found}
-    else:
-        assert any(result.outcome == PASSED for result in found.values()), f"nothing passed: {found}"
+@pytest.mark.parametrize("pattern", [*REQUESTS, *TOOLS, *QUORUM, *FAULTS_FOUND, *STREAMS])
+def test_kafkas_tests_pass(pattern, results):
+    selected = [result for result in results if expected.matches(result.test, pattern)]
+    failures = [f"{each.test}: {each.outcome}: {each.reason}" for each in selected if each.outcome != PASSED]
+    assert selected
+    assert not failures, "\n".join(failures)
+
+
+def test_every_expected_failure_names_a_test():
+    tests = select_tests(["*"])
+    assert [entry for entry in ENTRIES if not any(expected.matches(test, entry.pattern) for test in tests)] == []

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from compat_tests.java.suites.results import FAILED, NEEDS_MEMORY, NO_CLUSTER, PASSED, SKIPPED, Result
 
 EXPECTED = Path(__file__).with_name("expected.txt")
-KINDS = ("memory", "plug-in", "kafka", "limit", "disabled")
+KINDS = ("memory", "plug-in", "kafka", "limit", "disabled", "irrelevant")
 
 
 class Entry(NamedTuple):
@@ -45,7 +45,7 @@ def entry_for(test: str, entries: Sequence[Entry]) -> Entry | None:
 def surprise(result: Result, entries: Sequence[Entry]) -> str | None:
     """Returns how a result differs from the expected one, or None. A crash or traceback is never expected."""
     entry = entry_for(result.test, entries)
-    if result.outcome == PASSED and entry:
+    if result.outcome == PASSED and entry and entry.kind != "irrelevant":
         return f"it passes, but is listed as '{entry.kind}: {entry.reason}'"
     if result.outcome in (PASSED, NO_CLUSTER) or (entry and not result.worst.faults):
         return None

@@ -63,7 +63,7 @@ public final class Worker implements TestExecutionListener {
 
     private static boolean hasStaticCluster(Class<?> type) {
         return type != null && (hasStaticCluster(type.getSuperclass()) || java.util.Arrays.stream(type.getDeclaredFields())
-            .anyMatch(field -> Modifier.isStatic(field.getModifiers()) && field.getType().getSimpleName().startsWith("Embedded")));
+            .anyMatch(field -> Modifier.isStatic(field.getModifiers()) && field.getGenericType().toString().contains(".Embedded")));
     }
 
     @Override

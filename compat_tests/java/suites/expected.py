@@ -5,7 +5,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple
 
-from compat_tests.java.suites.results import FAILED, NEEDS_MEMORY, NO_CLUSTER, PASSED, SKIPPED, Result
+from compat_tests.java.suites.results import FAILED, PASSED, Result
 
 EXPECTED = Path(__file__).with_name("expected.txt")
 KINDS = ("memory", "plug-in", "kafka", "limit", "disabled", "irrelevant")
@@ -47,6 +47,6 @@ def surprise(result: Result, entries: Sequence[Entry]) -> str | None:
     entry = entry_for(result.test, entries)
     if result.outcome == PASSED and entry and entry.kind != "irrelevant":
         return f"it passes, but is listed as '{entry.kind}: {entry.reason}'"
-    if result.outcome in (PASSED, NO_CLUSTER) or (entry and not result.worst.faults):
+    if result.outcome == PASSED or (entry and not result.worst.faults):
         return None
-    return {FAILED: "", NEEDS_MEMORY: "it calls ", SKIPPED: "it is skipped: "}[result.outcome] + result.reason
+    return result.reason if result.outcome == FAILED else f"{result.outcome}: {result.reason}"

@@ -44,6 +44,7 @@ def test_test_has_the_outcome_of_its_worst_case(cases, outcome, reason):
         (FAILS, [], False),
         (FAILS, LISTED, True),
         (SKIPS, [], False),
+        (PASSES._replace(logs=[]), [], False),
         (CRASHES, LISTED, False),
     ],
 )

@@ -1,7 +1,8 @@
-"""Compiles the hot modules with mypyc while hatchling builds a wheel.
+"""Compiles the loop over records from C, and on request further modules with mypyc, while hatchling builds a wheel.
 
 PYKBROKER_COMPILE requests a build, and then any failure is an error. Without that variable, the hook tries the build
-"records" and falls back to plain Python. The sdist contains only this file of tools/, so it imports no other.
+"records" and falls back to plain Python. The hook downloads nothing. The sdist contains only this file of tools/, so it
+imports no other.
 """
 
 import os
@@ -13,18 +14,16 @@ import sys
 import sysconfig
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
-from importlib import metadata
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
-from packaging.requirements import Requirement
 
-# A compiled module must define no exception class, because the garbage collector would crash. Its functions cannot be
-# patched. RECORD_MODULES are built without pykbroker's dependencies, so they must not import them.
-RECORD_MODULES: tuple[str, ...] = ("pykbroker/log/records/walk.py",)
-# All subclasses of a compiled class must be compiled too. Constants are fast only if they are declared Final.
+C_FILE = "pykbroker/log/records/_walk.c"
+STABLE_ABI = "cp311-abi3"  # matches Py_LIMITED_API in the C file
+# A module that mypyc compiles must define no exception class, because the garbage collector would crash. Its functions
+# cannot be patched, and all subclasses of its classes must be compiled too. Only constants that are Final are fast.
 REQUEST_MODULES: tuple[str, ...] = (
     "pykbroker/dispatch/sasl_session.py",
     "pykbroker/dispatch/session.py",
@@ -46,22 +45,24 @@ REQUEST_MODULES: tuple[str, ...] = (
     "pykbroker/replica/produce_checks.py",
     "pykbroker/request.py",
 )
-FILES = {"records": RECORD_MODULES, "all": RECORD_MODULES + REQUEST_MODULES}
+FILES = {"records": (C_FILE,), "all": (C_FILE, *REQUEST_MODULES)}
 
 VARIABLE = "PYKBROKER_COMPILE"
 OLD_VARIABLE = "HATCH_BUILD_HOOK_ENABLE_MYPYC"
 COMPILE_TOOLS = ("mypy==2.5.0", "setuptools>=70")
 DEFAULT_TIMEOUT_SECONDS = 60
 REQUESTED_TIMEOUT_SECONDS = 3600
+_C_STEP = "running the C compiler"
 
-# Arguments: the build's name and the files. pykbroker/system/build.py recognizes the build by `group_name`.
+# Arguments: the C file, then the modules. pykbroker/system/build.py recognizes the build by `group_name`.
+# A low level of optimization shortens the long build.
 _COMPILE = """
 import sys
-from setuptools import setup
+from setuptools import Extension, setup
 from mypyc.build import mypycify
 options = ["--config-file=", "--ignore-missing-imports", "--follow-imports=silent"]
-level = "1" if sys.argv[1] == "all" else "3"  # a low level shortens the long build
-extensions = mypycify(options + sys.argv[2:], opt_level=level, debug_level="0", group_name=f"pykbroker._{sys.argv[1]}")
+extensions = mypycify(options + sys.argv[2:], opt_level="1", debug_level="0", group_name="pykbroker._all")
+extensions.append(Extension(sys.argv[1].removesuffix(".c").replace("/", "."), [sys.argv[1]], py_limited_api=True))
 setup(name="pykbroker", packages=[], ext_modules=extensions, script_args=["--quiet", "build_ext", "--inplace"])
 """
 # Arguments: the modules. mypy's own libraries are hidden, because they are not installed with pykbroker.
@@ -83,7 +84,7 @@ class CompileError(Exception):
 
 
 def modules(build: str) -> list[str]:
-    return [file.removesuffix(".py").replace("/", ".") for file in FILES[build]]
+    return [file.rpartition(".")[0].replace("/", ".") for file in FILES[build]]
 
 
 def requested_build(variables: Mapping[str, str]) -> str | None:
@@ -106,61 +107,59 @@ class Workspace:
     def __init__(self, folder: Path, seconds: float) -> None:
         self._folder = folder
         self._deadline = time.monotonic() + seconds
-        self._search_path = [str(folder), str(folder / "packages"), *filter(None, [os.environ.get("PYTHONPATH")])]
-
-    def check_compiler(self) -> None:
-        """Raises CompileError if this machine cannot compile, so that nothing is downloaded in vain."""
-        if sys.implementation.name != "cpython" or sysconfig.get_config_var("Py_GIL_DISABLED"):
-            raise CompileError("the compiled modules need CPython with the GIL")
-        if os.name == "nt":
-            # Only setuptools can set up Microsoft's compiler.
-            installer = Path(os.environ.get("PROGRAMFILES(X86)", ""), "Microsoft Visual Studio", "Installer")
-            if not shutil.which("cl") and not installer.exists():
-                raise CompileError("Visual Studio's build tools are not installed")
-            return
-        compiler = shlex.split(os.environ.get("CC", "").strip() or sysconfig.get_config_var("CC") or "cc")
-        if sys.platform == "darwin" and (shutil.which(compiler[0]) or "").startswith("/usr/bin/"):
-            # Without the developer tools, this compiler is a stub that opens a dialog.
-            self.run("finding Apple's developer tools", "/bin/sh", "-c", 'test -d "$(/usr/bin/xcode-select -p)"')
-        (self._folder / "probe.c").write_text("#include <Python.h>\n", encoding="ascii")
-        headers = [f"-I{sysconfig.get_path(name)}" for name in ("include", "platinclude")]
-        self.run("trying the C compiler with Python's headers", *compiler, *headers, "-c", "probe.c")
-
-    def install(self, requirements: Sequence[str]) -> None:
-        """Installs wheels into the temporary folder, unless the build's environment has all of `requirements`."""
-        if all(map(_is_installed, requirements)):
-            return
-        if uv := os.environ.get("UV"):  # uv sets this for its child processes
-            command = [uv, "pip", "install", "--python", sys.executable]
-        else:
-            command = [*self._pip(), "install", "--disable-pip-version-check", "--no-input"]
-            command += ["--no-user", "--no-compile", "--retries=0", "--timeout=10"]
-        self.run("installing mypyc", *command, "--quiet", "--only-binary=:all:", "--target=packages", *requirements)
-
-    def _pip(self) -> list[str]:
-        """Returns a command that runs pip. -E undoes pip's build isolation, which hides pip itself."""
-        python = sys.executable
-        try:
-            self.run("finding pip", python, "-E", "-c", "import pip")
-        except CompileError:
-            self.run("installing pip", python, "-E", "-m", "venv", "venv")
-            python = str(self._folder / "venv" / ("Scripts" if os.name == "nt" else "bin") / "python")
-        return [python, "-E", "-m", "pip"]
+        self._search_path = [str(folder), *filter(None, [os.environ.get("PYTHONPATH")])]
 
     def compile(self, root: Path, build: str) -> dict[str, str]:
         """Compiles and tests a copy of the package. Returns the path in the wheel for each new file."""
+        if sys.implementation.name != "cpython" or sysconfig.get_config_var("Py_GIL_DISABLED"):
+            raise CompileError("the compiled modules need CPython with the GIL")
         package = self._folder / "pykbroker"
         # copytree() would also copy the permissions of a read-only clone.
-        for source in (root / "pykbroker").rglob("*.py"):
+        for source in [root / C_FILE, *(root / "pykbroker").rglob("*.py"), *(root / "pykbroker").rglob("*.pyi")]:
             copy = self._folder / source.relative_to(root)
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(source, copy)
-        self.run("compiling with mypyc", sys.executable, "-c", _COMPILE, build, *FILES[build])
+        if build == "all":
+            self.run("compiling with mypyc", sys.executable, "-c", _COMPILE, *FILES[build])
+        else:
+            self._compile_c()
         self.run("testing the compiled modules", sys.executable, "-c", _VERIFY, *modules(build))
         files = package.rglob("*.pyd" if os.name == "nt" else "*.so")
         return {str(file): file.relative_to(self._folder).as_posix() for file in sorted(files)}
 
-    def run(self, step: str, *command: str) -> None:
+    def _compile_c(self) -> None:
+        """Calls the compiler directly, because setuptools would have to be downloaded."""
+        headers = [f"-I{sysconfig.get_path(name)}" for name in ("include", "platinclude")]
+        stem = C_FILE.removesuffix(".c")
+        if os.name == "nt":
+            library = f"/LIBPATH:{Path(sys.base_prefix, 'libs')}"
+            self._run_msvc("/nologo", "/O2", "/MD", "/LD", *headers, C_FILE, f"/Fe{stem}.pyd", "/link", library)
+            return
+        compiler = shlex.split(os.environ.get("CC", "").strip() or _default_compiler())
+        if sys.platform == "darwin" and (shutil.which(compiler[0]) or "").startswith("/usr/bin/"):
+            # Without the developer tools, this compiler is a stub that opens a dialog.
+            self.run("finding Apple's developer tools", "/bin/sh", "-c", 'test -d "$(/usr/bin/xcode-select -p)"')
+        link = ["-bundle", "-undefined", "dynamic_lookup"] if sys.platform == "darwin" else ["-shared", "-fPIC"]
+        flags = shlex.split(" ".join(os.environ.get(name, "") for name in ("CFLAGS", "ARCHFLAGS", "LDFLAGS")))
+        self.run(_C_STEP, *compiler, "-O2", *link, *headers, C_FILE, "-o", f"{stem}.abi3.so", *flags)
+
+    def _run_msvc(self, *arguments: str) -> None:
+        """Runs Microsoft's compiler. Outside of a developer prompt, it needs the variables that a script sets."""
+        if shutil.which("cl"):
+            self.run(_C_STEP, "cl", *arguments)
+            return
+        finder = Path(os.environ.get("PROGRAMFILES(X86)", ""), "Microsoft Visual Studio", "Installer", "vswhere.exe")
+        query = ("-latest", "-products", "*", "-utf8", "-find", r"VC\Auxiliary\Build\vcvarsall.bat")
+        script = self.run("finding Visual Studio's build tools", str(finder), *query).strip()
+        if not script:
+            raise CompileError("Visual Studio's build tools are not installed")
+        target = {"win32": "x86", "win-arm64": "arm64"}.get(sysconfig.get_platform(), "x64")
+        lines = f'@call "{script}" {target} || exit /b 1\n@{subprocess.list2cmdline(["cl", *arguments])}\n'
+        (self._folder / "compile.bat").write_text(lines, encoding="oem")
+        self.run(_C_STEP, str(self._folder / "compile.bat"))
+
+    def run(self, step: str, *command: str) -> str:
+        """Returns the command's output. Raises CompileError."""
         variables = os.environ | {"PYTHONPATH": os.pathsep.join(self._search_path)}
         with tempfile.TemporaryFile() as output:
             streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": output}
@@ -175,10 +174,17 @@ class Workspace:
             finally:
                 if child.poll() is None:
                     _kill_with_children(child)
-            if code:
-                output.seek(0)
-                text = output.read().decode("ascii", "backslashreplace").rstrip()
-                raise CompileError(f"{step} failed with exit code {code}\n{text}")
+            output.seek(0)
+            text = output.read().decode("utf-8", "backslashreplace").rstrip()
+        if code:
+            raise CompileError(f"{step} failed with exit code {code}\n{text.encode('ascii', 'replace').decode()}")
+        return text
+
+
+def _default_compiler() -> str:
+    """Returns the compiler that built Python, if this machine has it."""
+    command = sysconfig.get_config_var("CC") or "cc"
+    return command if shutil.which(shlex.split(command)[0]) else "cc"
 
 
 def _kill_with_children(child: subprocess.Popen[Any]) -> None:
@@ -189,23 +195,12 @@ def _kill_with_children(child: subprocess.Popen[Any]) -> None:
     child.wait()
 
 
-def _is_installed(text: str) -> bool:
-    requirement = Requirement(text)
-    try:
-        return metadata.version(requirement.name) in requirement.specifier
-    except metadata.PackageNotFoundError:
-        return False
-
-
 class CompileHook(BuildHookInterface[Any]):
     _scratch: tempfile.TemporaryDirectory[str] | None = None
 
     def dependencies(self) -> list[str]:
-        """Declares requirements only for a requested build, because the install fails if one is unavailable."""
-        requested = requested_build(os.environ)
-        if requested == "all":
-            return [*COMPILE_TOOLS, *self.metadata.core.dependencies]
-        return [*COMPILE_TOOLS] if requested == "records" else []
+        """Declares what mypyc needs, so that the installer's own options and hashes apply to it."""
+        return [*COMPILE_TOOLS, *self.metadata.core.dependencies] if requested_build(os.environ) == "all" else []
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         requested = requested_build(os.environ)
@@ -221,15 +216,14 @@ class CompileHook(BuildHookInterface[Any]):
         else:
             build_data["force_include"].update(files)
             build_data.update(infer_tag=True, pure_python=False)
+            if requested != "all":
+                platform = self.build_config.builder.get_best_matching_tag().rpartition("-")[2]
+                build_data["tag"] = f"{STABLE_ABI}-{platform}"
 
     def _compile(self, requested: str | None) -> dict[str, str]:
         self._scratch = tempfile.TemporaryDirectory(prefix="pykbroker-build-", ignore_cleanup_errors=True)
         seconds = REQUESTED_TIMEOUT_SECONDS if requested else DEFAULT_TIMEOUT_SECONDS
-        workspace = Workspace(Path(self._scratch.name), seconds)
-        if not requested:
-            workspace.check_compiler()
-            workspace.install(COMPILE_TOOLS)
-        return workspace.compile(Path(self.root), requested or "records")
+        return Workspace(Path(self._scratch.name), seconds).compile(Path(self.root), requested or "records")
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         self._remove_scratch()

@@ -121,6 +121,8 @@ def run_steps(steps: dict[str, tuple[str, ...]]) -> Summary:
 def prepare_programs() -> Summary:
     """Installs Debian's packages in CI, and prepares Wine and the private Docker engine in CI or if they exist."""
     absent = [package for program, package in programs.DEBIAN_PACKAGES.items() if not shutil.which(program)]
+    if "clang" in absent:
+        absent.append("libclang-rt-dev")  # the sanitizers
     if IN_CI and absent and not debian.install(*absent):
         return Summary(failed=[f"installing {', '.join(absent)}"])
     has_wine = IN_CI or not programs.missing("windows")

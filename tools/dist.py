@@ -49,15 +49,15 @@ def build_sdist(out: Path) -> Path:
 
 def build_pure_wheel(sdist: Path, out: Path) -> Path:
     with tempfile.TemporaryDirectory() as scratch:
-        _build_wheel(sdist, Path(scratch), is_compiled=False)
+        _build_wheel(sdist, Path(scratch), "none")
         return _move_only_file(Path(scratch), out)
 
 
-def build_compiled_wheel(sdist: Path, out: Path, release_python: Path) -> Path:
-    """Builds the wheel with mypyc. On Linux, auditwheel replaces the tag `linux_*`, which PyPI rejects."""
+def build_compiled_wheel(sdist: Path, out: Path, release_python: Path, build: str) -> Path:
+    """Builds the wheel "records" or "all". On Linux, auditwheel replaces the tag `linux_*`, which PyPI rejects."""
     with tempfile.TemporaryDirectory() as scratch:
         built, tagged = Path(scratch, "built"), Path(scratch, "tagged")
-        _build_wheel(sdist, built, is_compiled=True)
+        _build_wheel(sdist, built, build)
         if sys.platform == "linux":
             # auditwheel runs patchelf, which is installed next to `release_python`.
             path = {"PATH": f"{release_python.parent}{os.pathsep}{os.environ['PATH']}"}
@@ -66,10 +66,10 @@ def build_compiled_wheel(sdist: Path, out: Path, release_python: Path) -> Path:
         return _move_only_file(tagged if sys.platform == "linux" else built, out)
 
 
-def _build_wheel(sdist: Path, out: Path, *, is_compiled: bool) -> None:
+def _build_wheel(sdist: Path, out: Path, build: str) -> None:
     """Builds from the sdist, which shows that the sdist is complete."""
     options = ("--quiet", "--no-deps", "--no-index", "--no-build-isolation", "--no-cache-dir", "--wheel-dir", out)
-    variables = {build_hook.VARIABLE: "all" if is_compiled else "none"}
+    variables = {build_hook.VARIABLE: build}
     command = environment.at_low_priority(PYTHON, "-m", "pip", "wheel", *options, sdist)
     _run("building a wheel", *command, variables=variables)
 
@@ -108,7 +108,7 @@ def build(out: Path, *, with_compiled: bool) -> list[Path]:
     sdist = build_sdist(out)
     files = [sdist, build_pure_wheel(sdist, out)]
     if with_compiled:
-        files.append(build_compiled_wheel(sdist, out, release_python))
+        files += [build_compiled_wheel(sdist, out, release_python, name) for name in build_hook.FILES]
     check(release_python, *files)
     for toolchain, name, build_file in (("java", "jar", build_jar), ("node", "npm tarball", build_npm_tarball)):
         if reason := programs.missing(toolchain):
@@ -121,7 +121,7 @@ def build(out: Path, *, with_compiled: bool) -> list[Path]:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="tools/dev.py dist", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--out", type=Path, default=ROOT / "dist", help="write the files to OUT (default: dist)")
-    parser.add_argument("--no-compiled", action="store_true", help="skip the compiled wheel, which needs a C compiler")
+    parser.add_argument("--no-compiled", action="store_true", help="skip the wheels that need a C compiler")
     arguments = parser.parse_args()
     try:
         files = build(arguments.out.resolve(), with_compiled=not arguments.no_compiled)

@@ -2,6 +2,7 @@
 
 import os
 import re
+import select
 import shutil
 import socket
 import subprocess
@@ -23,7 +24,6 @@ from tools.environment import ROOT
 
 pytestmark = [pytest.mark.slow, pytest.mark.own_broker, pytest.mark.timeout(TIMEOUT_SECONDS)]
 
-# mypyc enforces declared types at run time, so the tests of these modules can fail only when they are compiled.
 TESTS_OF_RECORD_MODULES = (
     "tests/handlers/broker/test_produce_in_turns.py",
     "tests/log/records",
@@ -32,6 +32,7 @@ TESTS_OF_RECORD_MODULES = (
     "tests/record/test_golden_batches.py",
     "tests/replica/test_golden_produce.py",
 )
+# mypyc enforces declared types at run time, so the tests of these modules can fail only when they are compiled.
 TESTS_OF_REQUEST_MODULES = (
     "tests/dispatch/test_dispatcher.py",
     "tests/dispatch/test_sasl_session.py",
@@ -66,7 +67,12 @@ def release_python() -> Path:
 
 @pytest.fixture(scope="session")
 def compiled_wheel(sdist: Path, release_python: Path) -> Path:
-    return dist.build_compiled_wheel(sdist, sdist.parent, release_python)
+    return dist.build_compiled_wheel(sdist, sdist.parent, release_python, "all")
+
+
+@pytest.fixture(scope="session")
+def stable_wheel(sdist: Path, release_python: Path) -> Path:
+    return dist.build_compiled_wheel(sdist, sdist.parent, release_python, "records")
 
 
 def assert_passes_compiled(tests: tuple[str, ...], root: Path, build: str) -> None:
@@ -78,20 +84,28 @@ def assert_passes_compiled(tests: tuple[str, ...], root: Path, build: str) -> No
     assert [file for file in files if not (file.suffix in (".so", ".pyd") and file.is_relative_to(root))] == []
 
 
-@pytest.mark.parametrize("name", ["pure_wheel", pytest.param("compiled_wheel", marks=pytest.mark.program("cc"))])
+@pytest.mark.parametrize(
+    ("name", "build"),
+    [
+        ("pure_wheel", "plain"),
+        pytest.param("stable_wheel", "records", marks=pytest.mark.program("cc")),
+        pytest.param("compiled_wheel", "all", marks=pytest.mark.program("cc")),
+    ],
+)
 def test_a_wheel_passes_twine_check_and_serves_a_record(
-    name: str, release_python: Path, request: pytest.FixtureRequest, tmp_path: Path
+    name: str, build: str, release_python: Path, request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
     file = request.getfixturevalue(name)
     dist.check(release_python, file)
     install(tmp_path, *PINNED, file)
-    assert_serves_a_record(tmp_path, "all" if name == "compiled_wheel" else "plain")
+    assert_serves_a_record(tmp_path, build)
 
 
-def test_the_sdist_passes_twine_check_and_installs_offline_without_mypyc(
+@pytest.mark.program("cc")
+def test_the_sdist_passes_twine_check_and_compiles_without_an_index(
     sdist: Path, release_python: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The folder has only what pyproject.toml declares. The build hook's own pip finds no index, and gives up."""
+    """The folder has only what pyproject.toml declares."""
     dist.check(release_python, sdist)
     wheels = tmp_path / "wheels"
     build_requirements = tomllib.loads(environment.SETTINGS.read_text("utf-8"))["build-system"]["requires"]
@@ -101,11 +115,11 @@ def test_the_sdist_passes_twine_check_and_installs_offline_without_mypyc(
     for name in [name for name in os.environ if name.startswith(("PIP_", "UV"))] + [build_hook.VARIABLE]:
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("PIP_CONFIG_FILE", os.devnull)
-    with socket.socket() as index:  # It does not listen, so it refuses connections.
-        index.bind(("127.0.0.1", 0))
+    with socket.create_server(("127.0.0.1", 0)) as index:
         monkeypatch.setenv("PIP_INDEX_URL", f"http://127.0.0.1:{index.getsockname()[1]}/simple")
         install(tmp_path, "--no-index", "--no-cache-dir", "--find-links", wheels, sdist)
-    assert_serves_a_record(tmp_path, "plain")
+        assert select.select([index], [], [], 0)[0] == [], "the build has connected to the index"
+    assert_serves_a_record(tmp_path, "records")
 
 
 @pytest.mark.program("git", "cc")
@@ -185,8 +199,9 @@ def test_the_check_rejects_a_wheel_without_a_description(
 
 
 @pytest.mark.program("cc")
-def test_the_compiled_wheel_has_tags_that_pypi_accepts(compiled_wheel: Path) -> None:
-    for tag in parse_wheel_filename(compiled_wheel.name)[3]:
+def test_the_compiled_wheels_have_tags_that_pypi_accepts(compiled_wheel: Path, stable_wheel: Path) -> None:
+    assert "-cp311-abi3-" in stable_wheel.name
+    for tag in parse_wheel_filename(compiled_wheel.name)[3] | parse_wheel_filename(stable_wheel.name)[3]:
         assert tag.platform.startswith(("manylinux", "musllinux", "macosx_", "win"))
 
 

@@ -1,5 +1,6 @@
 """Finds out which modules were compiled when pykbroker was installed, which PYKBROKER_COMPILE controls."""
 
+import os
 from importlib.machinery import PathFinder
 
 import pykbroker
@@ -12,8 +13,8 @@ DESCRIPTIONS = {
 
 
 def current_build() -> str:
-    """Returns a key of DESCRIPTIONS. tools/build_hook.py names mypyc's shared library after the build."""
-    for build in ("all", "records"):
-        if PathFinder.find_spec(f"pykbroker._{build}__mypyc", pykbroker.__path__):
-            return build
-    return "plain"
+    """Returns a key of DESCRIPTIONS, by the files that tools/build_hook.py has added."""
+    if PathFinder.find_spec("pykbroker._all__mypyc", pykbroker.__path__):
+        return "all"
+    records = [os.path.join(folder, "log", "records") for folder in pykbroker.__path__]
+    return "records" if PathFinder.find_spec("pykbroker.log.records._walk", records) else "plain"

@@ -26,15 +26,14 @@ def clone(tmp_path, monkeypatch):
         (root / name).touch()
     (root / "pyproject.toml").write_text(SETTINGS)
     shutil.copy(build_hook.__file__, root)
-    for name in (VARIABLE, OLD_VARIABLE, "UV"):
+    for name in (VARIABLE, OLD_VARIABLE):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setenv("PIP_NO_INDEX", "1")
     return root
 
 
 def change_hook(clone, line):
     with (clone / "build_hook.py").open("a") as hook:
-        hook.write(f"Workspace.check_compiler = lambda _: None\n{line}\n")
+        hook.write(f"{line}\n")
 
 
 def build(clone, version="standard"):
@@ -67,8 +66,8 @@ def test_installs_use_the_tested_mypy():
     assert build_hook.COMPILE_TOOLS[0] in environment.PINS.read_text().split()
 
 
-@pytest.mark.parametrize(("value", "expected"), [("", ()), ("none", ()), ("records", build_hook.COMPILE_TOOLS)])
-def test_only_a_requested_build_declares_requirements(clone, monkeypatch, value, expected):
+@pytest.mark.parametrize(("value", "expected"), [("", ()), ("records", ()), ("all", build_hook.COMPILE_TOOLS)])
+def test_only_mypyc_declares_requirements(clone, monkeypatch, value, expected):
     monkeypatch.setenv(VARIABLE, value)
     assert WheelBuilder(str(clone)).config.dependencies == list(expected)
 
@@ -83,34 +82,31 @@ def test_an_editable_install_stays_plain(clone, monkeypatch):
 def test_without_a_working_compiler_the_wheel_is_plain(clone, monkeypatch, capsys, compiler):
     monkeypatch.setenv("CC", compiler)
     assert build(clone) == PLAIN
-    assert "trying the C compiler" in capsys.readouterr().err
+    assert "running the C compiler failed" in capsys.readouterr().err
 
 
 def test_free_threaded_python_is_not_compiled_for(tmp_path, monkeypatch):
     monkeypatch.setattr(sysconfig, "get_config_var", {"Py_GIL_DISABLED": 1}.get)
     with pytest.raises(CompileError, match="with the GIL"):
-        Workspace(tmp_path, 60).check_compiler()
-
-
-@pytest.mark.slow
-def test_without_a_wheel_of_mypy_the_wheel_is_plain(clone, capsys):
-    change_hook(clone, "COMPILE_TOOLS = ('mypy==0',)")
-    assert build(clone) == PLAIN
-    assert "installing mypyc failed" in capsys.readouterr().err
+        Workspace(tmp_path, 60).compile(tmp_path, "records")
 
 
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        ("_COMPILE = 'raise SystemExit(3)'", "compiling with mypyc failed with exit code 3"),
-        ("_COMPILE = ''", "was loaded from its source"),
-        ("DEFAULT_TIMEOUT_SECONDS = REQUESTED_TIMEOUT_SECONDS = 0; _COMPILE = 'while True: pass'", "timed out"),
+        ("Workspace._compile_c = lambda _: None", "No module named"),
+        ("Workspace._compile_c = lambda self: self.run('compiling', sys.executable, '-c', 'exit(3)')", "exit code 3"),
+        (
+            "DEFAULT_TIMEOUT_SECONDS = REQUESTED_TIMEOUT_SECONDS = 0\n"
+            "Workspace._compile_c = lambda self: self.run('compiling', sys.executable, '-c', 'while True: pass')",
+            "timed out",
+        ),
     ],
 )
 def test_a_failure_stops_only_a_requested_build(clone, monkeypatch, capsys, change, message):
     change_hook(clone, change)
     assert build(clone) == PLAIN
     assert message in capsys.readouterr().err
-    monkeypatch.setenv(VARIABLE, "all")
+    monkeypatch.setenv(VARIABLE, "records")
     with pytest.raises(SystemExit, match=message):
         build(clone)

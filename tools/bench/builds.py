@@ -2,7 +2,6 @@
 
 import hashlib
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -20,7 +19,8 @@ CACHE = environment.CACHE / "pykbroker-bench"
 
 def source_digest(root: Path) -> str:
     digest = hashlib.sha256(sys.version.encode())
-    for file in (root / "pyproject.toml", root / "tools/build_hook.py", *sorted(root.glob("pykbroker/**/*.py"))):
+    sources = sorted([*root.glob("pykbroker/**/*.py"), *root.glob("pykbroker/**/*.c")])
+    for file in (root / "pyproject.toml", root / "tools/build_hook.py", *sources):
         digest.update(bytes(file.relative_to(root)) + b"\0" + file.read_bytes() + b"\0")
     return digest.hexdigest()[:16]
 
@@ -53,8 +53,8 @@ def _pip_install(source: Path, build: str, target: Path) -> None:
 def start(build: str, root: Path, folder: Path, settings: Mapping[str, str] = SETTINGS) -> Pykbroker:
     """Starts the package in `root`. Raises RuntimeError if the process has loaded another build than `build`."""
     broker = Pykbroker(folder, settings=settings, root=root)
-    library = re.search(r"/pykbroker/_(\w+)__mypyc\.", Path(f"/proc/{broker.pid}/maps").read_text())
-    loaded = library[1] if library else "plain"
+    libraries = Path(f"/proc/{broker.pid}/maps").read_text()
+    loaded = "all" if "/_all__mypyc." in libraries else "records" if "/_walk.abi3." in libraries else "plain"
     if loaded != build:
         broker.stop()
         raise RuntimeError(f"the broker from {root} runs the build {loaded}, not {build}")

@@ -16,6 +16,7 @@ MARKERS = (*TOOLCHAINS, "browser", "docker", "root", "windows", "program")
 # CI installs the package if the program is missing.
 DEBIAN_PACKAGES = {
     "chromium-headless-shell": "chromium-headless-shell",
+    "clang": "clang",
     "zsh": "zsh",
     "fish": "fish",
     "kcat": "kcat",

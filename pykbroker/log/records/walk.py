@@ -3,26 +3,18 @@
 It handles records as producers normally write them. For anything unusual it returns None, and the caller falls back to
 `scan`. Varints of up to two bytes are decoded inline, and offset deltas are compared in zigzag form.
 
-An install compiles this module with mypyc if it can. The module imports nothing from pykbroker, so that it compiles
-quickly. Compiled code holds the GIL until it returns or yields, so every call parses a limited number of headers.
+An install with a C compiler replaces the loop with that of _walk.c. This module is its reference and its fallback.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
-from types import FunctionType
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    # A machine integer in compiled code. Positions and lengths stay below 2**42, so they cannot overflow.
-    from mypy_extensions import i64
+from typing import Final
 
 # (largest timestamp delta, smallest timestamp delta, whether any record has no key). Deltas are in milliseconds.
 Walked = tuple[int, int, bool]
-_NOTHING: Final[Walked] = (-(1 << 63), 1 << 63, False)
+_NOTHING: Final[Walked] = (-(1 << 63), (1 << 63) - 1, False)
 # The part of a length that the first byte of its varint holds. An odd byte means a negative length. Its entry leads
 # past the end of any data, so the record is rejected. Python looks up and multiplies faster than it masks and shifts.
-_LENGTH: Final[tuple[i64, ...]] = tuple(1 << 40 if byte & 1 else (byte & 127) >> 1 for byte in range(256))
+_LENGTH: Final[tuple[int, ...]] = tuple(1 << 40 if byte & 1 else (byte & 127) >> 1 for byte in range(256))
 # The size of a field and its length, by the first byte. It is 0 if the length is negative or has more bytes.
 _SHORT_FIELD: Final = bytes([0 if byte & 129 else 1 + byte // 2 for byte in range(256)])
 # A step ends after this many headers. A single record with more headers is unusual.
@@ -37,7 +29,7 @@ def walk_records(records: bytes | bytearray | memoryview, count: int) -> Walked 
     """
     data = bytes(records)
     try:
-        walked, pos, done = _walk(data, 0, 0, count, AT_ONCE_HEADERS, _NOTHING)
+        walked, pos, done = walk_step(data, 0, 0, count, AT_ONCE_HEADERS, _NOTHING)
     except (IndexError, ValueError):
         return None
     return walked if done == count and pos == len(data) else None
@@ -51,21 +43,20 @@ def walk_in_steps(records: bytes | bytearray | memoryview, count: int) -> Genera
         if done:
             yield
         try:
-            walked, pos, done = _walk(data, pos, done, min(done + STEP_RECORDS, count), STEP_HEADERS, walked)
+            walked, pos, done = walk_step(data, pos, done, min(done + STEP_RECORDS, count), STEP_HEADERS, walked)
         except (IndexError, ValueError):
             return None
     return walked if pos == len(data) else None
 
 
-def _walk(data: bytes, pos: i64, first: i64, stop: i64, headers_left: i64, before: Walked) -> tuple[Walked, int, int]:
+def _walk_step(
+    data: bytes, pos: int, first: int, stop: int, headers_left: int, before: Walked, /
+) -> tuple[Walked, int, int]:
     """Parses the records from index `first` at `pos` up to index `stop`, and adds them to the result `before`.
 
     Stops early after the record that uses up `headers_left`. Also returns the position and index of the next record.
     Raises IndexError or ValueError if a record is invalid or unusual.
     """
-    size: i64
-    second: i64
-    offset: i64
     last_delta = -1
     largest, smallest, is_keyless = before
     for expected in range(2 * first, 2 * stop, 2):
@@ -136,12 +127,11 @@ def _walk(data: bytes, pos: i64, first: i64, stop: i64, headers_left: i64, befor
     return (largest, smallest, is_keyless), pos, stop
 
 
-def _skip_headers(data: bytes, pos: i64) -> tuple[i64, i64]:
+def _skip_headers(data: bytes, pos: int) -> tuple[int, int]:
     """Returns the number of a record's headers and the position after them. Raises IndexError, ValueError.
 
     As in Kafka, a key must not be null, and its bytes are not decoded.
     """
-    size: i64
     count, pos = _read_length(data, pos)
     if count > STEP_HEADERS:
         raise ValueError("too many headers for one step")
@@ -159,17 +149,17 @@ def _skip_headers(data: bytes, pos: i64) -> tuple[i64, i64]:
     return count, pos
 
 
-def _skip_field(data: bytes, pos: i64) -> i64:
+def _skip_field(data: bytes, pos: int) -> int:
     """Returns the position after a key or value that is not null. Raises IndexError, ValueError."""
     size, pos = _read_length(data, pos)
     return pos + size
 
 
-def _read_length(data: bytes, pos: i64) -> tuple[i64, i64]:
+def _read_length(data: bytes, pos: int) -> tuple[int, int]:
     """Returns a varint and the next position. Raises IndexError, or ValueError unless it is an int32 >= 0."""
-    byte: i64 = data[pos]
+    byte = data[pos]
     value = _LENGTH[byte]
-    weight: i64 = 64
+    weight = 64
     while byte >= 128 and weight <= 1 << 27:
         pos += 1
         byte = data[pos]
@@ -180,7 +170,7 @@ def _read_length(data: bytes, pos: i64) -> tuple[i64, i64]:
     return value, pos + 1
 
 
-def _read_zigzag_long(data: bytes, pos: i64) -> tuple[int, i64]:
+def _read_zigzag_long(data: bytes, pos: int) -> tuple[int, int]:
     """Returns a varlong in zigzag form and the next position. Raises IndexError, or ValueError beyond 64 bits."""
     value = 0
     for shift in range(0, 64, 7):
@@ -192,5 +182,10 @@ def _read_zigzag_long(data: bytes, pos: i64) -> tuple[int, i64]:
     raise ValueError("a timestamp delta has more than 64 bits")
 
 
-IS_COMPILED: Final = not isinstance(walk_records, FunctionType)
+try:
+    from pykbroker.log.records._walk import walk_step
+except ModuleNotFoundError:  # the build "plain"
+    walk_step = _walk_step
+
+IS_COMPILED: Final = walk_step is not _walk_step
 STEP_RECORDS: Final = 2500 if IS_COMPILED else 250  # parsing this many records takes at most about 0.2 ms

@@ -3,6 +3,7 @@
 from typing import Any
 
 from pykbroker.controller.apis import ControllerDispatcher
+from pykbroker.dispatch.metered_request import MeteredRequest
 from pykbroker.dispatch.responses import Suspended
 from pykbroker.dispatch.session import Session
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
@@ -32,12 +33,12 @@ class Wire:
     def begin(self, request: Message, version: int) -> "Any | Suspended":
         """Sends a request. Returns the response, or Suspended if the request has to wait."""
         answer = self.session.begin(memoryview(frame(request, version)), self.node.clock.monotonic())
-        return answer if isinstance(answer, Suspended) else response(request.API_KEY, version, answer)
+        return answer if isinstance(answer, Suspended | MeteredRequest) else response(request.API_KEY, version, answer)
 
     def ask(self, request: Message, version: int) -> Any:
         """Sends a request that must not wait, and returns the response."""
         answer = self.begin(request, version)
-        if isinstance(answer, Suspended):
+        if isinstance(answer, Suspended | MeteredRequest):
             try:
                 answer.finish().send(None)
             except StopIteration as stop:

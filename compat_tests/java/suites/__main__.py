@@ -54,6 +54,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
             saved[result.test] = result
             print(f"[{number}/{len(due)}] {result.outcome} {result.test} ({result.seconds:.0f} s)", flush=True)
     print(f"The results and logs are in {folder}.")
+    if earlier := len(tests.keys() & saved.keys() - due.keys()):
+        print(f"{earlier} results are from earlier runs, which may have had other code. `--again all` replaces them.")
     return report(list(tests), saved, entries)
 
 

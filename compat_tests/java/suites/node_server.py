@@ -50,14 +50,13 @@ def run_node(connection: socket.socket, sockets: Path, java: list[str]) -> NoRet
     """Runs a node whose standard input and output are the connection. The first line of output is its process id."""
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     with connection, connection.makefile() as request:
-        file, log, jaas, *working_directory = request.readline().removesuffix("\n").split("\t")
+        file, log, jaas, working_directory = request.readline().removesuffix("\n").split("\t")
         os.dup2(connection.fileno(), 0)
         os.dup2(connection.fileno(), 1)
     with open(log, "ab") as errors:
         os.dup2(errors.fileno(), 2)
     print(os.getpid(), flush=True)
-    if working_directory:
-        os.chdir(*working_directory)
+    os.chdir(working_directory)  # some tests have relative log directories
     settings = {entry.name: entry.value for entry in parse_properties(Path(file).read_text(encoding="latin-1"))}
     if options := java_options(jaas, settings):
         os.environ["JDK_JAVA_OPTIONS"] = options

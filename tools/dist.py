@@ -70,6 +70,9 @@ def _build_wheel(sdist: Path, out: Path, build: str) -> None:
     """Builds from the sdist, which shows that the sdist is complete."""
     options = ("--quiet", "--no-deps", "--no-index", "--no-build-isolation", "--no-cache-dir", "--wheel-dir", out)
     variables = {build_hook.VARIABLE: build}
+    if sys.platform == "linux" and build == "records":
+        # auditwheel must see which libc the wheel is for, but the C file calls none of its functions.
+        variables["LDFLAGS"] = f"{os.environ.get('LDFLAGS', '')} -Wl,--no-as-needed -lc"
     command = environment.at_low_priority(PYTHON, "-m", "pip", "wheel", *options, sdist)
     _run("building a wheel", *command, variables=variables)
 

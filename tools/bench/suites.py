@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable
 
-from tools.bench import consumers, crowd, groups, large_fetches, loads, neighbours, records, single, small
+from tools.bench import consumers, crowd, groups, large_fetches, loads, neighbours, records, single, small, stack
 from tools.bench.processes import Broker
 from tools.bench.wire import batch_of, produce_frame
 
@@ -27,6 +27,7 @@ TARGETS = {
     **small.TARGETS,
     **neighbours.TARGETS,
     **crowd.TARGETS,
+    **stack.TARGETS,
     **groups.TARGETS,
 }
 MEGABYTES = 400
@@ -109,6 +110,7 @@ LOADS: dict[str, Callable[[Broker], Figures]] = {
     "latency": small.latency,
     "neighbours": neighbours.neighbours,
     "crowd": crowd.crowd,
+    stack.NAME: stack.stack,
     "groups": groups.groups,
 }
 START = "start"

@@ -109,11 +109,16 @@ class Exchange:
             return None
 
     @property
+    def response_frame(self) -> bytes:
+        """Returns the response as it was sent, or no bytes if it is absent or was not copied."""
+        # Records that were not copied are stored as their length, which bytes() turns into that many zeros.
+        return b"".join(map(bytes, self._parts))
+
+    @property
     def response(self) -> Any:
         """Decodes the response, without redacting secrets. Returns None if it is absent, malformed or not copied."""
         try:
-            # Records that were not copied are stored as their length, which bytes() turns into that many zeros.
-            return self.decode_response(b"".join(map(bytes, self._parts)))
+            return self.decode_response(self.response_frame)
         except MalformedFrame:
             return None
 

@@ -13,8 +13,8 @@ diagnosis        finds and runs the rules
 episodes, event  merges findings into episodes; the public form of an episode
 why_loop         the background task, which also writes the log lines
 
-Shared by several rules: positions and fetch_positions (fetch offsets, and the consumer's group), batches and sender
-(what a producer sent), error_rows (the errors in a response), refusal_rule (rejected connections), topic_typos
-(misspelt topic names), quorum_texts (missing controllers). In a cluster, coordinators_loop queries other brokers for
-the group of a consumer (starts).
+Shared by several rules: positions and fetch_positions (fetch offsets, and the consumer's group), fetch_outcomes (what a
+consumer got), batches and sender (what a producer sent), error_rows (the errors in a response), refusal_rule (rejected
+connections), topic_typos (misspelt topic names), quorum_texts (missing controllers). In a cluster, coordinators_loop
+queries other brokers for the group of a consumer (starts).
 """

@@ -4,6 +4,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from pykbroker.capture.entries import errors_in
+from pykbroker.diagnostics.fetch_outcomes import outcomes
 from pykbroker.diagnostics.requests import SampledResponse
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import Uuid
@@ -30,6 +31,8 @@ class ErrorEntry(NamedTuple):
 @lru_cache(maxsize=1)  # The result is cached, because several rules read the same response.
 def error_rows(sampled: SampledResponse) -> tuple[ErrorEntry, ...]:
     """Returns the first entry for each error code."""
+    if sampled.key == ApiKey.FETCH and ((read := outcomes(sampled)) is None or not read.has_errors):
+        return ()
     by_code: dict[int, ErrorEntry] = {}
     for code, within in () if sampled.response is None else errors_in(sampled.response):
         by_code.setdefault(code, ErrorEntry(code, within))

@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import ClassVar, NamedTuple
 
+from pykbroker.diagnostics.fetch_outcomes import outcomes
+from pykbroker.diagnostics.fetch_positions import requested_offsets
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Findings, Rule
@@ -168,21 +170,23 @@ class PositionRule(Rule):
     def _results(self, sampled: SampledResponse, view: View) -> Iterator[tuple[Start, Fetched]]:
         sampled_request = sampled.sampled_request
         offsets = dict(_fetch_offsets(sampled_request, view))
-        starts = {tp: start for tp in offsets if (start := self._fetching.get((sampled_request.peer, tp)))}
+        starts: dict[tuple[str, int], Start] = {
+            tp: start for tp in offsets if (start := self._fetching.get((sampled_request.peer, tp)))
+        }
         if not starts or not sampled.size:
             return
-        if sampled.response is None:
+        if (read := outcomes(sampled)) is None:
             # The response was too large to copy. The partition of its records is known only if exactly one partition
             # had unread data.
             behind = [tp for tp, at in offsets.items() if (ends := view.offsets(tp)) and ends[0] <= at < ends[1]]
             if len(behind) == 1 and behind[0] in starts:
                 yield starts[behind[0]], Fetched(offsets[behind[0]], 0, True)
             return
-        for topic in sampled.response.responses:
-            name = view.topic_name(topic.topic, topic.topic_id) or ""
-            for partition in topic.partitions:
-                if start := starts.get(TopicPartition(name, partition.partition_index)):
-                    yield start, Fetched(offsets[start.partition], partition.error_code, bool(partition.records))
+        for topic, topic_id, entries in read.topics:
+            name = view.topic_name(topic, topic_id) or ""
+            for index, error, size in entries:
+                if start := starts.get((name, index)):
+                    yield start, Fetched(offsets[start.partition], error, size > 0)
 
 
 def committed_offsets(sampled: SampledResponse, view: View) -> Iterator[tuple[str, TopicPartition, int]]:
@@ -211,9 +215,4 @@ def committed_now(start: Start, view: View) -> int:
 
 
 def _fetch_offsets(sampled: SampledRequest, view: View) -> Iterator[tuple[TopicPartition, int]]:
-    topics = () if sampled.request is None else sampled.request.topics
-    for topic, entry in islice(
-        ((topic_entry, entry) for topic_entry in topics for entry in topic_entry.partitions), _MAX_PARTITIONS
-    ):
-        if name := view.topic_name(topic.topic, topic.topic_id):
-            yield TopicPartition(name, entry.partition), entry.fetch_offset
+    return islice(requested_offsets(sampled, view).items(), _MAX_PARTITIONS)

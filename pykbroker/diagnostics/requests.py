@@ -1,14 +1,20 @@
 """Sampled requests and closed connections, as the rules get them from the journal."""
 
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pykbroker.capture.exchange import BYTES, Arrival, Exchange, copy_part, short_client_id
 from pykbroker.dispatch.session import Session
+from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.headers import decode_request_header
 from pykbroker.record.legacy import MessageSet
 
-_MAX_COPY_BYTES = 16 * 1024  # decoding this many takes a few milliseconds
+if TYPE_CHECKING:
+    from pykbroker.ids import TopicPartition
+    from pykbroker.protocol.fast_fetch_request import FetchQuery
+
+MAX_COPY_BYTES = 16 * 1024  # decoding this many takes a few milliseconds
 _MAX_RESPONSE_BYTES = 256 * 1024  # including fetched records
 _SECRET = frozenset((ApiKey.SASL_AUTHENTICATE, ApiKey.ALTER_USER_SCRAM_CREDENTIALS))
 
@@ -42,6 +48,7 @@ class SampledRequest(Exchange):
     """
 
     is_busy = False
+    fetch_offsets: "dict[TopicPartition, int] | None" = None  # the cached result of fetch_positions.requested_offsets
 
     def __init__(self, arrival: Arrival) -> None:
         super().__init__(arrival)
@@ -49,13 +56,13 @@ class SampledRequest(Exchange):
         self.at = arrival.received_at
 
     def _copy_request(self, frame: memoryview) -> bytes:
-        return b"" if self.key in _SECRET else bytes(frame[:_MAX_COPY_BYTES])
+        return b"" if self.key in _SECRET else bytes(frame[:MAX_COPY_BYTES])
 
     def _copy_response(self, parts: list[Any]) -> list[bytes | int]:
         if self.key in _SECRET or self.response_bytes > _MAX_RESPONSE_BYTES:
             return []
         size = sum(len(part) for part in parts if isinstance(part, BYTES) and not isinstance(part, MessageSet))
-        if size > _MAX_COPY_BYTES:
+        if size > MAX_COPY_BYTES:
             return []
         return [len(part) if isinstance(part, MessageSet) else copy_part(part) for part in parts]
 
@@ -63,6 +70,19 @@ class SampledRequest(Exchange):
     def request(self) -> Any:
         """Returns the decoded request, which all rules share, or None if it is large, secret or malformed."""
         return None if len(self.head) < self.request_bytes else super().request
+
+    @cached_property
+    def query(self) -> "FetchQuery | None":
+        """Returns the decoded Fetch request, or None if it is large or malformed. It is cheaper than `request`."""
+        from pykbroker.protocol.fast_fetch_request import decode_fetch_request
+
+        if len(self.head) < self.request_bytes:
+            return None
+        try:
+            position = decode_request_header(self.head).body_position
+            return decode_fetch_request(memoryview(self.head), self.version, position)[0]
+        except MalformedFrame:
+            return None
 
 
 class SampledResponse:

@@ -2,12 +2,17 @@
 
 import gc
 import sys
+from collections import Counter
 
 import pytest
 
-from pykbroker.diagnostics import why_loop
-from pykbroker.diagnostics.requests import SampledRequest
+from pykbroker.diagnostics import sampling, why_loop
+from pykbroker.diagnostics.error_rows import error_rows
+from pykbroker.diagnostics.fetch_outcomes import outcomes
+from pykbroker.diagnostics.requests import SampledRequest, SampledResponse
 from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchResponse, FetchTopic
 from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchRequestTopic
@@ -66,6 +71,57 @@ def test_watcher_gets_every_request_without_adding_to_the_journal(kafka):
         for _ in range(50):
             wire.ask(produce("orders"))
         assert (len(kafka._call(take)["requests"]), noted(why)) == (50, [False] * 33 + [True])
+
+
+def wide_fetch(topic, partitions):
+    entries = [FetchPartition(number, partition_max_bytes=1000) for number in range(partitions)]
+    return FetchRequest(topics=[FetchTopic(topic, partitions=entries)], session_epoch=-1, max_bytes=1000)
+
+
+def fetch_responses(why):
+    return [one for _, one in why.journal.entries if isinstance(one, SampledResponse) and one.key == ApiKey.FETCH]
+
+
+def test_the_rules_do_not_decode_a_whole_fetch_without_errors(kafka, monkeypatch):
+    decoded = []
+    with Wire(kafka) as wire:
+        wire.ask(produce("orders"))
+        wire.ask(wide_fetch("orders", 1), 12)
+        assert len(fetch_responses(kafka._call(why_of))) == 1
+        for kind in (FetchRequest, FetchResponse):
+            monkeypatch.setattr(kind, "decode", lambda *_, kind=kind: decoded.append(kind))
+        kafka.events()
+    assert not decoded
+
+
+@pytest.mark.parametrize("version", [4, 11, 12])
+def test_the_rules_see_the_records_and_errors_of_a_fetch(kafka, version):
+    with Wire(kafka) as wire:
+        wire.ask(produce("orders"))
+        size = len(wire.ask(wide_fetch("orders", 2), version).responses[0].partitions[0].records)
+        (sampled,) = fetch_responses(kafka._call(why_of))
+    unknown = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    ((name, _, entries),) = outcomes(sampled).topics
+    assert size
+    assert (name, entries) == ("orders", [(0, 0, size), (1, unknown, 0)])
+    assert [entry.code for entry in error_rows(sampled)] == [unknown]
+
+
+def test_large_fetches_share_a_limit_in_bytes_but_each_connection_gets_a_sample(kafka, monkeypatch):
+    monkeypatch.setattr(sampling, "_MAX_FETCH_BYTES", 5000)
+    why = kafka._call(why_of)
+
+    def samples(wires, partitions):
+        for wire in wires:
+            for _ in range(7):
+                wire.ask(wide_fetch("none", partitions), 12)
+        ports = Counter(one.sampled_request.port for one in fetch_responses(why))
+        kafka.events()
+        return list(ports.values())
+
+    with Wire(kafka) as first, Wire(kafka) as second:
+        assert [samples((first, second), 100) for _ in range(4)] == [[6, 6], [6, 6], [2, 1], [2, 1]]
+        assert samples((first, second), 10) == [6, 6]
 
 
 def test_memory_stays_bounded_while_clients_groups_and_topics_come_and_go(kafka, caplog):

@@ -1,5 +1,6 @@
 """Records arrive late, because each Fetch waits in vain for fetch.min.bytes."""
 
+from pykbroker.diagnostics.fetch_outcomes import outcomes
 from pykbroker.diagnostics.fetch_positions import group_of
 from pykbroker.diagnostics.requests import SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
@@ -16,18 +17,19 @@ class FetchWaits(Rule):
     APIS = (ApiKey.FETCH,)
 
     def on_response(self, sampled: SampledResponse, view: View) -> Findings:
-        peer, request = sampled.sampled_request.peer, sampled.sampled_request.request
+        peer, request = sampled.sampled_request.peer, sampled.sampled_request.query
         if request is None or request.min_bytes <= 1 or (wait := request.max_wait_ms / 1000) < MIN_WAIT_SECONDS:
             return
         subject = peer.client, peer.host, request.min_bytes, wait
         if view.now - sampled.sampled_request.at < 0.9 * wait:
             yield Over(subject, is_silent=True)
             return
+        read = outcomes(sampled)
         sizes = {
-            TopicPartition(name, partition_entry.partition_index): len(partition_entry.records)
-            for topic in (sampled.response.responses if sampled.response else ())
-            for partition_entry in topic.partitions
-            if partition_entry.records and (name := view.topic_name(topic.topic, topic.topic_id))
+            TopicPartition(name, index): size
+            for topic, topic_id, entries in (read.topics if read else ())
+            for index, _, size in entries
+            if size and (name := view.topic_name(topic, topic_id))
         }
         if 0 < sum(sizes.values()) < request.min_bytes:
             partition = min(sizes)

@@ -41,7 +41,7 @@ class OpenTransaction(Rule):
         self._usual: Recent[str, float] = Recent()
 
     def on_request(self, sampled: SampledRequest, view: View) -> Findings:
-        if sampled.request is None or sampled.request.isolation_level != READ_COMMITTED:
+        if sampled.query is None or sampled.query.isolation_level != READ_COMMITTED:
             return ()
         peer = sampled.peer
         for partition, offset in (positions(sampled, view) or {}).items():

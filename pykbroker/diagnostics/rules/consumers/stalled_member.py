@@ -72,10 +72,10 @@ class StalledMember(Rule):
 
     def _note_fetch(self, sampled: SampledRequest, view: View) -> None:
         client, offsets = sampled.peer.client, positions(sampled, view)
-        if offsets is None:
+        if offsets is None or sampled.query is None:
             self._unreadable_at[client] = view.now
             return
-        until = view.now + max(sampled.request.max_wait_ms, 0) / 1000
+        until = view.now + max(sampled.query.max_wait_ms, 0) / 1000
         for partition, offset in offsets.items():
             self._fetched[client, partition] = until, offset
 

@@ -27,6 +27,9 @@ _TOP = Struct(">ihi")  # throttle time, error code, session id
 _PARTITION = Struct(">ihqqq")  # index, error code, high watermark, last stable offset, log start offset
 _PARTITION_V4 = Struct(">ihqq")
 _PARTITION_V0 = Struct(">ihqi")  # index, error code, high watermark, length of the records
+# A flexible partition without records, aborted transactions and tags: _PARTITION, 0 for null or 1 for no aborted
+# transactions, the read replica, 1 for no records, and 0 for no tags.
+_EMPTY_PARTITION = Struct(">ihqqqBiBx")
 _INT32 = Struct(">i")
 _ABORTED = Struct(">qq")
 _DIVERGING = Struct(">BBiqB")  # tag 0, 13 bytes: epoch, end offset, no tags
@@ -92,6 +95,19 @@ def encode_fetch_response(
         _write_topic(out, topic, version)
         _write_count(out, len(entries), flexible)
         for entry in entries:
+            aborted = entry.aborted
+            if flexible and not (entry.size or aborted or entry.diverging or entry.current_leader):
+                out += _EMPTY_PARTITION.pack(
+                    entry.partition_index,
+                    entry.error_code,
+                    entry.high_watermark,
+                    entry.last_stable_offset,
+                    entry.log_start_offset,
+                    aborted is not None,
+                    entry.preferred_read_replica,
+                    1,
+                )
+                continue
             _write_partition(out, entry, version, flexible)
             if entry.regions:
                 parts.append(out)

@@ -11,8 +11,9 @@ from pykbroker.log.local_log import LogRead
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.pending import SLICE, give_way
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.fast_fetch_request import Row
 from pykbroker.replica.delayed_fetch import Awaited
-from pykbroker.replica.fetched_partition import UNKNOWN, FetchedPartition, FetchEntry
+from pykbroker.replica.fetched_partition import UNKNOWN, FetchedPartition, FetchEntry, PartitionKey
 from pykbroker.replica.partition import Partition
 from pykbroker.replica.replica_manager import ReplicaManager
 
@@ -22,6 +23,8 @@ FUTURE_REPLICA = -3
 POSITION = 1
 # The first Fetch version in which a consumer may read from a follower (KIP-392).
 FOLLOWER_FETCH_FROM = 11
+# The limit for ReplicaManager.caught_up, at about 600 bytes each. A consumer that leaves does not remove its entries.
+MAX_CAUGHT_UP = 20_000
 # As in Kafka, only these errors count in the metric of failed fetches.
 _UNEXPECTED = (ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.CORRUPT_MESSAGE)
 
@@ -67,6 +70,33 @@ class FetchResult:
         ]
 
 
+def shared_entries(replicas: ReplicaManager, rows: Iterable[Row]) -> dict[PartitionKey, FetchEntry]:
+    """Returns the entries for a consumer's fetch without a session. Other fetches may share them: do not change them.
+
+    A partition listed twice keeps its first position and its last values.
+    """
+    entries = {}
+    find = replicas.caught_up.get
+    for row in rows:
+        entry = find(row)
+        if entry is None:
+            topic, partition, epoch, offset, last_epoch, log_start, max_bytes = row
+            entry = FetchEntry(topic, partition, epoch, offset, last_epoch, max_bytes, log_start, row)
+        entries[row[0], row[1]] = entry
+    return entries
+
+
+def _share(replicas: ReplicaManager, entry: FetchEntry, row: Row, idle: FetchedPartition | None) -> None:
+    """Keeps the entry and its result for equal requests, or drops it if the consumer is not caught up."""
+    if (earlier := replicas.caught_up.pop(row, None)) is not None:
+        earlier.idle = None
+    if idle is not None:
+        if len(replicas.caught_up) >= MAX_CAUGHT_UP:
+            replicas.forget_caught_up()
+        replicas.caught_up[row] = entry
+        entry.idle = idle
+
+
 async def read_in_turns(
     replicas: ReplicaManager, entries: Iterable[FetchEntry], params: FetchParams, *, is_first: bool = True
 ) -> FetchResult:
@@ -109,15 +139,19 @@ def read_partitions(
     unknown: list[FetchedPartition] = []
     left = params.max_bytes
     for entry in entries:
-        if entry.idle is not None and _is_idle_still(entry, entry.idle, params, is_first):
-            result.partitions.append(entry.idle)
+        if (idle := entry.idle) is not None and _is_idle_still(entry, idle, params, is_first):
+            result.partitions.append(idle)
             continue
         fetched = read_requested_partition(replicas, entry, params, left, min_one_batch)
         if params.replica_id >= 0:
             fetched = _as_leader(replicas, fetched, params, is_first)
-        elif entry.high_watermark != UNKNOWN:  # the entry belongs to a fetch session, so it is read again and again
+        else:
             is_caught_up = not fetched.size and entry.fetch_offset == fetched.last_stable_offset
-            entry.idle = fetched if is_caught_up and fetched.partition is not None else None
+            idle = fetched if is_caught_up and fetched.partition is not None else None
+            if entry.shared_as is not None:
+                _share(replicas, entry, entry.shared_as, idle)
+            elif entry.high_watermark != UNKNOWN:  # the entry belongs to a fetch session, so it is read again and again
+                entry.idle = idle
         if fetched.size:
             min_one_batch = False
             result.size += fetched.size
@@ -265,14 +299,18 @@ def _as_leader(
 def _is_idle_still(entry: FetchEntry, idle: FetchedPartition, params: FetchParams, is_first: bool) -> bool:
     """Returns whether the cached result for a caught-up follower or consumer is still valid.
 
-    This is the fast path for the many idle partitions of a fetch session.
+    This is the fast path for the many idle partitions of a fetch.
     """
     partition = idle.partition
     assert partition is not None
-    log, in_sync = partition.log, partition.in_sync
+    log = partition.log
+    if entry.current_leader_epoch != partition.leader_epoch and (
+        # A consumer that sends no epochs gets the same result in every leader epoch.
+        entry.current_leader_epoch >= 0 or entry.last_fetched_epoch >= 0 or params.replica_id >= 0
+    ):
+        return False
     if (
         not partition.is_leader
-        or entry.current_leader_epoch != partition.leader_epoch
         or log.log_end_offset != entry.fetch_offset
         or log.high_watermark != idle.high_watermark
         or log.last_stable_offset != idle.last_stable_offset
@@ -281,6 +319,7 @@ def _is_idle_still(entry: FetchEntry, idle: FetchedPartition, params: FetchParam
         return False
     if params.replica_id < 0:
         return not params.rack_id and (idle.aborted is not None) == (params.isolation_level == READ_COMMITTED)
+    in_sync = partition.in_sync
     return in_sync is not None and (
         not is_first
         or in_sync.polled(params.replica_id, entry.fetch_offset, entry.follower_log_start, params.replica_epoch)

@@ -1,11 +1,14 @@
 """The request and the result for one partition of a fetch. (CachedPartition, KIP-227)"""
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.ids import Uuid
 from pykbroker.log.index.transaction_index import AbortedTransaction
 from pykbroker.log.segment import Region
 from pykbroker.replica.partition import Partition
+
+if TYPE_CHECKING:
+    from pykbroker.protocol.fast_fetch_request import Row
 
 UNKNOWN = -1
 
@@ -31,6 +34,7 @@ class FetchEntry:
         "max_bytes",
         "name",
         "partition",
+        "shared_as",
         "topic",
     )
 
@@ -43,10 +47,12 @@ class FetchEntry:
         last_fetched_epoch: int,
         max_bytes: int,
         follower_log_start: int = -1,
+        shared_as: "Row | None" = None,
     ) -> None:
         """A negative epoch means that the client sent no epoch.
 
-        `follower_log_start` is the log start offset of a fetching follower.
+        `follower_log_start` is the log start offset of a fetching follower. `shared_as` is the entry's key in
+        ReplicaManager.caught_up, or None if it must not be shared.
         """
         self.topic = topic
         self.name = topic if isinstance(topic, str) else None
@@ -56,10 +62,11 @@ class FetchEntry:
         self.last_fetched_epoch = last_fetched_epoch
         self.max_bytes = max_bytes
         self.follower_log_start = follower_log_start
+        self.shared_as = shared_as
         self.high_watermark = -1
         self.log_start_offset = -1
         # The cached empty result for a caught-up client, reused until the partition changes. It refers to this entry,
-        # so a fetch session clears it when it drops the entry.
+        # so a fetch session or ReplicaManager.caught_up clears it when it drops the entry.
         self.idle: FetchedPartition | None = None
 
     def update_request(self, requested: "FetchEntry") -> None:

@@ -14,7 +14,7 @@ from tools.bench.processes import Broker
 
 NAME: Final = "stack"
 SECONDS: Final = 10.0
-WARM_UP_SECONDS: Final = 3.0
+WARM_UP_SECONDS: Final = 5.0
 _TICK_SECONDS: Final = 0.002
 _VALUE: Final = bytes(range(120))
 _HEADERS: Final = [("trace", b"0123456789abcdef")]

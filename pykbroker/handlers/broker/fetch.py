@@ -21,7 +21,7 @@ from pykbroker.pending import MANY, SLICE, NowOrLater, Pending, eventually, give
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.fast_fetch import BATCHES_FROM, encode_fetch_response
-from pykbroker.protocol.fast_fetch_request import FetchQuery, decode_fetch_request
+from pykbroker.protocol.fast_fetch_request import CONSUMER, FetchQuery, decode_fetch_request
 from pykbroker.protocol.messages.fetch import FetchableTopicResponse, FetchRequest, FetchResponse, PartitionData
 from pykbroker.replica.delayed_fetch import DelayedFetch
 from pykbroker.replica.fetch_read import (
@@ -31,6 +31,7 @@ from pykbroker.replica.fetch_read import (
     FetchResult,
     read_in_turns,
     read_partitions,
+    shared_entries,
 )
 from pykbroker.replica.fetch_session import FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION, FetchSession
 from pykbroker.replica.fetched_partition import FetchedPartition, FetchEntry, PartitionKey
@@ -73,7 +74,8 @@ def handle_frame(
     if len(frame) > LARGE:
         return _fetch_of_many(broker, ctx, bytes(frame), position)
     query, _ = decode_fetch_request(frame, ctx.api_version, position)
-    return _fetch(broker, ctx, query, rows_of(query))
+    may_share = query.session_epoch == FINAL_EPOCH and query.replica_id == CONSUMER
+    return _fetch(broker, ctx, query, shared_entries(broker.replicas, query.rows) if may_share else rows_of(query))
 
 
 async def _fetch_of_many(broker: Services, ctx: RequestContext, frame: bytes, position: int) -> RawResponse | None:

@@ -113,7 +113,9 @@ def _fetch(
     if len(fetch.rows) > MANY:
         return fetch.read_many()
     if broker.authorizer is not None:
-        fetch.access = Access.of((entry, fetch.may_read(entry)) for entry in fetch.rows.values())
+        one_of_each = {entry.topic: entry for entry in fetch.rows.values()}
+        verdicts = {topic: fetch.may_read(entry) for topic, entry in one_of_each.items()}
+        fetch.access = Access.of((entry, verdicts[entry.topic]) for entry in fetch.rows.values())
     try:
         result = fetch.read()
     except NeedsDisk:

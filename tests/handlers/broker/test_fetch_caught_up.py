@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -79,14 +80,15 @@ def test_shared_results_equal_fresh_ones(stand: MemoryBroker, monkeypatch: pytes
         return fetch(asker, (topic, [entry]), max_wait_ms=0, **fields)
 
     requests: list[tuple[Topic, Any, dict[str, int]]] = []
-    for _ in range(25):
+    for _ in range(40):
         epochs = {
             "current_leader_epoch": random.choice((-1, epoch)),
             "last_fetched_epoch": random.choice((-1, -1, epoch)),
         }
         entry = wants(0, stand.partition("t").log.last_stable_offset, **epochs)
         for level in random.sample((0, 1), random.choice((1, 2))):
-            request = topics[-1], entry, {"version": random.choice((12, 16)), "isolation_level": level}
+            versions = (10, 12, 16) if entry.last_fetched_epoch < 0 else (12, 16)
+            request = topics[-1], entry, {"version": random.choice(versions), "isolation_level": level}
             requests = [*requests[-3:], request]
             ask(*request)
         random.choice(changes)()
@@ -104,6 +106,23 @@ def test_the_id_of_a_deleted_topic_is_unknown(stand: MemoryBroker) -> None:
     asker.delete(topic)
     assert not stand.replicas.caught_up
     assert rows_of(fetch(asker, (topic, [wants(0, 0)]), version=16)) == [(0, ErrorCode.UNKNOWN_TOPIC_ID, -1, -1, 0)]
+
+
+def test_each_fetch_is_authorized_once_for_each_topic(stand: MemoryBroker, monkeypatch: pytest.MonkeyPatch) -> None:
+    asker = MemoryAsker(stand)
+    topics = [(asker.create(2, name), [wants(0, 0), wants(1, 0)]) for name in ("a", "b")]
+    allowed, checked = {"a", "b"}, []
+
+    def authorize(*arguments: Any, **_: Any) -> bool:
+        checked.append(arguments[-1])
+        return arguments[-1] in allowed
+
+    monkeypatch.setattr(stand, "authorizer", SimpleNamespace(access_log=None, authorize=authorize))
+    assert [code for _, code, *_ in rows_of(fetch(asker, *topics, version=16))] == [0] * 4
+    allowed.remove("b")
+    denied = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    assert [code for _, code, *_ in rows_of(fetch(asker, *topics, version=16))] == [0, 0, denied, denied]
+    assert checked == ["a", "b"] * 2
 
 
 def test_a_fetch_session_has_entries_of_its_own(stand: MemoryBroker) -> None:

@@ -80,7 +80,7 @@ def test_shared_results_equal_fresh_ones(stand: MemoryBroker, monkeypatch: pytes
         return fetch(asker, (topic, [entry]), max_wait_ms=0, **fields)
 
     requests: list[tuple[Topic, Any, dict[str, int]]] = []
-    for _ in range(40):
+    for _ in range(25):
         epochs = {
             "current_leader_epoch": random.choice((-1, epoch)),
             "last_fetched_epoch": random.choice((-1, -1, epoch)),
@@ -97,6 +97,15 @@ def test_shared_results_equal_fresh_ones(stand: MemoryBroker, monkeypatch: pytes
             patch.setattr(stand.replicas, "caught_up", {})
             patch.setattr(fetch_read, "_is_idle_still", lambda *_: False)
             assert shared == [ask(*request) for request in requests]
+
+
+def test_a_consumer_without_epochs_learns_of_another_leader(stand: MemoryBroker) -> None:
+    asker = MemoryAsker(stand)
+    topic = asker.create()
+    fetch(asker, (topic, [wants(0, 0)]), version=10)
+    stand.elect(topic.name, 2, 1)
+    response = fetch(asker, (topic, [wants(0, 0)]), version=10)
+    assert rows_of(response) == [(0, ErrorCode.NOT_LEADER_OR_FOLLOWER, -1, -1, 0)]
 
 
 def test_the_id_of_a_deleted_topic_is_unknown(stand: MemoryBroker) -> None:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from pykbroker.ids import TopicPartition
     from pykbroker.protocol.fast_fetch_request import FetchQuery
 
-MAX_COPY_BYTES = 16 * 1024  # decoding this many takes a few milliseconds
+_MAX_COPY_BYTES = 16 * 1024  # decoding this many takes a few milliseconds
 _MAX_RESPONSE_BYTES = 256 * 1024  # including fetched records
 _SECRET = frozenset((ApiKey.SASL_AUTHENTICATE, ApiKey.ALTER_USER_SCRAM_CREDENTIALS))
 
@@ -56,13 +56,13 @@ class SampledRequest(Exchange):
         self.at = arrival.received_at
 
     def _copy_request(self, frame: memoryview) -> bytes:
-        return b"" if self.key in _SECRET else bytes(frame[:MAX_COPY_BYTES])
+        return b"" if self.key in _SECRET else bytes(frame[:_MAX_COPY_BYTES])
 
     def _copy_response(self, parts: list[Any]) -> list[bytes | int]:
         if self.key in _SECRET or self.response_bytes > _MAX_RESPONSE_BYTES:
             return []
         size = sum(len(part) for part in parts if isinstance(part, BYTES) and not isinstance(part, MessageSet))
-        if size > MAX_COPY_BYTES:
+        if size > _MAX_COPY_BYTES:
             return []
         return [len(part) if isinstance(part, MessageSet) else copy_part(part) for part in parts]
 

@@ -1,6 +1,6 @@
 """Writes the requests of clients to the journal. Of a busy connection, only a few requests are written.
 
-The cost of all samples together is bounded: by their number, and for Fetch requests with many partitions by their size.
+The cost of all samples together is bounded.
 
 A sample has up to 16 kB. The rules also see a connection's first 32 small Produce requests, and every request whose
 records are rejected.
@@ -10,7 +10,7 @@ from itertools import islice
 
 from pykbroker.capture.exchange import Arrival
 from pykbroker.capture.tap import Subscriber, resume
-from pykbroker.diagnostics.requests import MAX_COPY_BYTES, Closed, SampledRequest, SampledResponse, peer_of
+from pykbroker.diagnostics.requests import Closed, SampledRequest, SampledResponse, peer_of
 from pykbroker.dispatch.session import Session
 from pykbroker.events.journal import Journal
 from pykbroker.protocol.apis import ApiKey
@@ -30,11 +30,6 @@ _MAX_FREQUENT = 200  # samples of the _FREQUENT APIs per sweep, for all connecti
 _FIRST_PRODUCES = 32
 _MAX_FIRST_PRODUCE_BYTES = 2048
 _MAX_FIRST_PRODUCES = 128  # per sweep, for all connections together
-# The work for a Fetch grows with its partitions. Once the large ones of all connections have this many bytes in a
-# sweep, a connection gets only one sample in that sweep.
-_MAX_FETCH_BYTES = 64 * 1024
-_SMALL_FETCH_BYTES = 2048  # about 60 partitions
-_FIRST_FETCHES = 12  # A connection's first large ones are exempt, because they show where its consumer starts.
 _MAX_RESUMED = 16  # each second, sampling resumes for at most this many connections that had used up their samples
 
 
@@ -45,17 +40,10 @@ class Sampler(Subscriber[SampledRequest]):
         self._frequent = 0
         self._first_produces = 0
         self._produces: dict[Session, int] = {}  # the number of first Produce requests sampled so far
-        self._fetch_bytes = 0
-        self._large_fetches: dict[Session, int] = {}  # the number of large Fetch requests sampled so far
         self._busy: dict[Session, set[int]] = {}  # the APIs skipped for each busy connection, oldest first
 
     def capture(self, arrival: Arrival) -> SampledRequest | None:
-        if arrival.key in self._busy.get(arrival.session, ()):
-            return None
-        if arrival.key == ApiKey.FETCH and not self._take_fetch(arrival.session, len(arrival.frame)):
-            self._busy.setdefault(arrival.session, set()).add(arrival.key)
-            return None
-        return SampledRequest(arrival)
+        return None if arrival.key in self._busy.get(arrival.session, ()) else SampledRequest(arrival)
 
     def on_begin(self, exchange: SampledRequest, session: Session) -> None:
         is_extra = exchange.key == ApiKey.PRODUCE and self._take_first_produce(session, exchange.request_bytes)
@@ -69,7 +57,6 @@ class Sampler(Subscriber[SampledRequest]):
     def on_close(self, session: Session) -> None:
         self._left.pop(session, None)
         self._produces.pop(session, None)
-        self._large_fetches.pop(session, None)
         self._busy.pop(session, None)
         self._journal.note(Closed(peer_of(session, session.client_id)))
 
@@ -80,18 +67,6 @@ class Sampler(Subscriber[SampledRequest]):
             return False
         self._produces[session] = sampled + 1
         self._first_produces += 1
-        return True
-
-    def _take_fetch(self, session: Session, size: int) -> bool:
-        """Returns whether the limit in bytes allows a sample of this Fetch request, and if so counts it."""
-        if not _SMALL_FETCH_BYTES < size <= MAX_COPY_BYTES:  # the rules do not decode a larger one
-            return True
-        sampled = self._large_fetches.get(session, 0)
-        if sampled >= _FIRST_FETCHES:
-            if self._fetch_bytes >= _MAX_FETCH_BYTES and ApiKey.FETCH in self._left.get(session, ()):
-                return False
-            self._fetch_bytes += size
-        self._large_fetches[session] = sampled + 1
         return True
 
     def _count(self, session: Session, key: int) -> int:
@@ -110,7 +85,7 @@ class Sampler(Subscriber[SampledRequest]):
     def resume(self) -> None:
         """Resets the counts after a sweep, and samples some of the busy connections again."""
         self._left.clear()
-        self._frequent = self._first_produces = self._fetch_bytes = 0
+        self._frequent = self._first_produces = 0
         resumed = list(islice(self._busy, _MAX_RESUMED))
         for session in resumed:
             del self._busy[session]

@@ -2,11 +2,10 @@
 
 import gc
 import sys
-from collections import Counter
 
 import pytest
 
-from pykbroker.diagnostics import sampling, why_loop
+from pykbroker.diagnostics import why_loop
 from pykbroker.diagnostics.error_rows import error_rows
 from pykbroker.diagnostics.fetch_outcomes import outcomes
 from pykbroker.diagnostics.requests import SampledRequest, SampledResponse
@@ -105,23 +104,6 @@ def test_the_rules_see_the_records_and_errors_of_a_fetch(kafka, version):
     assert size
     assert (name, entries) == ("orders", [(0, 0, size), (1, unknown, 0)])
     assert [entry.code for entry in error_rows(sampled)] == [unknown]
-
-
-def test_large_fetches_share_a_limit_in_bytes_but_each_connection_gets_a_sample(kafka, monkeypatch):
-    monkeypatch.setattr(sampling, "_MAX_FETCH_BYTES", 5000)
-    why = kafka._call(why_of)
-
-    def samples(wires, partitions):
-        for wire in wires:
-            for _ in range(7):
-                wire.ask(wide_fetch("none", partitions), 12)
-        ports = Counter(one.sampled_request.port for one in fetch_responses(why))
-        kafka.events()
-        return list(ports.values())
-
-    with Wire(kafka) as first, Wire(kafka) as second:
-        assert [samples((first, second), 100) for _ in range(4)] == [[6, 6], [6, 6], [2, 1], [2, 1]]
-        assert samples((first, second), 10) == [6, 6]
 
 
 def test_memory_stays_bounded_while_clients_groups_and_topics_come_and_go(kafka, caplog):

@@ -1,4 +1,4 @@
-"""What an earlier release does differently, and the report of what it would have rejected.
+"""Tests the behaviour of earlier releases, and the report of what they would have rejected.
 
 The expected responses are those of Apache Kafka 3.6.2, 3.7.2 and 3.9.1.
 """

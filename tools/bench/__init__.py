@@ -3,6 +3,7 @@
 suites      the default suites and their targets; small, single, groups and neighbours hold some of them
 records     CPU time per small record, with headers and each codec; events generates the batches
 crowd       a parallel test suite on an overloaded machine
+stack       consumers that wait on many partitions, also with three brokers, and Java's producer
 large_fetches  the suite `fetches`: 1 MB fetches from a warm broker
 restarts    startup, recovery and memory with many partitions
 partitions  a clean restart with 10,000 partitions

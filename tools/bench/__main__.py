@@ -28,6 +28,7 @@ from tools.bench import (
     restarts,
     secured,
     shake,
+    stack,
     suites,
 )
 from tools.bench.processes import SETTINGS, Broker, Kafka, Pykbroker, compile_pykbroker
@@ -38,6 +39,8 @@ Starters = dict[str, Callable[[Path], Broker]]  # each starts a broker on a new 
 ALONE = (kit.NAME, page.NAME, commands.NAME, dumps.NAME, flood.NAME, registry.NAME, shake.NAME, codecs.NAME)
 ALL = (
     *suites.NAMES,
+    stack.GROWTH,
+    stack.REPLICATED,
     compaction.NAME,
     restarts.NAME,
     partitions.NAME,
@@ -46,7 +49,7 @@ ALL = (
     secured.NAME,
     *ALONE,
 )
-CHECKOUT_ONLY = (cluster.NAME, failover.NAME, secured.NAME, *ALONE)  # these start their own brokers
+CHECKOUT_ONLY = (cluster.NAME, stack.REPLICATED, failover.NAME, secured.NAME, *ALONE)  # these start their own brokers
 CLUSTERS: dict[str, Callable[[Path], clusters.Brokers]] = {"pykbroker": clusters.Ours, "kafka": clusters.Real}
 
 
@@ -136,6 +139,19 @@ def cluster_all(noted: Rounds, folders: Iterator[Path], rounds: int) -> None:
     for number in range(1, rounds + 1):
         for name in noted.results:
             noted.note(name, number, cluster.round_of(partial(CLUSTERS[name], next(folders))))
+
+
+def replicate_all(noted: Rounds, folders: Iterator[Path], rounds: int) -> None:
+    """Runs a steady load on one cluster at a time. Only the first round of a cluster has the long warm-up."""
+    print(stack.REPLICATED, flush=True)
+    for name in noted.results:
+        brokers = CLUSTERS[name](next(folders))
+        try:
+            for number in range(1, rounds + 1):
+                warm_up = stack.CLUSTER_WARM_UP_SECONDS if number == 1 else stack.WARM_UP_SECONDS
+                noted.note(name, number, stack.replicated(brokers, warm_up))
+        finally:
+            brokers.stop()
 
 
 def fail_over_all(noted: Rounds, folders: Iterator[Path], rounds: int) -> None:
@@ -321,6 +337,8 @@ def main() -> int:
             compact_all(noted, starters, Path(folder), arguments.rounds, arguments.megabytes)
         if cluster.NAME in arguments.suites:
             cluster_all(noted, fresh, arguments.rounds)
+        if stack.REPLICATED in arguments.suites:
+            replicate_all(noted, fresh, arguments.rounds)
         if failover.NAME in arguments.suites:
             fail_over_all(noted, fresh, arguments.rounds)
         if secured.NAME in arguments.suites:

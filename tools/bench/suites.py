@@ -111,10 +111,11 @@ LOADS: dict[str, Callable[[Broker], Figures]] = {
     "neighbours": neighbours.neighbours,
     "crowd": crowd.crowd,
     stack.NAME: stack.stack,
+    stack.GROWTH: stack.growth,
     "groups": groups.groups,
 }
 START = "start"
-NAMES = (START, *LOADS)
+NAMES = (START, *(name for name in LOADS if name != stack.GROWTH))  # these run if no suite is named
 
 
 def measure(suite: str, broker: Broker) -> Figures:

@@ -9,11 +9,13 @@ from pkgutil import walk_packages
 
 from pykbroker.diagnostics import rules
 from pykbroker.diagnostics.episodes import Episodes
-from pykbroker.diagnostics.requests import SampledRequest, SampledResponse
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Findings, Rule
-from pykbroker.diagnostics.view import View
+from pykbroker.diagnostics.view import SampledFetch, View
 
 LOG = logging.getLogger("pykbroker.why")
+_MAX_LATEST_FETCHES = 100  # each has up to 500 partitions
 
 
 @cache
@@ -48,13 +50,14 @@ class Diagnosis:
             list
         )  # the subscribed rules, by API key or event type
         self._failed: set[Rule] = set()
+        self._latest_fetches: Recent[Peer, SampledFetch] = Recent(_MAX_LATEST_FETCHES)
         for rule in self._rules:
             for kind in (*rule.APIS, *rule.EVENTS):
                 self._subscribers[kind].append(rule)
 
     def play(self, events: Iterable[tuple[float, object]], view: View) -> Iterator[None]:
         """Passes the events to the rules, then runs each rule's sweep. Yields often so that other tasks can run."""
-        now = view.now
+        now, view.latest_fetches = view.now, self._latest_fetches
         for view.now, event in events:
             for rule in self._subscribers[
                 event.key if isinstance(event, (SampledRequest, SampledResponse)) else type(event)

@@ -1,8 +1,9 @@
-"""Reads the error code and the size of the records for each partition of a sampled Fetch response.
+"""Finds the partitions with records or an error in a sampled Fetch response.
 
-That takes a fraction of the time for decoding the response, in which most partitions usually have no news.
+That takes a fraction of the time for decoding the response, in which most partitions usually have neither.
 """
 
+import re
 from functools import lru_cache
 from struct import Struct
 from typing import NamedTuple
@@ -18,12 +19,15 @@ _TOP = Struct(">4xh4x")  # the error code, between the throttle time and the ses
 _PARTITION = Struct(">ih24xB")  # index, error code, and the first byte of the count of aborted transactions
 _ABORTED_BYTES = 16
 _READ_REPLICA_BYTES = 4
+# Matches partitions without an error, aborted transactions, records and tags.
+_QUIET = re.compile(rb"(?:.{4}\0\0.{24}[\0\1].{4}[\0\1]\0)*", re.DOTALL).match
+_QUIET_BYTES = 37
 
 Outcome = tuple[int, int, int]  # partition, error code, bytes of records
 
 
 class Outcomes(NamedTuple):
-    """`topics` has the name, the id and the partitions of each topic. Its version gives a topic a name or an id."""
+    """`topics` has the name, the id and the partitions with records or an error. A version has names or ids."""
 
     error_code: int
     topics: list[tuple[str, Uuid, list[Outcome]]]
@@ -47,7 +51,8 @@ def outcomes(sampled: SampledResponse) -> Outcomes | None:
     topics = []
     for topic in response.responses:
         entries = [(entry.partition_index, entry.error_code, len(entry.records or b"")) for entry in topic.partitions]
-        topics.append((topic.topic, topic.topic_id, entries))
+        if news := [entry for entry in entries if any(entry[1:])]:
+            topics.append((topic.topic, topic.topic_id, news))
     return Outcomes(response.error_code, topics)
 
 
@@ -61,7 +66,8 @@ def read_outcomes(frame: bytes, version: int, pos: int) -> Outcomes:
         else:
             (name, pos), topic_id = read_compact_string(frame, pos), ZERO_UUID
         entries, pos = _read_partitions(frame, pos)
-        result.topics.append((name, topic_id, entries))
+        if entries:
+            result.topics.append((name, topic_id, entries))
         pos = read_tags(frame, pos)[1] if frame[pos] else pos + 1
     return result
 
@@ -69,7 +75,13 @@ def read_outcomes(frame: bytes, version: int, pos: int) -> Outcomes:
 def _read_partitions(frame: bytes, pos: int) -> tuple[list[Outcome], int]:
     entries = []
     count, pos = read_length(frame, pos)
-    for _ in range(count - 1):  # Compact counts and lengths are one too high, and 0 is null.
+    left = count - 1  # Compact counts and lengths are one too high, and 0 is null.
+    while left:
+        if (quiet := _QUIET(frame, pos, pos + left * _QUIET_BYTES)) and quiet.end() > pos:
+            left -= (quiet.end() - pos) // _QUIET_BYTES
+            pos = quiet.end()
+            continue
+        left -= 1
         index, code, aborted = _PARTITION.unpack_from(frame, pos)
         pos += _PARTITION.size
         if aborted > 1:
@@ -78,7 +90,8 @@ def _read_partitions(frame: bytes, pos: int) -> tuple[list[Outcome], int]:
                 pos = read_tags(frame, pos + _ABORTED_BYTES)[1]
         pos += _READ_REPLICA_BYTES
         length, pos = read_length(frame, pos) if frame[pos] > 1 else (1, pos + 1)
-        entries.append((index, code, length - 1))
+        if code or length > 1:
+            entries.append((index, code, length - 1))
         pos += length - 1
         pos = read_tags(frame, pos)[1] if frame[pos] else pos + 1
     return entries, pos

@@ -2,21 +2,38 @@
 
 from collections.abc import Mapping
 
-from pykbroker.diagnostics.requests import Peer, SampledRequest
-from pykbroker.diagnostics.view import View
+from pykbroker.diagnostics.requests import FetchOffsets, Peer, SampledRequest
+from pykbroker.diagnostics.view import SampledFetch, View
 from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.protocol.fast_fetch_request import Row
 
 MAX_PARTITIONS = 500  # partitions that a rule examines in one step
 
 
-def requested_offsets(sampled: SampledRequest, view: View) -> Mapping[TopicPartition, int]:
-    """Returns the fetch offsets in the request itself, in their order. All rules share the result."""
+def requested_offsets(sampled: SampledRequest, view: View) -> FetchOffsets:
+    """Returns the fetch offsets in the request itself. All rules share the result, and must not change it."""
     if sampled.fetch_offsets is None:
         rows = [] if sampled.query is None else sampled.query.rows
-        topics = {row[0] for row in rows}
-        names = {topic: view.topic_name(None, topic) if isinstance(topic, Uuid) else topic for topic in topics}
-        sampled.fetch_offsets = {TopicPartition(name, row[1]): row[3] for row in rows if (name := names[row[0]])}
+        previous = view.latest_fetches.get(sampled.peer) or SampledFetch({}, {})
+        latest, moved = _compare(rows, previous, view)
+        view.latest_fetches[sampled.peer] = latest
+        sampled.fetch_offsets = latest.offsets, moved
     return sampled.fetch_offsets
+
+
+def _compare(rows: list[Row], previous: SampledFetch, view: View) -> tuple[SampledFetch, dict[TopicPartition, int]]:
+    known = previous.partitions
+    new = [row for row in rows if row not in known]
+    if not new and len(rows) == len(known):
+        return previous, {}
+    names = {key: view.topic_name(None, key) if isinstance(key, Uuid) else key for key in {row[0] for row in new}}
+    added = {row: TopicPartition(name, row[1]) for row in new if (name := names[row[0]])}
+    partitions = {row: partition for row in rows if (partition := known.get(row) or added.get(row))}
+    return SampledFetch(partitions, _offsets(partitions)), _offsets(added)
+
+
+def _offsets(partitions: dict[Row, TopicPartition]) -> dict[TopicPartition, int]:
+    return {partition: row[3] for row, partition in partitions.items()}
 
 
 def positions(sampled: SampledRequest, view: View) -> Mapping[TopicPartition, int] | None:
@@ -24,12 +41,17 @@ def positions(sampled: SampledRequest, view: View) -> Mapping[TopicPartition, in
     if (query := sampled.query) is None:
         return None
     session = view.broker.fetch_sessions.get(query.session_id)
-    entries = session.rows.values() if session else ()
-    if max(len(entries), len(query.rows)) > MAX_PARTITIONS:
+    if max(len(session or ()), len(query.rows)) > MAX_PARTITIONS:
         return None
-    offsets = {TopicPartition(entry.name, entry.partition): entry.fetch_offset for entry in entries if entry.name}
-    offsets.update(requested_offsets(sampled, view))
-    return offsets
+    requested, _ = requested_offsets(sampled, view)
+    if session is None:
+        return requested
+    if session not in view.session_offsets:
+        entries = session.rows.values()
+        view.session_offsets[session] = {
+            TopicPartition(entry.name, entry.partition): entry.fetch_offset for entry in entries if entry.name
+        }
+    return view.session_offsets[session] | requested
 
 
 def group_of(peer: Peer, partition: TopicPartition, view: View) -> str | None:

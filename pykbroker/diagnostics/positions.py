@@ -11,7 +11,7 @@ from typing import ClassVar, NamedTuple
 
 from pykbroker.diagnostics.fetch_outcomes import outcomes
 from pykbroker.diagnostics.fetch_positions import requested_offsets
-from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.recent import Recent, RecentByClient
 from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Findings, Rule
 from pykbroker.diagnostics.starts import Identified, Start
@@ -20,8 +20,9 @@ from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 
 LATEST, EARLIEST = -1, -2  # special timestamps in a ListOffsets request
-_MAX_PARTITIONS = 64  # partitions tracked per request
+_MAX_PARTITIONS = 64  # partitions tracked per OffsetFetch and ListOffsets request
 _MAX_ENTRIES = 1000
+_MAX_FETCHED = 5000  # partitions of all connections
 _MAX_START_SECONDS = 10.0  # seconds from OffsetFetch to the first Fetch
 
 
@@ -52,7 +53,7 @@ class PositionRule(Rule):
     def __init__(self) -> None:
         self._lookups: Recent[tuple[str, str, TopicPartition], _Lookup] = Recent(_MAX_ENTRIES)
         self._listed: Recent[tuple[Peer, TopicPartition], dict[int, int]] = Recent(_MAX_ENTRIES)
-        self._fetching: Recent[tuple[Peer, TopicPartition], Start | None] = Recent(_MAX_ENTRIES)
+        self._fetching: RecentByClient[Peer, TopicPartition, Start | None] = RecentByClient(_MAX_FETCHED)
         self._connected: Recent[Peer, None] = Recent(_MAX_ENTRIES)
         self._suspects: Recent[Start, None] = Recent(_MAX_ENTRIES)
 
@@ -60,7 +61,10 @@ class PositionRule(Rule):
         """Handles a consumer's first Fetch of a partition. Subclasses override it."""
 
     def fetched(self, start: Start, fetched: Fetched, view: View) -> Findings:
-        """Handles a sampled Fetch response to a consumer that was passed to started(). Subclasses override it."""
+        """Handles a sampled Fetch response to a consumer that was passed to started(). Subclasses override it.
+
+        A result without records and errors is left out if the offset has not moved.
+        """
         return ()
 
     def look_up_group(self, unidentified: Start, view: View) -> None:
@@ -92,20 +96,18 @@ class PositionRule(Rule):
         others = (
             other for other in self._connected if (other.client, other.host) == (own.client, own.host) and other != own
         )
-        return any((other, start.partition) in self._fetching for other in others)
+        return any(start.partition in self._fetching.of(other) for other in others)
 
     def on_request(self, sampled: SampledRequest, view: View) -> Findings:
         if sampled.key != ApiKey.FETCH:
             return ()
         peer = sampled.peer
         self._connected[peer] = None
-        for partition, offset in _fetch_offsets(sampled, view):
-            if (peer, partition) in self._fetching:
-                self._fetching.move_to_end((peer, partition))
-                continue
-            start = self._fetching[peer, partition] = self._start(peer, partition, offset, view)
-            if start is not None:
-                self.started(start, view)
+        known, (_, moved) = self._fetching.of(peer), requested_offsets(sampled, view)
+        starts = {tp: self._start(peer, tp, offset, view) for tp, offset in moved.items() if tp not in known}
+        self._fetching.update(peer, starts.items())
+        for start in filter(None, starts.values()):
+            self.started(start, view)
         return ()
 
     def on_response(self, sampled: SampledResponse, view: View) -> Findings:
@@ -168,25 +170,24 @@ class PositionRule(Rule):
         return None
 
     def _results(self, sampled: SampledResponse, view: View) -> Iterator[tuple[Start, Fetched]]:
-        sampled_request = sampled.sampled_request
-        offsets = dict(_fetch_offsets(sampled_request, view))
-        starts: dict[tuple[str, int], Start] = {
-            tp: start for tp in offsets if (start := self._fetching.get((sampled_request.peer, tp)))
-        }
-        if not starts or not sampled.size:
+        offsets, moved = requested_offsets(sampled.sampled_request, view)
+        starts = self._fetching.of(sampled.sampled_request.peer)
+        if not sampled.size or not any(starts.values()):
             return
         if (read := outcomes(sampled)) is None:
             # The response was too large to copy. The partition of its records is known only if exactly one partition
             # had unread data.
             behind = [tp for tp, at in offsets.items() if (ends := view.offsets(tp)) and ends[0] <= at < ends[1]]
-            if len(behind) == 1 and behind[0] in starts:
-                yield starts[behind[0]], Fetched(offsets[behind[0]], 0, True)
+            if len(behind) == 1 and (start := starts.get(behind[0])):
+                yield start, Fetched(offsets[behind[0]], 0, True)
             return
+        results = {} if read.error_code else dict.fromkeys(moved, (0, 0))
         for topic, topic_id, entries in read.topics:
             name = view.topic_name(topic, topic_id) or ""
-            for index, error, size in entries:
-                if start := starts.get((name, index)):
-                    yield start, Fetched(offsets[start.partition], error, size > 0)
+            results.update({TopicPartition(name, index): (error, size) for index, error, size in entries})
+        for partition, (error, size) in results.items():
+            if partition in offsets and (start := starts.get(partition)):
+                yield start, Fetched(offsets[partition], error, size > 0)
 
 
 def committed_offsets(sampled: SampledResponse, view: View) -> Iterator[tuple[str, TopicPartition, int]]:
@@ -212,7 +213,3 @@ def committed_now(start: Start, view: View) -> int:
         return -1
     committed = service.runtime.shard(number).offsets.offsets.get(start.group, start.partition)
     return -1 if committed is None else committed.offset
-
-
-def _fetch_offsets(sampled: SampledRequest, view: View) -> Iterator[tuple[TopicPartition, int]]:
-    return islice(requested_offsets(sampled, view).items(), _MAX_PARTITIONS)

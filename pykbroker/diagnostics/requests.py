@@ -19,6 +19,10 @@ _MAX_RESPONSE_BYTES = 256 * 1024  # including fetched records
 _SECRET = frozenset((ApiKey.SASL_AUTHENTICATE, ApiKey.ALTER_USER_SCRAM_CREDENTIALS))
 
 
+# All offsets in a Fetch request, and those that the connection's previous sample did not have.
+FetchOffsets = tuple[dict["TopicPartition", int], dict["TopicPartition", int]]
+
+
 class Peer(NamedTuple):
     """The client on one connection. `client` is its client.id, or empty if it has none."""
 
@@ -48,7 +52,7 @@ class SampledRequest(Exchange):
     """
 
     is_busy = False
-    fetch_offsets: "dict[TopicPartition, int] | None" = None  # the cached result of fetch_positions.requested_offsets
+    fetch_offsets: "FetchOffsets | None" = None  # the cached result of fetch_positions.requested_offsets
 
     def __init__(self, arrival: Arrival) -> None:
         super().__init__(arrival)

@@ -1,6 +1,6 @@
 """Writes the requests of clients to the journal. Of a busy connection, only a few requests are written.
 
-The cost of all samples together is bounded.
+The cost of all samples together is bounded. For a Fetch, the rules work only on the partitions that have changed.
 
 A sample has up to 16 kB. The rules also see a connection's first 32 small Produce requests, and every request whose
 records are rejected.

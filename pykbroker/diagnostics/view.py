@@ -1,8 +1,10 @@
 """The read-only state of a broker, as the rules see it during one run (a "sweep")."""
 
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Peer
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.state.groups import GroupView, coordinated_groups, find_group
 
@@ -10,7 +12,15 @@ if TYPE_CHECKING:
     from pykbroker.diagnostics.starts import Start
     from pykbroker.log.directory.saved_copies import SavedCopy
     from pykbroker.log.inspection.copy_content import Extent
+    from pykbroker.protocol.fast_fetch_request import Row
     from pykbroker.services import Services
+
+
+class SampledFetch(NamedTuple):
+    """The partitions and offsets of a Fetch request. The next request of its connection is compared with it."""
+
+    partitions: "dict[Row, TopicPartition]"
+    offsets: dict[TopicPartition, int]
 
 
 class View:
@@ -25,6 +35,8 @@ class View:
         self.started_at = started_at
         self.incomplete_at = incomplete_at
         self.suspects: list[Start] = []  # consumers whose group is looked up after this sweep
+        self.latest_fetches: Recent[Peer, SampledFetch] = Recent()  # Diagnosis keeps these between sweeps.
+        self.session_offsets: dict[object, dict[TopicPartition, int]] = {}  # cached by fetch_positions.positions
         self.saved_copies: list[SavedCopy] = []
         self.saved_extents: dict[str, Extent | None] = {}  # by the copy's path
 

@@ -8,7 +8,7 @@ import math
 import os
 from bisect import bisect_right
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pykbroker.clock import Clock
 from pykbroker.errors import KafkaError
@@ -90,6 +90,8 @@ class LocalLog:
         self.on_io_error: Callable[[OSError], None] = _ignore
         # Called after a roll, so that the sealed segment is flushed (see flush_loop).
         self.on_roll: Callable[[TopicPartition], None] = _ignore
+        # The readers that have cached the log's offsets, each with a function that removes it from here (replica/idle).
+        self.idle_readers: dict[Any, Callable[[Any], None]] = {}
         self._bases = [segment.base_offset for segment in segments]
         self._sealed_open: LogSegment | None = None
 
@@ -154,6 +156,11 @@ class LocalLog:
         self.active = segments[-1]
 
     # Reading
+
+    def release_idle_readers(self) -> None:
+        """Ends all caching of this log's offsets. Call it before any change that a fetch could notice."""
+        for reader, release in list(self.idle_readers.items()):
+            release(reader)
 
     def read_region(
         self, offset: int, max_bytes: int, upper_bound: int, min_one_batch: bool, must_not_block: bool = False

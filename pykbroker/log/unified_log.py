@@ -345,6 +345,8 @@ class UnifiedLog(LocalLog):
 
     def _appended(self, last_offset: int) -> bool:
         """Advances the log end offset, and returns whether flush.messages requires a flush now."""
+        if self.idle_readers:
+            self.release_idle_readers()
         self.log_end_offset = last_offset + 1
         self.producer_state.map_end_offset = last_offset + 1
         return last_offset + 1 - self.recovery_point >= self.config.flush_messages
@@ -455,6 +457,8 @@ class UnifiedLog(LocalLog):
 
     def update_high_watermark(self, offset: int) -> None:
         """Sets the high watermark, clamped to [log start, log end], and updates the last stable offset."""
+        if self.idle_readers:  # Every other change of the offsets ends here, except an append.
+            self.release_idle_readers()
         if offset > self.log_end_offset:
             offset = self.log_end_offset
         if offset < self.log_start_offset:

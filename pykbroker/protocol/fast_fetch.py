@@ -74,11 +74,13 @@ class Row(Protocol):
 
 
 Endpoint = tuple[int, str, int, str | None]  # node id, host, port, rack
+# A topic with its partitions. Bytes are from encode_topic() or encode_without_records().
+TopicResponse = bytes | tuple[str | Uuid, Sequence[Row | bytes]]
 
 
 def encode_fetch_response(
     version: int,
-    topics: Sequence[tuple[str | Uuid, Sequence[Row]]],
+    topics: Sequence[TopicResponse],
     *,
     error_code: int = 0,
     session_id: int = 0,
@@ -91,37 +93,61 @@ def encode_fetch_response(
     parts: list[object] = []
     size = 0
     _write_count(out, len(topics), flexible)
-    for topic, entries in topics:
+    for item in topics:
+        if isinstance(item, bytes):
+            out += item
+            continue
+        topic, entries = item
         _write_topic(out, topic, version)
         _write_count(out, len(entries), flexible)
         for entry in entries:
-            aborted = entry.aborted
-            if flexible and not (entry.size or aborted or entry.diverging or entry.current_leader):
-                out += _EMPTY_PARTITION.pack(
-                    entry.partition_index,
-                    entry.error_code,
-                    entry.high_watermark,
-                    entry.last_stable_offset,
-                    entry.log_start_offset,
-                    aborted is not None,
-                    entry.preferred_read_replica,
-                    1,
-                )
-                continue
-            _write_partition(out, entry, version, flexible)
-            if entry.regions:
+            if isinstance(entry, bytes):
+                out += entry
+            elif not entry.regions:
+                out += encode_without_records(entry, version)
+            else:
+                _write_partition(out, entry, version, flexible)
                 parts.append(out)
                 parts += entry.regions
                 size += len(out) + entry.size
                 out = bytearray()
-            if flexible:
-                _write_partition_tags(out, entry)
+                if flexible:
+                    _write_partition_tags(out, entry)
         if flexible:
             out.append(0)
     if flexible:
         _write_endpoints(out, endpoints)
     parts.append(out)
     return parts, size + len(out)
+
+
+def encode_without_records(entry: Row, version: int) -> bytes:
+    """Encodes a partition that has no regions."""
+    flexible, aborted = version >= FLEXIBLE_FROM, entry.aborted
+    if flexible and not (aborted or entry.diverging or entry.current_leader):
+        return _EMPTY_PARTITION.pack(
+            entry.partition_index,
+            entry.error_code,
+            entry.high_watermark,
+            entry.last_stable_offset,
+            entry.log_start_offset,
+            aborted is not None,
+            entry.preferred_read_replica,
+            1,
+        )
+    out = bytearray()
+    _write_partition(out, entry, version, flexible)
+    if flexible:
+        _write_partition_tags(out, entry)
+    return bytes(out)
+
+
+def encode_topic(topic: str | Uuid, partitions: Sequence[bytes], version: int) -> bytes:
+    """Encodes a topic from the results of encode_without_records()."""
+    out, flexible = bytearray(), version >= FLEXIBLE_FROM
+    _write_topic(out, topic, version)
+    _write_count(out, len(partitions), flexible)
+    return b"".join((out, *partitions, b"\0" if flexible else b""))
 
 
 def _write_count(out: bytearray, count: int, flexible: bool) -> None:

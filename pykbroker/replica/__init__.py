@@ -9,6 +9,7 @@ delayed_produce  acks=all: waits for the high watermark                         
 fetch_session    incremental fetch sessions                                             (FetchSessionCache, KIP-227)
 fetched_partition  request and result for one partition of a fetch                      (CachedPartition)
 fetch_read       reads the partitions of a fetch within its byte limits                 (ReplicaManager.readFromLog)
+idle/            skips the partitions of a fetch that have not changed
 delayed_fetch    waits for min.bytes                                                    (DelayedFetch)
 delayed_delete_records  waits for the low watermark                                     (DelayedDeleteRecords)
 list_offsets     offsets by timestamp and by Kafka's special timestamps

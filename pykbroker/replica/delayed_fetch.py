@@ -5,8 +5,18 @@ replicated partition, which reads again whenever the high watermark moves.
 """
 
 from collections.abc import Callable, Iterable
+from typing import Protocol
 
 from pykbroker.replica.partition import Partition
+
+_ANY_SIZE = 0x7FFFFFFF
+
+
+class IdlePartitions(Protocol):
+    """The partitions that a fetch skips (replica/idle)."""
+
+    def watch(self, delayed: "DelayedFetch") -> None: ...
+    def unwatch(self, delayed: "DelayedFetch") -> None: ...
 
 
 class Awaited:
@@ -30,7 +40,7 @@ class DelayedFetch:
     It may wake too early but never too late, so the caller must read again.
     """
 
-    __slots__ = ("_awaited", "_is_read_committed", "_missing", "_reads_to_end", "_wake", "has_bytes")
+    __slots__ = ("_awaited", "_idle", "_is_read_committed", "_missing", "_reads_to_end", "_wake", "has_bytes")
 
     def __init__(
         self,
@@ -51,15 +61,35 @@ class DelayedFetch:
         self._wake = wake
         self._reads_to_end = reads_to_end
         self.has_bytes = False  # whether readable bytes were appended during the wait
+        self._idle: IdlePartitions | None = None
 
-    def arm(self) -> None:
+    def arm(self, idle: IdlePartitions | None = None) -> None:
+        """Starts to watch the awaited partitions, and those that `idle` skips."""
         for partition in self._awaited:
-            if self._reads_to_end and partition.in_sync is not None:
-                partition.end_waiters.add(self)
-            else:
-                partition.waiters.add(self)
+            self._listen(partition)
+        if idle is not None:
+            self._idle = idle
+            idle.watch(self)
+
+    def _listen(self, partition: Partition) -> None:
+        if self._reads_to_end and partition.in_sync is not None:
+            partition.end_waiters.add(self)
+        else:
+            partition.waiters.add(self)
+
+    def add(self, partition: Partition, offset: int) -> None:
+        """Starts to watch an idle partition that is about to change."""
+        if partition not in self._awaited:
+            self._awaited[partition] = Awaited(partition, offset, _ANY_SIZE)
+            self._listen(partition)
+
+    def covers(self, awaited: Iterable[Awaited]) -> bool:
+        return all(item.partition in self._awaited for item in awaited)
 
     def disarm(self) -> None:
+        if self._idle is not None:
+            self._idle.unwatch(self)
+            self._idle = None
         for partition in self._awaited:
             partition.waiters.discard(self)
             partition.end_waiters.discard(self)

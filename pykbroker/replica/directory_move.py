@@ -201,6 +201,7 @@ class ReplicaDirectories:
         """Replaces the log with its copy. Call it right after next_round() has returned None. Raises CopyError."""
         assert move.copy is not None
         partition = move.partition
+        partition.log.release_idle_readers()
         partition.log = self._logs.replace(move.copy, move.target)
         self._end(partition.topic_partition)
         logger.info("Moved %s to %s", partition.topic_partition, move.target.path)

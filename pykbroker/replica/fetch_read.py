@@ -1,9 +1,11 @@
 """Reads the partitions of a fetch within its byte limits. (ReplicaManager.readFromLog)"""
 
 from bisect import bisect_left
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from itertools import islice
 from typing import NamedTuple
 
+from pykbroker import verify
 from pykbroker.errors import KafkaError
 from pykbroker.log.files import OutOfDescriptors
 from pykbroker.log.index.transaction_index import AbortedTransaction
@@ -11,9 +13,9 @@ from pykbroker.log.local_log import LogRead
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.pending import SLICE, give_way
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.fast_fetch_request import Row
+from pykbroker.protocol.fast_fetch import encode_without_records
 from pykbroker.replica.delayed_fetch import Awaited
-from pykbroker.replica.fetched_partition import UNKNOWN, FetchedPartition, FetchEntry, PartitionKey
+from pykbroker.replica.fetched_partition import UNKNOWN, FetchedPartition, FetchEntry
 from pykbroker.replica.partition import Partition
 from pykbroker.replica.replica_manager import ReplicaManager
 
@@ -23,10 +25,10 @@ FUTURE_REPLICA = -3
 POSITION = 1
 # The first Fetch version in which a consumer may read from a follower (KIP-392).
 FOLLOWER_FETCH_FROM = 11
-# The limit for ReplicaManager.caught_up, at about 600 bytes each. A consumer that leaves does not remove its entries.
-MAX_CAUGHT_UP = 20_000
 # As in Kafka, only these errors count in the metric of failed fetches.
 _UNEXPECTED = (ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.CORRUPT_MESSAGE)
+_MAX_VERIFIED = 50
+Skip = Callable[[FetchedPartition], bool]  # see RequestedPartitions.try_skip()
 
 
 class FetchParams(NamedTuple):
@@ -51,7 +53,10 @@ class FetchParams(NamedTuple):
 
 
 class FetchResult:
-    """The results of a fetch. Only the first `count` partitions have been read. `size` is in bytes."""
+    """The results of a fetch. `size` is in bytes.
+
+    `count` is the number of partitions that were read or skipped. The others come last in `partitions`.
+    """
 
     __slots__ = ("count", "must_respond", "partitions", "size")
 
@@ -70,35 +75,13 @@ class FetchResult:
         ]
 
 
-def shared_entries(replicas: ReplicaManager, rows: Iterable[Row]) -> dict[PartitionKey, FetchEntry]:
-    """Returns the entries for a consumer's fetch without a session. Other fetches may share them: do not change them.
-
-    A partition listed twice keeps its first position and its last values.
-    """
-    entries = {}
-    find = replicas.caught_up.get
-    for row in rows:
-        entry = find(row)
-        if entry is None:
-            topic, partition, epoch, offset, last_epoch, log_start, max_bytes = row
-            entry = FetchEntry(topic, partition, epoch, offset, last_epoch, max_bytes, log_start, row)
-        entries[row[0], row[1]] = entry
-    return entries
-
-
-def _share(replicas: ReplicaManager, entry: FetchEntry, row: Row, idle: FetchedPartition | None) -> None:
-    """Keeps the entry and its result for equal requests, or drops it if the consumer is not caught up."""
-    if (earlier := replicas.caught_up.pop(row, None)) is not None:
-        earlier.idle = None
-    if idle is not None:
-        if len(replicas.caught_up) >= MAX_CAUGHT_UP:
-            replicas.forget_caught_up()
-        replicas.caught_up[row] = entry
-        entry.idle = idle
-
-
 async def read_in_turns(
-    replicas: ReplicaManager, entries: Iterable[FetchEntry], params: FetchParams, *, is_first: bool = True
+    replicas: ReplicaManager,
+    entries: Iterable[FetchEntry],
+    params: FetchParams,
+    *,
+    is_first: bool = True,
+    skip: Skip | None = None,
 ) -> FetchResult:
     """Reads a fetch of thousands of partitions in slices. Other tasks run between slices, and may append records."""
     result = FetchResult()
@@ -108,16 +91,14 @@ async def read_in_turns(
     for start in range(0, len(present), SLICE):
         piece = present[start : start + SLICE]
         params = params._replace(max_bytes=left)
-        part = read_partitions(replicas, piece, params, is_first=is_first, min_one_batch=not result.size)
+        part = read_partitions(replicas, piece, params, is_first=is_first, min_one_batch=not result.size, skip=skip)
         left = max(0, left - part.size)
         result.size += part.size
-        if part.count:
-            result.must_respond |= part.must_respond
+        result.must_respond |= part.must_respond
         result.partitions += part.partitions[: part.count]
         unknown += part.partitions[part.count :]
         await give_way()
     result.count = len(result.partitions)
-    result.must_respond |= not result.count
     result.partitions += unknown
     return result
 
@@ -129,33 +110,27 @@ def read_partitions(
     *,
     is_first: bool = True,
     min_one_batch: bool = True,
+    skip: Skip | None = None,
 ) -> FetchResult:
     """Reads the partitions in order, up to max.bytes.
 
     If `min_one_batch`, the first partition with data returns at least one batch (KIP-74). `is_first` is false for a
-    re-read after waiting, which does not update the follower's progress.
+    re-read after waiting, which does not update the follower's progress. `skip` gets the results that stay the same
+    until their partition changes.
     """
     result = FetchResult()
     unknown: list[FetchedPartition] = []
     left = params.max_bytes
     for entry in entries:
-        if (idle := entry.idle) is not None and _is_idle_still(entry, idle, params, is_first):
-            result.partitions.append(idle)
-            continue
         fetched = read_requested_partition(replicas, entry, params, left, min_one_batch)
         if params.replica_id >= 0:
             fetched = _as_leader(replicas, fetched, params, is_first)
-        else:
-            is_caught_up = not fetched.size and entry.fetch_offset == fetched.last_stable_offset
-            idle = fetched if is_caught_up and fetched.partition is not None else None
-            if entry.shared_as is not None:
-                _share(replicas, entry, entry.shared_as, idle)
-            elif entry.high_watermark != UNKNOWN:  # the entry belongs to a fetch session, so it is read again and again
-                entry.idle = idle
         if fetched.size:
             min_one_batch = False
             result.size += fetched.size
             left = max(0, left - fetched.size)
+        elif skip is not None and _is_caught_up(fetched, params) and skip(fetched):
+            continue
         if fetched.partition is None and not fetched.must_respond:
             unknown.append(fetched)
             continue
@@ -163,8 +138,6 @@ def read_partitions(
             result.must_respond = True
         result.partitions.append(fetched)
     result.count = len(result.partitions)
-    if not result.count:
-        result.must_respond = True
     result.partitions += unknown
     return result
 
@@ -288,7 +261,6 @@ def _as_leader(
             )
         except KafkaError as error:
             return FetchedPartition(entry, entry.partition, error.code, must_respond=True)
-    entry.idle = fetched if not fetched.size and entry.fetch_offset == partition.log.log_end_offset else None
     if fetched.size and replicas.replication is not None and params.replica_id not in partition.isr:
         throttle = replicas.replication.leader_throttle
         if throttle.is_throttled(partition) and throttle.is_exceeded():
@@ -296,34 +268,35 @@ def _as_leader(
     return fetched
 
 
-def _is_idle_still(entry: FetchEntry, idle: FetchedPartition, params: FetchParams, is_first: bool) -> bool:
-    """Returns whether the cached result for a caught-up follower or consumer is still valid.
-
-    This is the fast path for the many idle partitions of a fetch.
-    """
-    partition = idle.partition
-    assert partition is not None
-    log = partition.log
-    if entry.current_leader_epoch != partition.leader_epoch and (
-        # A consumer that sends no epochs gets the same result in every leader epoch.
-        entry.current_leader_epoch >= 0 or entry.last_fetched_epoch >= 0 or params.replica_id >= 0
-    ):
-        return False
-    if (
-        not partition.is_leader
-        or log.log_end_offset != entry.fetch_offset
-        or log.high_watermark != idle.high_watermark
-        or log.last_stable_offset != idle.last_stable_offset
-        or log.log_start_offset != idle.log_start_offset
-    ):
+def _is_caught_up(empty: FetchedPartition, params: FetchParams) -> bool:
+    """Returns whether a further read would have the same result and no effect, until the partition changes."""
+    partition, entry = empty.partition, empty.row
+    if partition is None or not partition.is_leader:
         return False
     if params.replica_id < 0:
-        return not params.rack_id and (idle.aborted is not None) == (params.isolation_level == READ_COMMITTED)
-    in_sync = partition.in_sync
-    return in_sync is not None and (
-        not is_first
-        or in_sync.polled(params.replica_id, entry.fetch_offset, entry.follower_log_start, params.replica_epoch)
+        end = empty.last_stable_offset if params.isolation_level == READ_COMMITTED else empty.high_watermark
+        return entry.fetch_offset == end and params.replica_id != FUTURE_REPLICA
+    return (
+        entry.fetch_offset == partition.log.log_end_offset
+        and partition.in_sync is not None
+        and partition.in_sync.is_settled(
+            params.replica_id, entry.fetch_offset, entry.follower_log_start, params.replica_epoch
+        )
     )
+
+
+def verify_idle(replicas: ReplicaManager, entries: Iterable[FetchEntry], params: FetchParams, version: int) -> None:
+    """Reads some idle entries, to check that no change of their partitions has gone unnoticed."""
+    for entry in islice(entries, _MAX_VERIFIED):
+        fetched = read_requested_partition(replicas, entry, params, 0, False)
+        if entry.key:
+            is_same = entry.encoded == encode_without_records(fetched, version)
+        else:
+            is_same = (entry.high_watermark, entry.log_start_offset) == (
+                fetched.high_watermark,
+                fetched.log_start_offset,
+            )
+        verify.check(is_same and _is_caught_up(fetched, params), f"the idle partition {entry.partition} is unchanged")
 
 
 def _nearer_replica(
@@ -357,6 +330,8 @@ def aborted_transactions(log: UnifiedLog, read: LogRead, upper_bound: int) -> li
     if not read.segments:
         return []
     try:
+        if read.offset >= log.active.base_offset and not log.active.transaction_index.entries:
+            return []
         return log.aborted_transactions(read.offset, min(upper_bound, upper_bound_offset(log, read)))
     except OSError as error:
         raise log.storage_error(error) from error

@@ -4,13 +4,17 @@
 """
 
 from bisect import bisect_left, insort
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from operator import attrgetter
 from random import Random
+from typing import NamedTuple
 
 from pykbroker.clock import Clock
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.replica.fetched_partition import FetchEntry, PartitionKey
+from pykbroker.replica.delayed_fetch import DelayedFetch
+from pykbroker.replica.fetched_partition import FetchedPartition, FetchEntry, PartitionKey, TopicKey
+from pykbroker.replica.idle.requested import TOPIC_OF, IdleCount, RequestedPartitions
 
 NO_SESSION = 0
 INITIAL_EPOCH = 0
@@ -22,12 +26,40 @@ MIN_EVICTION_SECONDS = 120.0
 # Limit across all sessions, at about 250 bytes each, so that a client cannot exhaust memory. Kafka has no such limit.
 # Clients that do not fit use full fetches.
 MAX_PARTITIONS = 200_000
+_RANK = attrgetter("rank")
 
 
-class FetchSession:
-    """One fetch session. `epoch` is the epoch that the next request must carry. `rows` is in fetch order."""
+class Reader(NamedTuple):
+    """The values of a request on which all its results depend. `registered_epoch` is a follower's in the metadata."""
 
-    __slots__ = ("created", "epoch", "eviction_key", "id", "is_privileged", "last_used", "rows", "uses_topic_ids")
+    replica_id: int
+    replica_epoch: int
+    registered_epoch: int | None
+    isolation_level: int
+
+
+class FetchSession(RequestedPartitions):
+    """One fetch session. `epoch` is the epoch that the next request must carry. `rows` is in fetch order.
+
+    A partition is idle once the client is caught up and knows its offsets, because the responses then omit it.
+    """
+
+    __slots__ = (
+        "_active",
+        "_fetched_at",
+        "_idle_topics",
+        "_is_closed",
+        "_next_rank",
+        "_reader",
+        "_waiters",
+        "created",
+        "epoch",
+        "eviction_key",
+        "id",
+        "is_privileged",
+        "last_used",
+        "uses_topic_ids",
+    )
 
     def __init__(
         self,
@@ -46,17 +78,36 @@ class FetchSession:
         self.last_used = now
         # Eviction order: (is a follower, partition count at last use, session id).
         self.eviction_key = (is_privileged, 0, session_id)
+        self._active = set(entries.values())
+        for rank, entry in enumerate(entries.values()):
+            entry.rank = rank
+        self._next_rank = len(entries)
+        self._idle_topics: dict[TopicKey, IdleCount] = {}
+        self._waiters: set[DelayedFetch] = set()
+        self._reader: Reader | None = None
+        self._fetched_at = now
+        self._is_closed = False
 
     def update(self, requested: Mapping[PartitionKey, FetchEntry], forgotten: Iterable[PartitionKey]) -> None:
         for key, entry in requested.items():
             known = self.rows.get(key)
-            if known is not None:
-                known.update_request(entry)
-            else:
-                self.rows[key] = entry
+            if known is None:
+                self._append(key, entry)
+                self._active.add(entry)
+                continue
+            if known.idle_at is not None:
+                self._release(known)
+            known.update_request(entry)
         for key in forgotten:
             if (dropped := self.rows.pop(key, None)) is not None:
-                dropped.idle = None
+                if dropped.idle_at is not None:
+                    self._release(dropped)
+                self._active.remove(dropped)
+
+    def _append(self, key: PartitionKey, entry: FetchEntry) -> None:
+        self.rows[key] = entry
+        entry.rank = self._next_rank
+        self._next_rank += 1
 
     def advance(self) -> None:
         """Increments the epoch. It wraps to 1, because 0 and -1 are reserved."""
@@ -68,7 +119,76 @@ class FetchSession:
         Otherwise it could use up max.bytes in every fetch, and later partitions would never be read.
         """
         key = (entry.topic, entry.partition)
-        self.rows[key] = self.rows.pop(key)
+        self._append(key, self.rows.pop(key))
+
+    def close(self) -> None:
+        self._is_closed = True
+        self._release_all()
+
+    # Idle partitions
+
+    def begin_fetch(self, reader: Reader, now: float) -> None:
+        """Records an authorized request, which for a follower counts as a fetch of each idle partition."""
+        if reader != self._reader:
+            self._release_all()
+            self._reader = reader
+        self._fetched_at = now
+
+    def topics(self) -> Iterable[TopicKey]:
+        return {**self._idle_topics, **dict.fromkeys(map(TOPIC_OF, self.to_read()))}
+
+    def without_skipping(self) -> RequestedPartitions:
+        self._release_all()
+        return RequestedPartitions(self.rows)
+
+    def to_read(self) -> Collection[FetchEntry]:
+        return sorted(self._active, key=_RANK)
+
+    def idle_entries(self) -> Iterable[FetchEntry]:
+        return (entry for entry in self.rows.values() if entry.idle_at is not None)
+
+    def try_skip(self, caught_up: FetchedPartition) -> bool:
+        entry, partition = caught_up.row, caught_up.partition
+        assert partition is not None
+        log = partition.log
+        is_known = entry.high_watermark == log.high_watermark and entry.log_start_offset == log.log_start_offset
+        if not is_known or self._is_closed or entry not in self._active:
+            return False
+        self._active.remove(entry)
+        counted = self._idle_topics.get(entry.topic)
+        self._idle_topics[entry.topic] = (
+            partition.topic_partition.topic,
+            partition.stats,
+            counted[2] + 1 if counted else 1,
+        )
+        entry.become_idle(partition, self._release)
+        return True
+
+    def _release(self, entry: FetchEntry) -> None:
+        partition = entry.end_idle()
+        self._active.add(entry)
+        name, stats, count = self._idle_topics.pop(entry.topic)
+        if count > 1:
+            self._idle_topics[entry.topic] = name, stats, count - 1
+        in_sync, reader = partition.in_sync, self._reader
+        if in_sync is not None and reader is not None and reader.replica_id in in_sync.followers:
+            in_sync.followers[reader.replica_id].was_idle(entry.fetch_offset, self._fetched_at)
+        for delayed in self._waiters:
+            delayed.add(partition, entry.fetch_offset)
+
+    def _release_all(self) -> None:
+        if self._idle_topics:
+            for entry in self.idle_entries():
+                self._release(entry)
+
+    def idle_counts(self, fetched: Sequence[FetchedPartition]) -> Iterable[IdleCount]:
+        return self._idle_topics.values()
+
+    def watch(self, delayed: DelayedFetch) -> None:
+        self._waiters.add(delayed)
+
+    def unwatch(self, delayed: DelayedFetch) -> None:
+        self._waiters.remove(delayed)
 
 
 class FetchSessionCache:
@@ -150,8 +270,7 @@ class FetchSessionCache:
         session = self._sessions.pop(session_id, None)
         if session is not None:
             self._drop_keys(session)
-            for entry in session.rows.values():
-                entry.idle = None
+            session.close()
 
     def resume(
         self,

@@ -1,14 +1,12 @@
 """The request and the result for one partition of a fetch. (CachedPartition, KIP-227)"""
 
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable
+from typing import NamedTuple
 
 from pykbroker.ids import Uuid
 from pykbroker.log.index.transaction_index import AbortedTransaction
 from pykbroker.log.segment import Region
 from pykbroker.replica.partition import Partition
-
-if TYPE_CHECKING:
-    from pykbroker.protocol.fast_fetch_request import Row
 
 UNKNOWN = -1
 
@@ -25,16 +23,18 @@ class FetchEntry:
 
     __slots__ = (
         "current_leader_epoch",
+        "encoded",
         "fetch_offset",
         "follower_log_start",
         "high_watermark",
-        "idle",
+        "idle_at",
+        "key",
         "last_fetched_epoch",
         "log_start_offset",
         "max_bytes",
         "name",
         "partition",
-        "shared_as",
+        "rank",
         "topic",
     )
 
@@ -47,12 +47,10 @@ class FetchEntry:
         last_fetched_epoch: int,
         max_bytes: int,
         follower_log_start: int = -1,
-        shared_as: "Row | None" = None,
     ) -> None:
         """A negative epoch means that the client sent no epoch.
 
-        `follower_log_start` is the log start offset of a fetching follower. `shared_as` is the entry's key in
-        ReplicaManager.caught_up, or None if it must not be shared.
+        `follower_log_start` is the log start offset of a fetching follower.
         """
         self.topic = topic
         self.name = topic if isinstance(topic, str) else None
@@ -62,12 +60,23 @@ class FetchEntry:
         self.last_fetched_epoch = last_fetched_epoch
         self.max_bytes = max_bytes
         self.follower_log_start = follower_log_start
-        self.shared_as = shared_as
         self.high_watermark = -1
         self.log_start_offset = -1
-        # The cached empty result for a caught-up client, reused until the partition changes. It refers to this entry,
-        # so a fetch session or ReplicaManager.caught_up clears it when it drops the entry.
-        self.idle: FetchedPartition | None = None
+        self.idle_at: Partition | None = None  # the partition, while the entry is idle
+        self.rank = 0  # the position in a fetch session's order
+        # Without a session: the entry's bytes in the request, and in the response when it was last idle.
+        self.key = self.encoded = b""
+
+    def become_idle(self, partition: Partition, release: "Callable[[FetchEntry], None]") -> None:
+        """The partition's log calls `release` before its next change. That function must call end_idle()."""
+        self.idle_at = partition
+        partition.log.idle_readers[self] = release
+
+    def end_idle(self) -> Partition:
+        partition, self.idle_at = self.idle_at, None
+        assert partition is not None
+        del partition.log.idle_readers[self]
+        return partition
 
     def update_request(self, requested: "FetchEntry") -> None:
         self.fetch_offset = requested.fetch_offset
@@ -75,7 +84,6 @@ class FetchEntry:
         self.current_leader_epoch = requested.current_leader_epoch
         self.last_fetched_epoch = requested.last_fetched_epoch
         self.follower_log_start = requested.follower_log_start
-        self.idle = None
 
     def record_sent(self, high_watermark: int, log_start_offset: int, *, is_error: bool) -> bool:
         """Stores the offsets being sent to the client (CachedPartition.maybeUpdateResponseData).

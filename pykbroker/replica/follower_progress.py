@@ -71,6 +71,12 @@ class FollowerProgress:
         self.last_fetch = now
         self.broker_epoch = broker_epoch
 
+    def was_idle(self, offset: int, until: float) -> None:
+        """Records the fetches that skipped the partition, because the follower was at the leader's log end."""
+        if offset == self.log_end_offset:
+            self.last_caught_up = max(self.last_caught_up, until)
+            self.last_fetch = max(self.last_fetch, until)
+
     def reset(self, leader_end: int, now: float, *, is_new_leader: bool, is_in_sync: bool) -> None:
         """Resets the state for a new leader epoch.
 

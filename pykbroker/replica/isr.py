@@ -166,23 +166,16 @@ class InSyncReplicas:
         registered = peers.alive_epoch(follower.id)
         follower.fetched(offset, log_start_offset, leader_end, broker_epoch, registered, peers.clock.monotonic())
 
-    def polled(self, follower_id: int, log_end_offset: int, log_start_offset: int, broker_epoch: int) -> bool:
-        """Records the fetch of a caught-up ISR member (fast path). Returns False if the caller must use `fetched`."""
+    def is_settled(self, follower_id: int, log_end_offset: int, log_start_offset: int, broker_epoch: int) -> bool:
+        """Returns whether a fetch with these values would only repeat the latest one of an ISR member."""
         follower = self.followers.get(follower_id)
-        if (
-            follower is None
-            or follower.log_end_offset != log_end_offset
-            or follower.log_start_offset != log_start_offset
-            or follower.broker_epoch != broker_epoch
-            or follower_id not in self.state.isr
-        ):
+        if follower is None or follower_id not in self.state.isr:
+            return False
+        known = follower.log_end_offset, follower.log_start_offset, follower.broker_epoch
+        if known != (log_end_offset, log_start_offset, broker_epoch):
             return False
         registered = self._peers.alive_epoch(follower_id)
-        if registered is not None and registered > broker_epoch:
-            return False
-        follower.last_caught_up = follower.last_fetch = self._peers.clock.monotonic()
-        follower.last_fetch_leader_end = max(follower.last_fetch_leader_end, log_end_offset)
-        return True
+        return registered is None or registered <= broker_epoch
 
     def ends_of(self, broker_ids: Iterable[int]) -> dict[int, int]:
         """Returns the log end offsets of these followers, for log messages."""

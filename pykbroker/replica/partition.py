@@ -334,6 +334,7 @@ class Partition:
 
     def wake_all(self) -> None:
         """Notifies all waiters of a change other than an append."""
+        self.log.release_idle_readers()
         for waiters in (self.waiters, self.end_waiters, self.low_watermark_waiters):
             for waiter in list(waiters):
                 waiter.on_change()
@@ -353,6 +354,8 @@ class Partition:
         if in_sync is None or follower is None:
             return
         before = follower.log_end_offset
+        if (before, follower.log_start_offset, follower.broker_epoch) != (offset, log_start_offset, broker_epoch):
+            self.log.release_idle_readers()  # The follower may be idle in another fetch session.
         in_sync.fetched(follower, offset, log_start_offset, leader_end, broker_epoch)
         in_sync.expand(follower, self.log.high_watermark, self.epoch_start_offset)
         if before != offset and self._advance_high_watermark():
@@ -383,6 +386,7 @@ class Partition:
         """Applies an ISR change that the controller accepted. A smaller ISR may advance the high watermark."""
         if self.in_sync is None or not self.in_sync.agreed(change, leader_epoch, partition_epoch, isr):
             return
+        self.log.release_idle_readers()  # A follower that has left the ISR must fetch to join it again.
         if len(isr) > len(change.last_committed.isr):
             self.stats.isr_expands += 1
         else:

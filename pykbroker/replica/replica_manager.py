@@ -32,8 +32,7 @@ if TYPE_CHECKING:
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.metadata.publisher import Steps
     from pykbroker.metadata.topics import PartitionImage
-    from pykbroker.protocol.fast_fetch_request import Row
-    from pykbroker.replica.fetched_partition import FetchEntry
+    from pykbroker.replica.idle.cache import CaughtUpCache
     from pykbroker.replica.replication import Replication, ReplicationSettings
 
 logger = getLogger(__name__)
@@ -54,9 +53,7 @@ class ReplicaManager:
         self._partitions: dict[TopicPartition, Partition] = {}
         # Topic name → partition index → partition, so that the hot path need not build a TopicPartition.
         self._by_name: dict[str, dict[int, Partition]] = {}
-        # The entries of consumers without a fetch session that are at the end of a partition, by the values in their
-        # request. Equal requests reuse an entry. Its result is checked against the partition at each read.
-        self.caught_up: dict[Row, FetchEntry] = {}
+        self.caught_up: CaughtUpCache | None = None  # created by the first fetch without a session
         self._offline: set[TopicPartition] = set()
         # Partitions that are offline until another process closes a file of an earlier log with the same name.
         self._blocked: dict[TopicPartition, tuple[TopicIdPartition, PartitionImage]] = {}
@@ -253,7 +250,6 @@ class ReplicaManager:
     def _forget(self, tp: TopicPartition) -> Partition | None:
         partition = self._partitions.pop(tp, None)
         if partition is not None:
-            self.forget_caught_up()  # the entries refer to the partition, and have its topic's name
             siblings = self._by_name[tp.topic]
             del siblings[tp.partition]
             if not siblings:
@@ -262,11 +258,6 @@ class ReplicaManager:
             if self.replication is not None:
                 self.replication.fetchers.remove([partition])
         return partition
-
-    def forget_caught_up(self) -> None:
-        for entry in self.caught_up.values():
-            entry.idle = None
-        self.caught_up.clear()
 
     def on_directory_failure(self, _: str) -> None:
         """Takes the partitions of a failed log directory offline."""

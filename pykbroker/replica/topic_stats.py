@@ -58,13 +58,13 @@ class Flows(OrderedDict[tuple[str, str], Flow]):
     Beyond MAX_FLOWS entries, the oldest is dropped. Its counters restart at 0 if that client uses the topic again.
     """
 
-    def count(self, ctx: RequestContext, topic: str, records: int, size: int) -> None:
+    def count(self, ctx: RequestContext, topic: str, records: int, size: int, partitions: int = 1) -> None:
         if ctx.principal == NODE:
             return
         flow = self.get((ctx.client_id or "", topic)) or self._open(ctx.client_id or "", topic)
         flow.records += records
         flow.bytes += size
-        flow.requests += 1
+        flow.requests += partitions
         flow.error = 0
 
     def count_rejection(self, client_id: str | None, topic: str, code: int) -> None:

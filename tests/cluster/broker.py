@@ -416,15 +416,7 @@ class WaitingFetch:
         self._deadline = deadline
         self._reply = reply
         self._serial = process.scheduler.serial()
-        params = fetch.params
-        self._waiting: DelayedFetch | None = DelayedFetch(
-            result.awaited(),
-            params.min_bytes - result.size,
-            params.is_read_committed,
-            self._wake,
-            reads_to_end=params.replica_id >= 0,
-        )
-        self._waiting.arm()
+        self._waiting: DelayedFetch | None = fetch.delay(result, self._wake)
         process.scheduler.after(deadline - process.scheduler.now, process.as_long_as_alive(self._go_on))
 
     def _wake(self) -> None:

@@ -16,6 +16,8 @@ from pykbroker.protocol.messages.fetch import (
 
 
 def random_partition(random: Random) -> PartitionData:
+    if random.random() < 0.6:
+        return PartitionData(random.randrange(1000), aborted_transactions=random.choice((None, [])), records=b"")
     aborted = random.choice((None, 0, 1, 130))
     return PartitionData(
         partition_index=random.randrange(1000),
@@ -34,8 +36,9 @@ def test_it_finds_each_partitions_error_and_size(version: int) -> None:
     response = FetchResponse(
         error_code=70, responses=[FetchableTopicResponse(name, topic_id, partitions) for partitions in topics]
     )
-    expected = [
-        (name, topic_id, [(entry.partition_index, entry.error_code, len(entry.records)) for entry in partitions])
-        for partitions in topics
+    news = [
+        [(row.partition_index, row.error_code, len(row.records)) for row in rows if row.error_code or row.records]
+        for rows in topics
     ]
+    expected = [(name, topic_id, entries) for entries in news if entries]
     assert read_outcomes(b"head" + response.encode(version), version, 4) == (70, expected)

@@ -93,6 +93,21 @@ def test_the_rules_do_not_decode_a_whole_fetch_without_errors(kafka, monkeypatch
     assert not decoded
 
 
+def test_the_rules_work_only_on_the_partitions_whose_offsets_have_moved(kafka):
+    kafka.create_topic("wide", partitions=3)
+    requests = [wide_fetch("wide", 3) for _ in range(3)]
+    requests[1].topics[0].partitions.reverse()
+    requests[2].topics[0].partitions[1].fetch_offset = 5
+    offsets = []
+    with Wire(kafka) as wire:
+        for request in requests:
+            wire.ask(request, 12)
+            (sampled,) = fetch_responses(kafka._call(why_of))
+            kafka.events()
+            offsets.append([sorted(each.values()) for each in sampled.sampled_request.fetch_offsets])
+    assert offsets == [[[0, 0, 0], [0, 0, 0]], [[0, 0, 0], []], [[0, 0, 5], [5]]]
+
+
 @pytest.mark.parametrize("version", [4, 11, 12])
 def test_the_rules_see_the_records_and_errors_of_a_fetch(kafka, version):
     with Wire(kafka) as wire:

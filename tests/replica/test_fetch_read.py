@@ -1,6 +1,5 @@
 """Fetch reads that the handler tests do not cover: transactions, followers and leadership."""
 
-from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -154,47 +153,6 @@ def test_the_topic_id_is_checked_against_the_log(stand: MemoryBroker) -> None:
     stand.create("t")
     again = read_partitions(stand.replicas, [row], params)
     assert (only_partition(again).error_code, again.must_respond) == (ErrorCode.INCONSISTENT_TOPIC_ID, True)
-
-
-def recreate(stand: MemoryBroker) -> None:
-    stand.delete("t")
-    stand.create("t")
-
-
-CONSUMER = FetchParams(-1, UNCOMMITTED, 1, 1 << 20, True)
-CHANGES: dict[str, tuple[Callable[[MemoryBroker], object], FetchParams]] = {
-    "append": (append, CONSUMER),
-    "open transaction": (lambda stand: transactional(stand, 5), CONSUMER),
-    "log start": (lambda stand: stand.partition("t").log.increment_log_start_offset(1), CONSUMER),
-    "leader epoch": (lambda stand: stand.elect("t", NODE_ID, 1), CONSUMER),
-    "leader": (lambda stand: stand.elect("t", 2, 1), CONSUMER),
-    "deletion": (lambda stand: stand.delete("t"), CONSUMER),
-    "new topic": (recreate, CONSUMER),
-    "isolation level": (lambda _: None, CONSUMER._replace(isolation_level=COMMITTED)),
-    "rack": (lambda _: None, CONSUMER._replace(rack_id="near")),
-}
-
-
-@pytest.mark.parametrize("change", CHANGES)
-def test_a_session_reuses_an_empty_result_until_something_changes(stand: MemoryBroker, change: str) -> None:
-    stand.create("t")
-    append(stand)
-    entry = FetchEntry("t", 0, 0, 1, -1, 1 << 20)
-    entry.record_sent(1, 0, is_error=False)
-    empty = only_partition(read_partitions(stand.replicas, [entry], CONSUMER))
-    assert only_partition(read_partitions(stand.replicas, [entry], CONSUMER)) is empty
-    apply, params = CHANGES[change]
-    apply(stand)
-    fetched = only_partition(read_partitions(stand.replicas, [entry], params))
-    expected = only_partition(read(stand, 1, params.isolation_level, epoch=0))
-    assert fetched is not empty
-    assert fetched._replace(row=expected.row) == expected
-
-
-def test_a_result_is_not_cached_without_a_session(stand: MemoryBroker) -> None:
-    """The cached result would form a reference cycle with its entry."""
-    stand.create("t")
-    assert only_partition(read(stand, epoch=0)).row.idle is None
 
 
 def test_a_read_error_takes_the_directory_offline(stand: MemoryBroker, monkeypatch: pytest.MonkeyPatch) -> None:

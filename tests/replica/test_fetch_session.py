@@ -9,7 +9,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.replica import fetch_session
 from pykbroker.replica.fetch_session import MIN_EVICTION_SECONDS, NO_SESSION, FetchSessionCache
-from pykbroker.replica.fetched_partition import FetchedPartition, FetchEntry, PartitionKey
+from pykbroker.replica.fetched_partition import FetchEntry, PartitionKey
 
 
 def rows(count: int) -> dict[PartitionKey, FetchEntry]:
@@ -29,18 +29,6 @@ class Cache:
 
     def has(self, session_id: int) -> bool:
         return session_id in self.sessions._sessions
-
-
-def test_dropped_entries_leave_no_reference_cycle() -> None:
-    sessions, entries = Cache(1).sessions, rows(2)
-    forgotten, kept = entries.values()
-    for entry in (forgotten, kept):
-        entry.idle = FetchedPartition(entry, entry.partition, 0)
-    session_id = sessions.create(entries, False, False)
-    sessions.resume(session_id, 1, False, {}, [("t", 0)])
-    assert (forgotten.idle is None, kept.idle is None) == (True, False)
-    sessions.remove(session_id)
-    assert kept.idle is None
 
 
 def test_recent_sessions_are_not_evicted() -> None:

@@ -11,6 +11,7 @@ def postpone_peer_timeouts(nodes: Nodes, seconds: float) -> None:
     for node in nodes.serving():
         node.broker.postpone_requests(seconds)
         for partition in node.broker.replicas:
+            partition.log.release_idle_readers()  # This updates the times of idle followers.
             for follower in partition.in_sync.followers.values() if partition.in_sync else ():
                 follower.last_caught_up += seconds
                 follower.last_fetch += seconds

@@ -251,10 +251,16 @@ async def test_an_empty_incremental_fetch_keeps_the_follower_in_sync(stand: Memo
     for _ in range(3):
         stand.clock.advance(20)
         assert await session.again() == []
+    fetched_at = stand.clock.monotonic()
+    stand.clock.advance(20)
+    append(stand)
     follower = in_sync(stand).followers[FOLLOWER]
-    assert (follower.last_caught_up, follower.last_fetch_leader_end) == (stand.clock.monotonic(), 1)
+    assert (follower.last_caught_up, follower.last_fetch_leader_end) == (fetched_at, 1)
     stand.partition("t").shrink_isr()
     assert in_sync(stand).state.maximal_isr == (NODE_ID, FOLLOWER)
+    stand.clock.advance(11)
+    stand.partition("t").shrink_isr()
+    assert in_sync(stand).state.out_of_sync_replicas == {FOLLOWER}
 
 
 async def test_a_session_returns_changes_of_high_watermark_log_start_and_records(stand: MemoryBroker) -> None:
@@ -296,5 +302,37 @@ async def test_an_idle_follower_joins_the_isr_once_it_is_unfenced(stand: MemoryB
     await session.again()
     assert in_sync(stand).state.maximal_isr == (NODE_ID,)
     stand.register(FOLLOWER, epoch=EPOCH)
+    await session.again()
+    assert in_sync(stand).state.maximal_isr == (NODE_ID, FOLLOWER)
+
+
+async def idle_session(stand: MemoryBroker) -> Session:
+    session = Session(stand, led(stand))
+    append(stand)
+    await session.open(1)
+    for _ in range(2):
+        await session.again()
+    assert stand.partition("t").log.idle_readers
+    return session
+
+
+async def test_an_idle_follower_corrects_the_offset_of_a_late_request(stand: MemoryBroker) -> None:
+    session = await idle_session(stand)
+    await Replica(stand, session.topic_id).poll(0)
+    await session.again()
+    assert in_sync(stand).followers[FOLLOWER].log_end_offset == 1
+
+
+async def test_an_idle_follower_rejoins_after_a_shrink_that_was_proposed_earlier(stand: MemoryBroker) -> None:
+    session = Session(stand, led(stand))
+    append(stand)
+    stand.clock.advance(31)
+    partition, proposals = stand.partition("t"), []
+    in_sync(stand)._propose = proposals.append
+    partition.shrink_isr()
+    await session.open(1)
+    for _ in range(2):
+        await session.again()
+    partition.isr_agreed(proposals[0], partition.leader_epoch, partition.partition_epoch + 1, (NODE_ID,))
     await session.again()
     assert in_sync(stand).state.maximal_isr == (NODE_ID, FOLLOWER)

@@ -8,6 +8,7 @@ import trio
 import trio.testing
 from trio.testing import MockClock
 
+from pykbroker.handlers import fetch_response
 from pykbroker.handlers.broker import fetch
 from pykbroker.ids import Uuid
 from pykbroker.metadata.local_changes import LocalChanges
@@ -77,7 +78,8 @@ def client(stand: MemoryBroker, request: pytest.FixtureRequest, monkeypatch: pyt
     """Runs each test on both code paths: the usual one, and the sliced one for thousands of partitions."""
     if request.param:
         monkeypatch.setattr(fetch, "MANY", 0)
-        monkeypatch.setattr(fetch, "in_thread", at_once)
+        for module in (fetch, fetch_response):
+            monkeypatch.setattr(module, "in_thread", at_once)
     return Client(stand, stand.create("t", 2))
 
 
@@ -240,7 +242,7 @@ async def test_one_append_completes_many_waiting_fetches(client: Client, autojum
         for one in clients:
             nursery.start_soon(one.fetch)
         await trio.testing.wait_all_tasks_blocked()
-        assert len(client.stand.partition("t").waiters) == 500
+        assert client.stand.replicas.waiting_partitions == 500
         append(client.stand)
         assert client.stand.replicas.waiting_partitions == 500
     assert client.stand.replicas.waiting_partitions == 0

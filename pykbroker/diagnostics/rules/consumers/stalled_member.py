@@ -1,10 +1,11 @@
 """A member sends heartbeats, but makes no progress on an assigned partition that has lag."""
 
+from itertools import repeat
 from math import inf
 
 from pykbroker.config.validate_node import RACK_AWARE
 from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, positions
-from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.recent import Recent, RecentByClient
 from pykbroker.diagnostics.requests import SampledRequest
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
@@ -55,7 +56,7 @@ class StalledMember(Rule):
 
     def __init__(self) -> None:
         # By client id and partition: the deadline and the offset of the latest fetch.
-        self._fetched: Recent[tuple[str, TopicPartition], tuple[float, int]] = Recent(2 * MAX_PARTITIONS)
+        self._fetched: RecentByClient[str, TopicPartition, tuple[float, int]] = RecentByClient(10 * MAX_PARTITIONS)
         self._unreadable_at: Recent[str, float] = Recent()
         self._members: Recent[tuple[str, str], tuple[float, dict[TopicPartition, _Progress]]] = Recent()
 
@@ -76,8 +77,7 @@ class StalledMember(Rule):
             self._unreadable_at[client] = view.now
             return
         until = view.now + max(sampled.query.max_wait_ms, 0) / 1000
-        for partition, offset in offsets.items():
-            self._fetched[client, partition] = until, offset
+        self._fetched.update(client, zip(offsets, zip(repeat(until), offsets.values()), strict=True))
 
     def _check(self, group: GroupView, member: Member, view: View) -> Finding | Over:
         key = group.name, member.id
@@ -90,7 +90,7 @@ class StalledMember(Rule):
         step = min(view.now - checked_at, MAX_STEP_SECONDS)
         stalled = []
         for partition in member.partitions:
-            replica, fetched = view.broker.replicas.find(*partition), self._fetched.get((member.client, partition))
+            replica, fetched = view.broker.replicas.find(*partition), self._fetched.of(member.client).get(partition)
             if replica is None or not replica.is_leader or fetched is None:
                 continue
             committed, end = group.committed.get(partition, -1), replica.log.last_stable_offset

@@ -38,6 +38,7 @@ class FetchSessionHandler:
         self.session_id = NO_SESSION
         self.epoch = INITIAL_EPOCH
         self.partitions: dict[Key, PartitionFetchParams] = {}
+        self._ranks: dict[Key, int] = {}  # the positions in `partitions`
 
     @property
     def is_full(self) -> bool:
@@ -54,10 +55,11 @@ class FetchSessionHandler:
         if self.is_full:
             candidates = ((key, wanted(key)) for key in everything)
             self.partitions = {key: params for key, params in candidates if params is not None}
+            self._rank()
             return self._plan(dict(self.partitions), [])
         altered: dict[Key, PartitionFetchParams] = {}
         removed: list[Key] = []
-        for key in self._in_order(changed):
+        for key in sorted((key for key in changed if key in self.partitions), key=self._ranks.__getitem__):
             now = wanted(key)
             if now is None:
                 del self.partitions[key]
@@ -65,19 +67,18 @@ class FetchSessionHandler:
             elif now != self.partitions[key]:
                 self.partitions[key] = altered[key] = now
         added: dict[Key, PartitionFetchParams] = {}
-        for key in everything if changed - self.partitions.keys() else ():
+        for key in () if self.partitions.keys() >= changed else everything:
             if key in changed and key not in self.partitions:
                 params = wanted(key)
                 if params is not None:
                     added[key] = params
-        self.partitions.update(added)
+        if added:
+            self.partitions.update(added)
+            self._rank()
         return self._plan({**added, **altered}, removed)
 
-    def _in_order(self, changed: set[Key]) -> list[Key]:
-        """Returns the changed partitions that are in the session, in session order."""
-        if len(changed) > 1:
-            return [key for key in self.partitions if key in changed]
-        return [key for key in changed if key in self.partitions]
+    def _rank(self) -> None:
+        self._ranks = {key: rank for rank, key in enumerate(self.partitions)}
 
     def _plan(self, to_send: dict[Key, PartitionFetchParams], to_forget: list[Key]) -> FetchPlan:
         return FetchPlan(self.session_id, self.epoch, to_send, to_forget, not self.partitions and not to_forget)
@@ -89,7 +90,7 @@ class FetchSessionHandler:
             self.start_over(is_known=error_code != ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
             return False
         known = self.partitions.keys()
-        extra, missing = keys - known, known - keys if self.is_full else set()
+        extra, missing = [key for key in keys if key not in known], known - keys if self.is_full else set()
         if extra or missing:
             logger.info("A fetch response has %d unexpected and %d missing partitions", len(extra), len(missing))
             self.start_over(is_known=not self.is_full)

@@ -116,6 +116,7 @@ class Fetcher:
         # Partitions that may have changed since the last request, and partitions that are backing off.
         self._changed: set[Key] = set()
         self._delayed: set[Key] = set()
+        self._out_of_range: set[Key] = set()  # the partitions whose follower has a `lookup`
         self._looking_up: dict[Key, int] = {}
         # Names of the partitions dropped during the current response, by outcome.
         self._given_up: dict[Outcome, list[str]] = {}
@@ -148,6 +149,7 @@ class Fetcher:
             if self.followers.pop(key, None) is not None:
                 self._changed.add(key)
                 self._delayed.discard(key)
+                self._out_of_range.discard(key)
 
     def close(self) -> None:
         self.is_closed = True
@@ -239,8 +241,8 @@ class Fetcher:
         """Returns a ListOffsets request for the partitions whose fetch offset was out of range, if any."""
         self._looking_up = {
             key: candidate.lookup
-            for key, candidate in self.followers.items()
-            if candidate.lookup is not None and candidate.delayed_until <= now
+            for key in sorted(self._out_of_range)
+            if (candidate := self.followers[key]).lookup is not None and candidate.delayed_until <= now
         }
         if not self._looking_up:
             return None
@@ -330,6 +332,10 @@ class Fetcher:
 
     def _settle(self, key: Key, follower: Follower, outcome: Outcome, now: float) -> None:
         self._changed.add(key)
+        if follower.lookup is None:
+            self._out_of_range.discard(key)
+        else:
+            self._out_of_range.add(key)
         if outcome is Outcome.RETRIED:
             self._delay(key, now)
         elif outcome is not Outcome.CONTINUE:

@@ -62,6 +62,7 @@ MAX_SPARE_BYTES = 4 << 20
 _IS_FREE_THREADED = "free-threading" in sys.version
 # The memory of the last finished buffer. A deque's pop() and append() are thread-safe.
 _spare: deque[bytearray] = deque(maxlen=1)
+_spare_zstd: deque[Any] = deque(maxlen=1)  # the last ZstdDecompressor, because a new one allocates its window again
 
 
 class OutputBuffer:
@@ -384,7 +385,10 @@ def _unzstd(data: Buffer, limit: int) -> bytes:
 
     view = memoryview(data)
     out = OutputBuffer(limit)
-    decompressor = ZstdDecompressor(max_window_size=_ZSTD_MAX_WINDOW)
+    try:
+        decompressor = _spare_zstd.pop()
+    except IndexError:
+        decompressor = ZstdDecompressor(max_window_size=_ZSTD_MAX_WINDOW)
     pos = 0
     while pos < len(view):
         end = _zstd_frame_end(view, pos)
@@ -397,6 +401,8 @@ def _unzstd(data: Buffer, limit: int) -> bytes:
         if end is None:
             raise Undecompressable("zstd: the data ends too early", out.finish())
         pos = end
+    if decompressor.memory_size() <= MAX_SPARE_BYTES:
+        _spare_zstd.append(decompressor)
     return out.finish()
 
 

@@ -75,11 +75,13 @@ _PER_MECHANISM = (
 CREATE_TOPICS = "create.topics"
 # The Kafka release that the node acts as, such as 3.9 or 3.9-zookeeper.
 KAFKA_VERSION = "pykbroker.kafka.version"
-# If true, all group timings default to Kafka's values, and checks that earlier pykbrokers lacked apply.
+# If true, all group timings default to Kafka's values.
 KAFKA_TIMING = "pykbroker.kafka.timing"
+# If true, the node follows Kafka even where that would break a program for an earlier pykbroker.
+KAFKA_STRICT = "pykbroker.kafka.strict"
 # If true, a new cluster's producer ids start at 0 as in Kafka, instead of at a random number.
 KAFKA_PRODUCER_IDS = "pykbroker.kafka.producer.ids"
-EMULATION_SETTINGS = (KAFKA_VERSION, KAFKA_TIMING, KAFKA_PRODUCER_IDS)
+EMULATION_SETTINGS = (KAFKA_VERSION, KAFKA_TIMING, KAFKA_STRICT, KAFKA_PRODUCER_IDS)
 # The prefix of a cluster-wide dynamic config, which holds the id of a topic whose replicas a user has chosen.
 # It cannot be a topic config, because Kafka rejects unknown names there.
 REASSIGNED = "pykbroker.reassigned."

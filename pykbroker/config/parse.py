@@ -11,6 +11,7 @@ from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, Row
 from pykbroker.config.errors import ConfigError as ConfigError
 from pykbroker.config.known_names import (
     KAFKA_PRODUCER_IDS,
+    KAFKA_STRICT,
     KAFKA_TIMING,
     base_name,
     enforced_definition,
@@ -74,7 +75,7 @@ def load(
     table = definitions_for(release_in(_texts(merged))).broker
     unknown = [setting for setting in merged.values() if not _is_known(setting, table)]
     remarks += _check_directories(merged)
-    for name in (KAFKA_TIMING, KAFKA_PRODUCER_IDS):
+    for name in (KAFKA_TIMING, KAFKA_STRICT, KAFKA_PRODUCER_IDS):
         try:
             is_enabled(name, _texts(merged))
         except InvalidValue as error:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, OUR_DEFAULTS, Row
 from pykbroker.config.errors import ConfigError
-from pykbroker.config.known_names import KAFKA_PRODUCER_IDS, KAFKA_TIMING, KAFKA_VERSION
+from pykbroker.config.known_names import KAFKA_PRODUCER_IDS, KAFKA_STRICT, KAFKA_TIMING, KAFKA_VERSION
 from pykbroker.config.types import BOOLEAN, LATEST, Definitions, is_valid, parse, parse_valid
 
 if TYPE_CHECKING:
@@ -71,6 +71,7 @@ class BrokerValues(ConfigValues):
     release: "Release | None"  # the Kafka release that the node acts as, or None for the default
     definitions: Definitions
     has_kafka_timing: bool  # whether the group timings have Kafka's defaults, none of which is adaptive
+    is_strict: bool  # see KAFKA_STRICT
     has_kafka_producer_ids: bool
 
     def __init__(self, texts: Mapping[str, str] | None = None, *, static: "BrokerValues | None" = None) -> None:
@@ -78,6 +79,7 @@ class BrokerValues(ConfigValues):
         texts = dict(texts or {})
         self.release = release_in(texts) if static is None else static.release
         self.has_kafka_timing = kafka_timing_in(texts) if static is None else static.has_kafka_timing
+        self.is_strict = is_enabled(KAFKA_STRICT, texts) if static is None else static.is_strict
         self.has_kafka_producer_ids = (
             is_enabled(KAFKA_PRODUCER_IDS, texts) if static is None else static.has_kafka_producer_ids
         )

@@ -131,7 +131,7 @@ class ConfigurationControl:
         for name, value in changes.items():
             self._check_min_insync_replicas(resource, name, value)
             # Without Kafka's timing these changes are accepted, because earlier pykbrokers have accepted them.
-            if (resource[0], name) == (BROKER_RESOURCE, CORDONED_LOG_DIRS) and self._config.has_kafka_timing:
+            if (resource[0], name) == (BROKER_RESOURCE, CORDONED_LOG_DIRS) and self._config.is_strict:
                 self._check_cordoned(configs.get(name), value)
             if value is None:
                 configs.pop(name, None)

@@ -56,10 +56,10 @@ def default_min_isr(name: str, config: "BrokerConfig", replicas: int) -> int | N
 def creation_config(config: "BrokerConfig", quorum: "QuorumView | None", brokers: int) -> "BrokerConfig":
     """Returns the config with the replication defaults for an internal topic that is created now.
 
-    With Kafka's timing, a single voter also replicates the topic, so that a coordinator can fail over as in Kafka.
+    On a strict node, a single voter also replicates the topic, so that a coordinator can fail over as in Kafka.
     """
     replicas = min(brokers, KAFKAS_REPLICAS)
-    if replicas < 2 or not (config.has_kafka_timing or _has_several_voters(quorum)):
+    if replicas < 2 or not (config.is_strict or _has_several_voters(quorum)):
         return config
     defaults = {setting: str(replicas) for setting in FACTOR_SETTINGS.values() if setting not in config.texts}
     for name, setting in _MIN_ISR_SETTINGS.items():

@@ -245,7 +245,7 @@ class ControllerServer:
         )
         await system.start(self._run_server, name="socket server of the controller")
         # Earlier pykbrokers applied a broker's dynamic limits only to brokers. Here they could lock out other nodes.
-        if shared.config.has_kafka_timing or "broker" not in shared.config.process_roles:
+        if shared.config.is_strict or "broker" not in shared.config.process_roles:
             shared.publisher.subscribe(self)
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
@@ -255,7 +255,7 @@ class ControllerServer:
         if self._server is None or ours.isdisjoint(delta.changed_configs):
             return
         levels = levels_of(static, image, shared.node_id)
-        config = effective(static, levels if static.has_kafka_timing else levels._replace(cluster={}))
+        config = effective(static, levels if static.is_strict else levels._replace(cluster={}))
         self._server.update(config)
         reconfigure_logins(self._logins, config)
         if "broker" not in static.process_roles:  # a broker does this for its node

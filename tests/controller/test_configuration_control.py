@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.known_names import KAFKA_TIMING
+from pykbroker.config.known_names import KAFKA_STRICT
 from pykbroker.controller.configuration_control import ConfigurationControl, Operation, Resource
 from pykbroker.controller.result import ControllerResult
 from pykbroker.errors import KafkaError
@@ -252,16 +252,16 @@ def test_request_with_too_many_records_is_rejected() -> None:
         (30, "CONTROLLER", "PLAINTEXT", "", False),
     ],
 )
-@pytest.mark.parametrize("kafka_timing", [False, True])
+@pytest.mark.parametrize("is_strict", [False, True])
 def test_cordoning_needs_its_metadata_version_and_a_broker_that_has_checked_the_names(
-    level: int, listener: str, protocol: str, value: str, is_rejected: bool, kafka_timing: bool
+    level: int, listener: str, protocol: str, value: str, is_rejected: bool, is_strict: bool
 ) -> None:
     delta = MetadataDelta(image({NODE: {"cordoned.log.dirs": "/a, /b"}}))
     delta.replay(FeatureLevelRecord(name=METADATA_VERSION, feature_level=level))
-    config = BrokerConfig({"controller.listener.names": "CONTROLLER", KAFKA_TIMING: str(kafka_timing).lower()})
+    config = BrokerConfig({"controller.listener.names": "CONTROLLER", KAFKA_STRICT: str(is_strict).lower()})
     ctx = RequestContext(44, 1, listener_name=listener, security_protocol=protocol)
     result = ConfigurationControl(delta.apply(1, 1), config, 1, ctx).incremental_alter(
         {NODE: [Operation("cordoned.log.dirs", SET, value)]}
     )
     failure = result.response[NODE]
-    assert (failure and failure.code) == (ErrorCode.INVALID_CONFIG if is_rejected and kafka_timing else None)
+    assert (failure and failure.code) == (ErrorCode.INVALID_CONFIG if is_rejected and is_strict else None)

@@ -258,8 +258,8 @@ async def test_long_list_of_topic_names_is_truncated_in_the_log(link: Link, capl
         (3, 2, {}, (2, 2, "1")),
         (3, 1, {}, (1, 1, "1")),
         (1, 3, {}, (1, 1, "1")),
-        (1, 3, {"pykbroker.kafka.timing": "true"}, (3, 3, "2")),
-        (1, 1, {"pykbroker.kafka.timing": "true"}, (1, 1, "1")),
+        (1, 3, {"pykbroker.kafka.strict": "true"}, (3, 3, "2")),
+        (1, 1, {"pykbroker.kafka.strict": "true"}, (1, 1, "1")),
         (3, 3, {"transaction.state.log.replication.factor": "1"}, (3, 1, "1")),
     ],
 )

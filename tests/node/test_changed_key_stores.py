@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import trio
 
-from pykbroker.config.known_names import KAFKA_TIMING
+from pykbroker.config.known_names import KAFKA_STRICT
 from pykbroker.ids import Endpoint
 from pykbroker.node.broker import Broker
 from pykbroker.node.shared_server import StartError
@@ -86,13 +86,13 @@ async def test_start_needs_one_usable_key_store(tmp_path: Path, settings: dict[s
 
 
 @pytest.mark.parametrize(
-    ("timing", "listener", "error"),
+    ("strict", "listener", "error"),
     [("true", "SSL", ErrorCode.INVALID_REQUEST), ("true", "PLAINTEXT", 0), ("false", "SSL", 0)],
 )
-async def test_kafka_timing_rejects_a_certificate_that_other_brokers_would_not_trust(
-    tmp_path: Path, settings: dict[str, str], timing: str, listener: str, error: int
+async def test_a_strict_node_rejects_a_certificate_that_other_brokers_would_not_trust(
+    tmp_path: Path, settings: dict[str, str], strict: str, listener: str, error: int
 ) -> None:
-    settings |= {KAFKA_TIMING: timing, "inter.broker.listener.name": listener}
+    settings |= {KAFKA_STRICT: strict, "inter.broker.listener.name": listener}
     async with running(tmp_path / "data", **settings) as (_, client):
         assert await replace(client, write(tmp_path / "trusted.pem", sign(name("localhost"), authority()))) == 0
         foreign = sign(name("localhost"), sign(name("another CA")))

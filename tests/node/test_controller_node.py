@@ -246,13 +246,13 @@ async def set_dynamic(node: ControllerNode, resource: str, setting: str, value: 
 
 
 @pytest.mark.parametrize(
-    ("resource", "timing", "is_limited"),
+    ("resource", "strict", "is_limited"),
     [(str(CONTROLLER_ID), "false", True), ("", "true", True), ("", "false", False)],
 )
 async def test_a_dynamic_connection_limit_applies_to_the_controller(
-    tmp_path: Path, resource: str, timing: str, is_limited: bool
+    tmp_path: Path, resource: str, strict: str, is_limited: bool
 ) -> None:
-    async with running(tmp_path, pykbroker_kafka_timing=timing) as (node, channel):
+    async with running(tmp_path, pykbroker_kafka_strict=strict) as (node, channel):
         await ask(channel, registration(node), 4)
         await set_dynamic(node, resource, "max.connections", "1")
         assert node.server._server is not None

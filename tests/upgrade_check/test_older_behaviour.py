@@ -12,6 +12,7 @@ from pykbroker.admin.report import diagnoses
 from pykbroker.admin.upgrade.observation import Observation, observe_removed
 from pykbroker.admin.upgrade.summary import fails_run, summary
 from pykbroker.config.definitions import BROKER, GROUP, TOPIC
+from pykbroker.config.known_names import KAFKA_STRICT
 from pykbroker.events.removed import Tolerated
 from pykbroker.protocol.enums import AclOperation, AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
@@ -62,7 +63,7 @@ def tolerated(kafka):
 )
 def test_min_isr_above_the_replica_count(version, is_strict, is_rejected, is_reported):
     settings = {"transaction.state.log.min.isr": 2}
-    with started(version, kafka_timing=is_strict, settings=settings) as (kafka, asker):
+    with started(version, settings={**settings, KAFKA_STRICT: is_strict}) as (kafka, asker):
         topic = create(kafka, "t", {"min.insync.replicas": 2})
         assert produce(asker, topic, [(0, batch())], acks=1)[0].error_code == ErrorCode.NONE
         assert (len(kafka.records("t")), tolerated(kafka)) == (1, set())
@@ -81,7 +82,7 @@ def test_min_isr_above_the_replica_count(version, is_strict, is_rejected, is_rep
 @pytest.mark.parametrize(("version", "is_strict"), [("3.6", True), ("3.6", False), ("3.7", True)])
 def test_transaction_log_with_one_replica_and_kafkas_default_min_isr(version, is_strict):
     settings = {"transaction.state.log.replication.factor": 1}
-    with started(version, kafka_timing=is_strict, settings=settings) as (kafka, asker):
+    with started(version, settings={**settings, KAFKA_STRICT: is_strict}) as (kafka, asker):
         producer = TransactionalProducer(asker)
         code = eventually(lambda: producer.try_init(4), lambda code: code != ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         assert code == (ErrorCode.COORDINATOR_NOT_AVAILABLE if (version, is_strict) == ("3.6", True) else 0)
@@ -129,7 +130,7 @@ def test_a_transactional_commit_of_a_member_without_a_group(version, code):
 @pytest.mark.parametrize("deletes_topic", [False, True])
 @pytest.mark.parametrize(("version", "is_strict"), [("3.9", True), ("3.9", False), ("4.0", True)])
 def test_an_empty_group_ends_with_its_last_offset(version, is_strict, deletes_topic):
-    with started(version, kafka_timing=is_strict) as (kafka, asker):
+    with started(version, settings={KAFKA_STRICT: is_strict}) as (kafka, asker):
         gone, kept = create(kafka, "gone"), create(kafka, "kept")
         find_coordinator(asker, "one", 0)
         groups = [group_requests.Names("one", "", (gone,), ""), group_requests.Names("both", "", (gone, kept), "")]
@@ -198,7 +199,7 @@ def test_the_summary_lists_what_the_release_would_not_have_accepted(version, lin
 
 
 def test_the_kit_itself_does_nothing_that_the_oldest_release_rejects():
-    with KafkaBroker(version=RELEASES[0], kafka_timing=True, topics=["t"], users={"a": "b"}) as kafka:
+    with KafkaBroker(version=RELEASES[0], settings={KAFKA_STRICT: True}, topics=["t"], users={"a": "b"}) as kafka:
         kafka.produce("t", b"x")
         assert tolerated(kafka) == set()
 
@@ -208,7 +209,8 @@ def test_a_rejection_is_logged_once(caplog):
     with KafkaBroker(version="3.1", settings={"min.insync.replicas": 2}) as kafka:
         for _ in range(2):
             kafka.produce("t", b"x")
-    assert caplog.messages.count(f"Apache Kafka 3.1 would have rejected {TOO_FEW}; --kafka-timing rejects it") == 1
+    warning = f"Apache Kafka 3.1 would have rejected {TOO_FEW}; {KAFKA_STRICT}=true rejects it"
+    assert caplog.messages.count(warning) == 1
 
 
 def test_many_subjects_share_a_line():

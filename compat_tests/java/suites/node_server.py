@@ -24,6 +24,7 @@ NOT_FOR_NODES = ("__main__", "testing", "kit_server", "image", "demo", "sdk", "s
 OPTIONS = (
     "--stop-with-stdin",
     "--kafka-timing",
+    "--set=pykbroker.kafka.strict=true",
     "--set=pykbroker.kafka.producer.ids=true",
     "--no-project",
     "--http-port",

@@ -17,21 +17,21 @@ _MAX_ELEMENTS = 10  # more than any list with a later value can have
 
 
 class Tolerance(NamedTuple):
-    """A rejection of `release` that applies only with --kafka-timing, which sets `is_strict`."""
+    """A rejection of `release` that applies only with pykbroker.kafka.strict=true."""
 
     release: Release
     is_strict: bool
 
     def note(self, what: str, subject: str) -> None:
         """Records that the node has accepted `what`, because it is not strict."""
-        tolerate(self.release, Tolerated(what, subject), "; --kafka-timing rejects it")
+        tolerate(self.release, Tolerated(what, subject), "; pykbroker.kafka.strict=true rejects it")
 
 
 def tolerance_for(config: BrokerValues, behaviour: Behaviour) -> Tolerance | None:
     """Returns how the node treats a rejection, or None if its release does not have `behaviour`."""
     if config.release is None or behaviour not in config.release.behaviours:
         return None
-    return Tolerance(config.release, config.has_kafka_timing)
+    return Tolerance(config.release, config.is_strict)
 
 
 def tolerate(release: Release, use: Tolerated, hint: str = "") -> None:

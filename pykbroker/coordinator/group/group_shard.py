@@ -102,7 +102,7 @@ class GroupShard:
         self._timers = Timers()
         self.next_deadline = self._timers.next_deadline
         self._expiring: list[str] = []
-        self._has_hashed_lists = config.has_kafka_timing
+        self._has_hashed_lists = config.is_strict
         self._check_interval = config.offsets_retention_check_interval_ms / 1000
         self.groups = Groups(self.timeline)
         self.offsets = GroupOffsetTable(self.timeline)
@@ -342,7 +342,7 @@ class GroupShard:
         return entry
 
     def _order(self, entries: list[Any], id_field: str) -> None:
-        """Sorts groups or members by Kafka's hash of their ids under --kafka-timing. Otherwise the oldest is first."""
+        """Sorts groups or members by Kafka's hash of their ids if the node is strict. Otherwise the oldest is first."""
         if self._has_hashed_lists:
             from pykbroker.coordinator.group.assignor.java_order import timeline_position
 

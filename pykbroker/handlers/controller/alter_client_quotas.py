@@ -28,7 +28,7 @@ async def handle(
     reachable = await in_thread(partial(resolvable, names)) if names else frozenset[str]()
     # Kafka rejects infinity since 4.4. It works here, as no limit, and programs for earlier pykbrokers may rely on it.
     config = controller.config
-    is_strict = config.has_kafka_timing and (config.release is None or config.release.is_latest)
+    is_strict = config.is_strict and (config.release is None or config.release.is_latest)
 
     def decide(image: MetadataImage) -> ControllerResult[dict[QuotaEntity, KafkaError | None]]:
         result = alter_client_quotas(image, alterations, reachable, allows_infinity=not is_strict)

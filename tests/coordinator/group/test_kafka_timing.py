@@ -50,13 +50,19 @@ def test_kafkas_timings_are_described_as_defaults(version):
     assert described["consumer.assignment.interval.ms"] == ("1000", [("1000", default)])
     assert described["consumer.heartbeat.interval.ms"] == ("5000", [("5000", default)])
     assert described[DELAY] == ("3000", [("3000", default)])
-    assert not [name for name in described if name.startswith("pykbroker.")]
+
+
+@pytest.mark.parametrize("is_strict", [False, True])
+def test_only_a_strict_node_hides_these_settings(is_strict):
+    configs = DynamicBrokerConfig(load(None, {}, [ON, f"pykbroker.kafka.strict={is_strict}"]), 1)
+    own = [entry for entry in describe_broker(configs.current, configs.levels) if entry.name.startswith("pykbroker.")]
+    assert len(own) == (0 if is_strict else 2)
 
 
 @pytest.mark.parametrize(("is_on", "step"), [(False, 1), (True, -1)])
 def test_groups_and_members_are_listed_in_kafkas_order(is_on, step):
     groups, members = ["grp-1", "grp-4"], ["member-1", "member-2"]
-    play = ConsumerPlay(has_kafka_timing=is_on)
+    play = ConsumerPlay(is_strict=is_on)
     for group in groups:
         for member in members:
             play << joins(member, group_id=group) >> answered(member)

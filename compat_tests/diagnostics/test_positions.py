@@ -78,6 +78,20 @@ def test_group_that_starts_at_the_end_is_reported(kafka, protocol):
         assert events_by_rule(kafka)["starts_at_end"].ended
 
 
+def test_a_start_at_the_end_of_many_partitions_is_reported(kafka):
+    kafka.create_topic("wide", partitions=150)
+    for partition in (0, 149):
+        kafka.produce("wide", "old", partition=partition)
+    with consumer(kafka, reset="latest") as one:
+        one.subscribe(["wide"])
+        for _ in range(150):
+            assert read(one) == []
+        kafka.events()  # samples the connection again, for the partitions that its first requests lacked
+        one.seek(TopicPartition("wide", 0, 1))
+        assert read(one) == []
+        assert "began at the end of wide and skips 2 older records" in events_by_rule(kafka)["starts_at_end"].text
+
+
 def test_kafka_python_group_that_starts_at_the_end_is_reported(kafka):
     with closing(KafkaConsumer("orders", group_id="billing", fetch_max_wait_ms=20, **kafka.client_kwargs())) as one:
         deadline = time.monotonic() + 60

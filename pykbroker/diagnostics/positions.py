@@ -10,7 +10,7 @@ from itertools import islice
 from typing import ClassVar, NamedTuple
 
 from pykbroker.diagnostics.fetch_outcomes import outcomes
-from pykbroker.diagnostics.fetch_positions import requested_offsets
+from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, requested_offsets
 from pykbroker.diagnostics.recent import Recent, RecentByClient
 from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Findings, Rule
@@ -20,7 +20,6 @@ from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 
 LATEST, EARLIEST = -1, -2  # special timestamps in a ListOffsets request
-_MAX_PARTITIONS = 64  # partitions tracked per OffsetFetch and ListOffsets request
 _MAX_ENTRIES = 1000
 _MAX_FETCHED = 5000  # partitions of all connections
 _MAX_START_SECONDS = 10.0  # seconds from OffsetFetch to the first Fetch
@@ -122,7 +121,7 @@ class PositionRule(Rule):
     def _note_lookups(self, sampled: SampledResponse, view: View) -> None:
         peer = sampled.sampled_request.peer
         self._connected[peer] = None
-        for group, partition, committed in islice(committed_offsets(sampled, view), _MAX_PARTITIONS):
+        for group, partition, committed in islice(committed_offsets(sampled, view), MAX_PARTITIONS):
             key = peer.client, peer.host, partition
             other = self._lookups.get(key)
             is_unclear = other is not None and other.group != group and self._is_current(other, view)
@@ -143,7 +142,7 @@ class PositionRule(Rule):
         }
         for topic, entry in islice(
             ((topic_entry.name, entry) for topic_entry in response.topics for entry in topic_entry.partitions),
-            _MAX_PARTITIONS,
+            MAX_PARTITIONS,
         ):
             timestamp = wanted.get((topic, entry.partition_index))
             if not entry.error_code and timestamp in (LATEST, EARLIEST):

@@ -2,10 +2,11 @@
 
 The cost of all samples together is bounded. For a Fetch, the rules work only on the partitions that have changed.
 
-A sample has up to 16 kB. The rules also see a connection's first 32 small Produce requests, and every request whose
-records are rejected.
+A sample has up to 16 kB. The rules also see a connection's first small Produce and ListOffsets requests, and every
+request whose records are rejected.
 """
 
+from collections import Counter
 from itertools import islice
 
 from pykbroker.capture.exchange import Arrival
@@ -25,11 +26,11 @@ _FREQUENT: dict[int, int] = {
 }
 _OTHERS = 8
 _MAX_FREQUENT = 200  # samples of the _FREQUENT APIs per sweep, for all connections together
-# This many of a connection's first small Produce requests are sampled beyond the limit in _FREQUENT, so that rules see
-# the keys of a short-lived producer.
-_FIRST_PRODUCES = 32
-_MAX_FIRST_PRODUCE_BYTES = 2048
-_MAX_FIRST_PRODUCES = 128  # per sweep, for all connections together
+# A connection's first small requests of these APIs are sampled beyond the limits above. The rules then see the keys of
+# a short-lived producer, and the start of a librdkafka consumer, which sends a ListOffsets for each partition. The
+# values are the numbers for one connection, and for all connections together in one sweep.
+_FIRST: dict[int, tuple[int, int]] = {ApiKey.PRODUCE: (32, 128), ApiKey.LIST_OFFSETS: (500, 400)}
+_MAX_FIRST_BYTES = 2048
 _MAX_RESUMED = 16  # each second, sampling resumes for at most this many connections that had used up their samples
 
 
@@ -38,15 +39,15 @@ class Sampler(Subscriber[SampledRequest]):
         self._journal = journal
         self._left: dict[Session, dict[int, int]] = {}
         self._frequent = 0
-        self._first_produces = 0
-        self._produces: dict[Session, int] = {}  # the number of first Produce requests sampled so far
+        self._first_in_sweep: Counter[int] = Counter()
+        self._first: dict[tuple[Session, int], int] = {}  # the number of first requests sampled so far
         self._busy: dict[Session, set[int]] = {}  # the APIs skipped for each busy connection, oldest first
 
     def capture(self, arrival: Arrival) -> SampledRequest | None:
         return None if arrival.key in self._busy.get(arrival.session, ()) else SampledRequest(arrival)
 
     def on_begin(self, exchange: SampledRequest, session: Session) -> None:
-        is_extra = exchange.key == ApiKey.PRODUCE and self._take_first_produce(session, exchange.request_bytes)
+        is_extra = exchange.key in _FIRST and self._take_first(session, exchange.key, exchange.request_bytes)
         exchange.is_busy = not is_extra and self._count(session, exchange.key) <= 0
         self._journal.note(exchange, exchange.held)
 
@@ -56,17 +57,18 @@ class Sampler(Subscriber[SampledRequest]):
 
     def on_close(self, session: Session) -> None:
         self._left.pop(session, None)
-        self._produces.pop(session, None)
+        for key in _FIRST:
+            self._first.pop((session, key), None)
         self._busy.pop(session, None)
         self._journal.note(Closed(peer_of(session, session.client_id)))
 
-    def _take_first_produce(self, session: Session, size: int) -> bool:
-        """Returns whether a Produce request is sampled without counting against the connection's samples."""
-        sampled = self._produces.get(session, 0)
-        if sampled >= _FIRST_PRODUCES or size > _MAX_FIRST_PRODUCE_BYTES or self._first_produces >= _MAX_FIRST_PRODUCES:
+    def _take_first(self, session: Session, key: int, size: int) -> bool:
+        """Returns whether a request is sampled without counting against the connection's samples."""
+        sampled, (max_own, max_in_sweep) = self._first.get((session, key), 0), _FIRST[key]
+        if sampled >= max_own or size > _MAX_FIRST_BYTES or self._first_in_sweep[key] >= max_in_sweep:
             return False
-        self._produces[session] = sampled + 1
-        self._first_produces += 1
+        self._first[session, key] = sampled + 1
+        self._first_in_sweep[key] += 1
         return True
 
     def _count(self, session: Session, key: int) -> int:
@@ -85,7 +87,8 @@ class Sampler(Subscriber[SampledRequest]):
     def resume(self) -> None:
         """Resets the counts after a sweep, and samples some of the busy connections again."""
         self._left.clear()
-        self._frequent = self._first_produces = 0
+        self._frequent = 0
+        self._first_in_sweep.clear()
         resumed = list(islice(self._busy, _MAX_RESUMED))
         for session in resumed:
             del self._busy[session]

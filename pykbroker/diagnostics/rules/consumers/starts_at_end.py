@@ -2,6 +2,7 @@
 
 from typing import NamedTuple
 
+from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS
 from pykbroker.diagnostics.positions import LATEST, Fetched, PositionRule
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Peer
@@ -12,9 +13,8 @@ from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.text import words
 
 _QUIET = 5.0  # seconds
-# These limits bound the periodic check, which reads the end offset of every partition for every waiting group.
+# This limit bounds the periodic check, which reads the end offset of every partition for every waiting group.
 _MAX_WAITING_GROUPS = 20
-_MAX_PARTITIONS = 100
 
 
 class _Waiting(NamedTuple):
@@ -83,7 +83,7 @@ class StartsAtEnd(PositionRule):
 def _ends(name: str, view: View) -> dict[int, int]:
     """Returns the high watermarks by partition, or an empty dict unless this broker hosts all partitions."""
     topic = view.broker.image.topics.get(name)
-    if topic is None or len(topic.partitions) > _MAX_PARTITIONS:
+    if topic is None or len(topic.partitions) > MAX_PARTITIONS:
         return {}
     ends = {number: now[1] for number in topic.partitions if (now := view.offsets(TopicPartition(name, number)))}
     return ends if len(ends) == len(topic.partitions) else {}

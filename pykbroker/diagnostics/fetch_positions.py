@@ -23,9 +23,9 @@ def requested_offsets(sampled: SampledRequest, view: View) -> FetchOffsets:
 
 def _compare(rows: list[Row], previous: SampledFetch, view: View) -> tuple[SampledFetch, dict[TopicPartition, int]]:
     known = previous.partitions
-    new = [row for row in rows if row not in known]
-    if not new and len(rows) == len(known):
+    if len(rows) == len(known) and all(map(known.__contains__, rows)):
         return previous, {}
+    new = [row for row in rows if row not in known]
     names = {key: view.topic_name(None, key) if isinstance(key, Uuid) else key for key in {row[0] for row in new}}
     added = {row: TopicPartition(name, row[1]) for row in new if (name := names[row[0]])}
     partitions = {row: partition for row in rows if (partition := known.get(row) or added.get(row))}
@@ -37,7 +37,10 @@ def _offsets(partitions: dict[Row, TopicPartition]) -> dict[TopicPartition, int]
 
 
 def positions(sampled: SampledRequest, view: View) -> Mapping[TopicPartition, int] | None:
-    """Returns the fetch offsets, including the fetch session's. Returns None if they are unreadable or too many."""
+    """Returns the fetch offsets, including the fetch session's. Returns None if they are unreadable or too many.
+
+    Within a sweep, and between sweeps without a session, a connection that repeats its offsets gets the same object.
+    """
     if (query := sampled.query) is None:
         return None
     session = view.broker.fetch_sessions.get(query.session_id)
@@ -51,7 +54,7 @@ def positions(sampled: SampledRequest, view: View) -> Mapping[TopicPartition, in
         view.session_offsets[session] = {
             TopicPartition(entry.name, entry.partition): entry.fetch_offset for entry in entries if entry.name
         }
-    return view.session_offsets[session] | requested
+    return view.session_offsets[session] | requested if requested else view.session_offsets[session]
 
 
 def group_of(peer: Peer, partition: TopicPartition, view: View) -> str | None:

@@ -78,13 +78,13 @@ class SampledRequest(Exchange):
     @cached_property
     def query(self) -> "FetchQuery | None":
         """Returns the decoded Fetch request, or None if it is large or malformed. It is cheaper than `request`."""
-        from pykbroker.protocol.fast_fetch_request import decode_fetch_request
+        from pykbroker.protocol.fast_fetch_request import decode_repeated_fetch_request
 
         if len(self.head) < self.request_bytes:
             return None
         try:
             position = decode_request_header(self.head).body_position
-            return decode_fetch_request(memoryview(self.head), self.version, position)[0]
+            return decode_repeated_fetch_request(memoryview(self.head), self.version, position)
         except MalformedFrame:
             return None
 

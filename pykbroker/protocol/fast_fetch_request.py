@@ -6,6 +6,7 @@ replica directory and the follower's high watermark.
 
 import re
 from collections.abc import Callable
+from functools import lru_cache
 from struct import Struct, error
 from typing import NamedTuple
 
@@ -45,6 +46,7 @@ _PARTITION_V9 = Struct(">iiqqi")
 _PARTITION_V12 = Struct(">iiqiqi")
 _UNPACK_PARTITION: Callable[[Buffer, int], PartitionFields] = _PARTITION_V12.unpack_from
 _FLEXIBLE_BYTES = _PARTITION_V12.size + 1  # of a partition's entry without tags
+_MAX_CACHED_BYTES = 1024
 # Each of these cuts an array of partitions into entries of one size.
 _CUT = {size: re.compile(b".{%d}" % size, re.DOTALL).findall for size in (16, 24, 28, _FLEXIBLE_BYTES)}
 
@@ -112,6 +114,26 @@ def split_topic_entry(entry: bytes, version: int) -> tuple[TopicKey, list[bytes]
     if not count or (version >= FLEXIBLE_FROM and (entry[-1] or entry[pos + size - 1 :: size].count(0) != count)):
         return None
     return topic, _CUT[size](entry, pos)
+
+
+def decode_repeated_fetch_request(buf: memoryview, version: int, pos: int) -> FetchQuery:
+    """Works like decode_fetch_request(), but caches the small topic entries, which consumers repeat."""
+    if (split := split_fetch_request(buf, version, pos, MAX_ELEMENTS)) is not None:
+        query, entries = split
+        for entry in entries:
+            rows = (_cached_rows if len(entry) <= _MAX_CACHED_BYTES else _cached_rows.__wrapped__)(entry, version)
+            if not rows:
+                break
+            query.rows.extend(rows)
+        else:
+            return query
+    return decode_fetch_request(buf, version, pos)[0]
+
+
+@lru_cache(maxsize=1024)
+def _cached_rows(entry: bytes, version: int) -> list[Row]:
+    topic, partitions = split_topic_entry(entry, version) or ("", [])
+    return [(topic, *decode_partition_entry(partition, version)) for partition in partitions]
 
 
 def decode_partition_entry(buf: Buffer, version: int, pos: int = 0) -> PartitionFields:

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from pykbroker.errors import MalformedFrame
 from pykbroker.ids import Uuid
 from pykbroker.protocol.damage import MAX_ELEMENTS
-from pykbroker.protocol.fast_fetch_request import FetchQuery, decode_fetch_request
+from pykbroker.protocol.fast_fetch_request import FetchQuery, decode_fetch_request, decode_repeated_fetch_request
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, ReplicaState
 from tests.protocol.test_fast_produce import int32, int64, names, tags, uuids
 from tests.protocol.vectors import lines_of
@@ -52,6 +52,7 @@ def flat(request: FetchRequest, version: int) -> FetchQuery:
 def assert_decodes_alike(raw: bytes, version: int) -> None:
     expected, expected_end = FetchRequest.decode(raw, version)
     assert decode_fetch_request(memoryview(raw), version) == (flat(expected, version), expected_end)
+    assert decode_repeated_fetch_request(memoryview(raw), version, 0) == flat(expected, version)
 
 
 def test_decodes_all_golden_requests() -> None:

@@ -73,7 +73,7 @@ def replicated(brokers: Brokers, warm_up: float) -> dict[str, float]:
 
 
 def java_producer(broker: Broker) -> float:
-    """Returns the broker's CPU time per record in nanoseconds. The producer has its defaults, and runs at full speed."""
+    """Returns the broker's CPU time per record in nanoseconds. The producer has its defaults and no rate limit."""
     topic = loads.new_topic(broker.address, 200)
     source = Path(__file__).with_name("KeyedProducer.java")
     command = ["java", "-cp", f"{jars()}/*", str(source), broker.bootstrap, topic, str(JAVA_RECORDS)]

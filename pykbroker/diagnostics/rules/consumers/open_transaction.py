@@ -39,13 +39,19 @@ class OpenTransaction(Rule):
         # By topic: the longest wait that did not end in a timeout. Such waits are normal, because some producers commit
         # only once a minute.
         self._usual: Recent[str, float] = Recent()
+        # The partitions that were checked since the last sweep, and the open transactions' first offsets in them.
+        self._checked: set[TopicPartition] = set()
+        self._held: dict[TopicPartition, int] = {}
 
     def on_request(self, sampled: SampledRequest, view: View) -> Findings:
         if sampled.query is None or sampled.query.isolation_level != READ_COMMITTED:
             return ()
-        peer = sampled.peer
-        for partition, offset in (positions(sampled, view) or {}).items():
-            first = _first_held(partition, view)
+        peer, offsets = sampled.peer, positions(sampled, view) or {}
+        if not self._checked.issuperset(offsets):
+            self._checked.update(offsets)
+            self._held.update({tp: first for tp in offsets if (first := _first_held(tp, view)) is not None})
+        for partition, offset in offsets.items() if self._held else ():
+            first = self._held.get(partition)
             if first is None or offset < first:
                 continue
             key = peer.client, peer.host, partition.topic
@@ -64,6 +70,7 @@ class OpenTransaction(Rule):
             yield Over(key, is_silent=True)
 
     def sweep(self, view: View) -> Findings:
+        self._checked, self._held = set(), {}
         for key, wait in list(self._waits.items()):
             topic = wait.partition.topic
             if _first_held(wait.partition, view) != wait.offset:

@@ -1,5 +1,7 @@
 """A member sends heartbeats, but makes no progress on an assigned partition that has lag."""
 
+from collections.abc import Mapping
+from dataclasses import dataclass
 from itertools import repeat
 from math import inf
 
@@ -21,6 +23,14 @@ CERTAIN_AFTER = 30.0
 CHECK_INTERVAL = 5.0
 MAX_STEP_SECONDS = 10.0  # seconds that one check can add at most, so that a clock jump causes no report
 MIN_COMMITS = 3  # commits needed to know a member's usual commit pattern
+
+
+@dataclass(slots=True)
+class _Fetch:
+    """A fetch and its repetitions. `until` is the deadline of the latest."""
+
+    offsets: Mapping[TopicPartition, int]
+    until: float
 
 
 class _Progress:
@@ -55,8 +65,9 @@ class StalledMember(Rule):
     CAUSED_BY = ("dead_member", "stuck_record", "missing_permission")
 
     def __init__(self) -> None:
-        # By client id and partition: the deadline and the offset of the latest fetch.
-        self._fetched: RecentByClient[str, TopicPartition, tuple[float, int]] = RecentByClient(10 * MAX_PARTITIONS)
+        # By client id and partition: the latest fetch, and its offset.
+        self._fetched: RecentByClient[str, TopicPartition, tuple[_Fetch, int]] = RecentByClient(10 * MAX_PARTITIONS)
+        self._latest: Recent[str, _Fetch] = Recent(100)  # by client id
         self._unreadable_at: Recent[str, float] = Recent()
         self._members: Recent[tuple[str, str], tuple[float, dict[TopicPartition, _Progress]]] = Recent()
 
@@ -77,7 +88,12 @@ class StalledMember(Rule):
             self._unreadable_at[client] = view.now
             return
         until = view.now + max(sampled.query.max_wait_ms, 0) / 1000
-        self._fetched.update(client, zip(offsets, zip(repeat(until), offsets.values()), strict=True))
+        latest = self._latest.get(client)
+        if latest is not None and latest.offsets is offsets and self._fetched.of(client):
+            latest.until = until
+        else:
+            latest = self._latest[client] = _Fetch(offsets, until)
+            self._fetched.update(client, zip(offsets, zip(repeat(latest), offsets.values()), strict=True))
 
     def _check(self, group: GroupView, member: Member, view: View) -> Finding | Over:
         key = group.name, member.id
@@ -96,7 +112,7 @@ class StalledMember(Rule):
             committed, end = group.committed.get(partition, -1), replica.log.last_stable_offset
             own = held[partition] = before.get(partition) or _Progress(committed)
             unread = end - max(committed, fetched[1], replica.log.log_start_offset)
-            own.unfetched = own.unfetched + step if unread > 0 and fetched[0] < checked_at else 0.0
+            own.unfetched = own.unfetched + step if unread > 0 and fetched[0].until < checked_at else 0.0
             # One uncommitted offset is ignored, because the last offset may be a transaction marker.
             own.uncommitted = own.uncommitted + step if end > committed + 1 else 0.0
             own.overdue = own.overdue + step if end - committed > 2 * own.largest_commit else 0.0

@@ -18,7 +18,7 @@ from pykbroker import testing
 from pykbroker.admin.catalog import catalog
 from pykbroker.admin.operation import DEPRECATED_OPERATIONS
 from pykbroker.cli import commands as program
-from pykbroker.cli.client import arguments
+from pykbroker.cli.client.arguments.common import VERBS
 from pykbroker.diagnostics.diagnosis import rule_names
 from pykbroker.image import scripts
 from pykbroker.kit_server import openapi
@@ -43,7 +43,7 @@ def generate() -> dict[str, str]:
 def _commands() -> Iterator[str]:
     for name in program.NAMES:
         yield from _command(f"pykbroker {name}", help_of(program.run, [name, "--help"]))
-    yield from (f"command pykbroker {name} {verb}" for name, verbs in arguments.VERBS.items() for verb in verbs)
+    yield from (f"command pykbroker {name} {verb}" for name, verbs in VERBS.items() for verb in verbs)
     yield "option pykbroker --version"
     yield from (f"command {name}" for name in scripts._REPLACED)
     for name in scripts._REPLACED.keys() - {"kafka-run-class"}:  # that script has no options of its own

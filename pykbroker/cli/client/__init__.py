@@ -1,6 +1,6 @@
 """The client commands. They are built on pykbroker.client and work with any Kafka.
 
-arguments, values           argument parsing; nothing else is imported until it is done
+arguments/, values          argument parsing; nothing else is imported until it is done
 run                         runs a command and returns its exit code
 signals                     SIGTERM and SIGHUP stop a command as Ctrl-C does
 client_config, config_file  bootstrap servers, TLS and SASL; the formats of --config

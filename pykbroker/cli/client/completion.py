@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from pykbroker.cli import commands
-from pykbroker.cli.client.arguments import VERBS
+from pykbroker.cli.client.arguments.common import VERBS
 from pykbroker.cli.parser import Parser
 
 _SETUP = """\

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from pykbroker.cli.client import arguments, client_config, values
+from pykbroker.cli.client import client_config, run, values
 from pykbroker.cli.client.screen import UsageError
 from pykbroker.cli.client.template import Template
 from pykbroker.cli.main import main
@@ -117,7 +117,7 @@ def test_a_config_file_with_windows_encoding_is_read(encoding, tmp_path):
 )
 def test_arguments_after_two_dashes_are_positional(line, expected, monkeypatch):
     parsed = {}
-    monkeypatch.setattr(arguments, "_run", lambda _parser, _command, options: parsed.update(vars(options)))
+    monkeypatch.setattr(run, "run", lambda _program, _command, options: parsed.update(vars(options)))
     main(line.split())
     assert {name: parsed[name] for name in expected} == expected
 

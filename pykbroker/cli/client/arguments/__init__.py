@@ -1,0 +1,1 @@
+"""The arguments of the commands that work with any Kafka. These modules must be quick to import."""

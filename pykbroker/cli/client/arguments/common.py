@@ -1,0 +1,86 @@
+"""The options that all client commands share, and their subcommands."""
+
+import re
+from argparse import Namespace
+
+from pykbroker.cli.client import values
+from pykbroker.cli.parser import Parser
+
+# The subcommands of each command, with the options that each accepts.
+VERBS: dict[str, dict[str, tuple[str, ...]]] = {
+    "topics": {
+        "list": ("all",),
+        "describe": (),
+        "create": ("partitions", "replicas", "set", "if_not_exists"),
+        "alter": ("partitions", "set", "unset"),
+        "delete": ("if_exists",),
+    },
+    "groups": {"list": ("trend",), "describe": (), "reset": ("to", "partition", "dry_run"), "delete": ()},
+    "schemas": {
+        "list": ("deleted",),
+        "show": ("version", "deleted"),
+        "register": ("subject",),
+        "check": ("subject",),
+        "diff": ("deleted",),
+        "delete": ("version", "permanent"),
+    },
+}
+CODECS = ("gzip", "snappy", "lz4", "zstd")
+
+
+def client_parser(
+    command: str, usage: str, description: str, examples: str, *, uses_registry: bool = False, page: str = "commands"
+) -> Parser:
+    parser = Parser(f"pykbroker {command}", description, f"examples:\n{examples}\n\nmore: pykbroker help {page}")
+    parser.set_defaults(is_client=True)  # makes tab completion query the broker for names
+    parser.usage = f"%(prog)s {usage} [options]"
+    parser._negative_number_matcher = re.compile(r"-\d")  # argparse would take the age -5m for an option
+    parser.add_argument("-J", "--json", action="store_true", help="print JSON")
+    add = parser.add_argument_group("connection (default: the pykbroker running here, or localhost:9092)").add_argument
+    add(
+        "-b",
+        "--bootstrap",
+        "--bootstrap-server",
+        metavar="HOST:PORT",
+        help="connect to these brokers, separated by commas",
+    )
+    add(
+        "-F",
+        "--config",
+        "--command-config",
+        metavar="FILE",
+        help="read client properties (address, TLS, SASL) from FILE",
+    )
+    add(
+        "--timeout",
+        type=values.seconds,
+        default=5,
+        metavar="SECONDS",
+        help="stop trying to connect after SECONDS (default: 5)",
+    )
+    if uses_registry:
+        add("--registry", metavar="URL", help="use this schema registry (default: that of --config, or the broker's)")
+    return parser
+
+
+def parse_with_verb(parser: Parser, command: str, arguments: list[str]) -> Namespace:
+    options, verbs = parser.parse_in_any_order(arguments), VERBS[command]
+    names = options.names
+    if len(names) > 1 and names[0] not in verbs:
+        parser.error(f"{names[0]!r} is not one of {', '.join(verbs)}")
+    usual, noun = ("show", "subject") if command == "schemas" else ("describe", command[:-1])
+    verb = options.verb = "list" if not names else names.pop(0) if names[0] in verbs else usual
+    if (verb == "list") == bool(names):
+        noun = "file or folder" if verb in ("register", "check") else noun
+        parser.error("list takes no name" if names else f"{verb} needs the name of a {noun}")
+    for other, own in verbs.items():
+        for option in own:
+            if getattr(options, option) and option not in verbs[verb]:
+                parser.error(f"--{option.replace('_', '-')} belongs to `{parser.prog} {other}`")
+    return options
+
+
+def run_command(parser: Parser, command: str, options: Namespace) -> int:
+    from pykbroker.cli.client.run import run
+
+    return run(parser.prog, command, options)

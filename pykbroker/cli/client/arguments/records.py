@@ -1,0 +1,166 @@
+"""The arguments of `produce` and `consume`."""
+
+import os
+from argparse import SUPPRESS, BooleanOptionalAction
+
+from pykbroker.cli.client import values
+from pykbroker.cli.client.arguments.common import CODECS, client_parser, run_command
+from pykbroker.cli.client.template import LETTERS, Template
+from pykbroker.serde.position import FORMS
+
+_PRODUCE = """\
+  pykbroker produce orders orders.csv --key id
+  pykbroker produce orders orders.csv --key id --schema orders-value
+  echo hello | pykbroker produce greetings -k me -H source=desk"""
+_CONSUME = f"""\
+  pykbroker consume orders                 print new records until Ctrl-C
+  pykbroker consume orders -o 14:00 -e     print the records from 14:00 to the end
+  pykbroker consume orders -o start -k c-7 -n 3 -f '%d %p:%o %k %v\\n'
+  pykbroker consume orders -e --decode --where 'price > 10 and customer.id = 7'
+
+placeholders for --format:
+{LETTERS}"""
+
+
+def produce(arguments: list[str]) -> int:
+    about = "Writes a record for each line, CSV row or JSON list item."
+    parser = client_parser("produce", "TOPIC [FILE]", about, _PRODUCE, uses_registry=True)
+    add, key = parser.add_argument, parser.add_mutually_exclusive_group().add_argument
+    add("topic", type=values.name, metavar="TOPIC", help="write to this topic; auto-created if the broker allows it")
+    add("file", nargs="?", default="-", metavar="FILE", help="read this file (default: standard input)")
+    key("-k", dest="key", type=os.fsencode, help="use this key for all records")
+    key("--key", dest="field", help="take each key from this JSON field or CSV column")
+    key("-K", dest="separator", type=values.separator, help="split each line into key and value at this separator")
+    add(
+        "-H",
+        "--header",
+        type=values.header,
+        action="append",
+        metavar="NAME=VALUE",
+        help="add this header to all records",
+    )
+    add(
+        "-p",
+        "--partition",
+        type=values.number,
+        metavar="N",
+        help="write to this partition (default: by key, as in the Java producer)",
+    )
+    add("-z", "--compression", type=str.lower, choices=CODECS, help="compress the batches (default: none)")
+    add("-Z", "--tombstones", action="store_true", help="write empty values as tombstones (with -K or --schema)")
+    add = parser.add_argument_group("schemas (Avro, JSON Schema or Protobuf)").add_argument
+    add("--schema", type=values.name, metavar="SUBJECT", help="encode the values with the subject's latest schema")
+    add("--key-schema", type=values.name, metavar="SUBJECT", help="encode the keys of -k, -K or --key in the same way")
+    add("--message", metavar="NAME", help="encode the values as this Protobuf message (default: the first)")
+    add = parser.add_argument_group("input format (uncertain guesses are reported)").add_argument
+    formats = ("lines", "jsonl", "json", "csv", "tsv")
+    add("--input", type=str.lower, choices=formats, help="read this format (default: by the file's name)")
+    add("--delimiter", metavar="CHARACTER", help="split CSV cells at this character, or at `tab` (default: guessed)")
+    add(
+        "--header-row",
+        type=values.count,
+        metavar="LINE",
+        help="take CSV column names from this line (default: guessed)",
+    )
+    add("--no-header", action="store_true", help="read the first CSV row, or that of --header-row, as a record too")
+    add("--columns", metavar="NAME,NAME", help="name the columns for --no-header (default: the schema's fields)")
+    add("--encoding", metavar="NAME", help="convert from this encoding, such as cp1251, to UTF-8 (default: guessed)")
+    add = parser.add_argument_group("cells with two readings (with a schema; more: pykbroker help files)").add_argument
+    add(
+        "--decimal",
+        action="append",
+        metavar="[COLUMN=]MARK",
+        help="read numbers with the decimal mark . or , (default: as other cells show)",
+    )
+    add("--date-order", metavar="ORDER", help="read 01/03/26 as dmy, mdy or ymd (default: as other cells show)")
+    add("--first-year", type=values.count, metavar="YEAR", help="read two-digit years as YEAR or later (default: 1950)")
+    add("--time-zone", metavar="ZONE", help="read times in this zone, such as Europe/Berlin or +01:00 (default: UTC)")
+    add(
+        "--clock-change", metavar="CHOICE", help="read a time that daylight saving repeats or skips as earlier or later"
+    )
+    add("--month-language", metavar="NAME", help="read month names such as listopada as croatian, czech or polish")
+    add("--null", action="append", metavar="WORD", help="read cells with this text as no value; may be repeated")
+    add(
+        "--unit",
+        action="append",
+        metavar="[COLUMN=]UNIT",
+        help="read numbers in time fields as days, seconds, millis, micros, nanos, excel, yyyymmdd or hhmm, "
+        "and 12%% as percent or fraction; rounded drops excess digits",
+    )
+    add(
+        "--column",
+        action="append",
+        metavar="COLUMN=[FIELD]",
+        help="store a CSV column in this field, or leave it out",
+    )
+    parser.added_in("0.4", "--clock-change", "--column", "--date-order", "--decimal", "--first-year")
+    parser.added_in("0.4", "--month-language", "--null", "--time-zone", "--unit")
+    parser.added_in("0.5", "--columns", "--no-header")
+    # kcat's -P and -t are accepted and ignored. The topic after -t is then read as a positional argument.
+    add("-P", "-t", action="store_true", help=SUPPRESS)
+    options = parser.parse_in_any_order(arguments)
+    if options.field and options.input == "lines":
+        parser.error("plain lines have no fields for --key; -K splits them into key and value")
+    if options.separator and options.input not in (None, "lines"):
+        parser.error("-K splits plain lines; --key takes the key from a field")
+    if (options.delimiter is not None or options.header_row) and (options.separator or options.input == "lines"):
+        parser.error("--delimiter and --header-row are for CSV; -K splits plain lines into key and value")
+    if options.no_header and (options.separator or options.input == "lines"):
+        parser.error("--no-header is for CSV; plain lines have no header")
+    if options.column and (options.separator or options.input == "lines" or not options.schema):
+        parser.error("--column is for a CSV file with --schema")
+    if options.key_schema and options.key is None and not (options.field or options.separator):
+        parser.error("--key-schema needs keys: give -k, -K or --key")
+    if options.message is not None and not options.schema:
+        parser.error("--message needs --schema")
+    if options.registry is not None and not (options.schema or options.key_schema):
+        parser.error("--registry needs --schema or --key-schema")
+    return run_command(parser, "produce:run", options)
+
+
+def consume(arguments: list[str]) -> int:
+    parser = client_parser("consume", "TOPIC ...", "Prints records.", _CONSUME, uses_registry=True)
+    add = parser.add_argument
+    add("topic", nargs="+", type=values.name, metavar="TOPIC", help="read these topics")
+    add("-o", "--offset", type=values.position, metavar="POSITION", help=f"start each partition at {FORMS}")
+    add(
+        "--from-beginning",
+        dest="offset",
+        action="store_const",
+        const=values.position("start"),
+        help="read from the start (the same as -o start)",
+    )
+    add(
+        "-e", "--exit", action="store_true", help="exit at the current end offsets; implies -o start unless -o is given"
+    )
+    add("-n", "-c", "--count", type=values.count, metavar="N", help="stop after this many records")
+    add("-f", "--format", type=Template, help=r"print each record in this format (default: '%%v\n')")
+    add("-k", "--key", type=os.fsencode, help="print only records with this key")
+    add(
+        "--where",
+        type=values.field_filter,
+        action="append",
+        metavar="FILTER",
+        help="print only records whose fields match FILTER; if it is repeated, all filters must match",
+    )
+    add(
+        "--decode",
+        action=BooleanOptionalAction,
+        help="print keys and values that have a schema as JSON (default: only on a terminal)",
+    )
+    add("-p", "--partition", type=values.numbers, action="extend", metavar="N,N", help="read only these partitions")
+    add("-g", "--group", type=values.name, help="read as a member of this group, and commit offsets")
+    levels = ("read_committed", "read_uncommitted")
+    add(
+        "--isolation-level",
+        type=str.lower,
+        choices=levels,
+        help="choose whether to hide aborted and open transactions (default: read_committed)",
+    )
+    add("-C", "-t", action="store_true", help=SUPPRESS)
+    options = parser.parse_in_any_order(arguments)
+    if options.json and options.format:
+        parser.error("give either --json or --format")
+    if options.group and (options.partition or (options.offset and options.offset.kind not in ("start", "end"))):
+        parser.error("--group decides the partitions and offsets; change offsets with `pykbroker groups reset`")
+    return run_command(parser, "consume:run", options)

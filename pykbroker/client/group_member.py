@@ -2,8 +2,8 @@
 
 import threading
 import time
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from pykbroker.client import assignors, offsets
@@ -23,6 +23,7 @@ from pykbroker.state.groups import parse_classic
 
 _REBALANCE_SECONDS = 300  # Kafka's default of max.poll.interval.ms
 _LEAVE_SECONDS = 3
+MAX_PROCESSING_SECONDS = 1.0  # for which a caller in processing() may delay a rebalance
 _LAST_SINGLE_LEAVE_VERSION = 2
 _VERSION_0 = bytes(2)  # the prefix of a subscription or assignment
 _MUST_REJOIN = (ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.ILLEGAL_GENERATION, ErrorCode.UNKNOWN_MEMBER_ID)
@@ -31,7 +32,8 @@ _MUST_REJOIN = (ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.ILLEGAL_GENERATION, E
 class GroupMember:
     """A member that subscribes to `topics`. Call join() whenever `needs_join` is true. All methods raise ClientError.
 
-    A thread sends the heartbeats, so the member stays in the group while its caller is blocked.
+    A thread sends the heartbeats, so the member stays in the group while its caller is blocked. `has_left` says
+    whether that thread has left the group for a caller in processing().
 
     The caller stops reading all partitions before join(), so the member reports none as owned. That is valid with
     every assignor, and in a group of KIP-848. `is_incremental` says whether a later rebalance may add partitions that
@@ -47,6 +49,10 @@ class GroupMember:
         self.is_incremental = False
         self._generation_ended = threading.Event()
         self._generation_ended.set()
+        self.has_left = False
+        self._lock = threading.Lock()  # the heartbeat thread holds it while it leaves the group
+        self._processed: Offsets | None = None  # None outside of processing()
+        self._released = threading.Event()  # set when the caller has given up the generation's partitions
 
     @property
     def needs_join(self) -> bool:
@@ -54,7 +60,8 @@ class GroupMember:
 
     def join(self) -> dict[TopicPartition, int | None]:
         """Waits for the rebalance, and returns the assigned partitions with their committed offsets."""
-        self._generation_ended.set()
+        self._release()
+        self.has_left = False
         deadline = time.monotonic() + _REBALANCE_SECONDS + self._client.timeout
         while True:
             try:
@@ -74,9 +81,9 @@ class GroupMember:
                 f"the leader of group {self._group} assigns {', '.join(foreign)} to every member: "
                 "read the same topics as the other members, or use another group"
             )
-        self._generation_ended = threading.Event()
+        self._generation_ended, self._released = threading.Event(), threading.Event()
         request = HeartbeatRequest(self._group, self._generation, self._member_id)
-        arguments = (self._client.clone(), request, sizes, self._generation_ended)
+        arguments = (self._client.clone(), request, sizes, self._generation_ended, self._released)
         threading.Thread(target=self._send_heartbeats, args=arguments, name="heartbeat", daemon=True).start()
         # `why` tells a consumer from a monitoring tool by the partitions that its OffsetFetch names.
         self._committed = offsets.committed(self._client, self._group, partitions)
@@ -84,10 +91,38 @@ class GroupMember:
 
     def commit(self, positions: Offsets) -> bool:
         """Commits the positions that have changed. Returns False if a rebalance has prevented that."""
+        return not self.has_left and self._commit(self._client, positions)
+
+    @contextmanager
+    def processing(self) -> Iterator[None]:
+        """Keeps a block that may take long from delaying a rebalance, as max.poll.interval.ms does in Kafka.
+
+        The heartbeat thread then commits the positions of note_processed(), and leaves the group until the next join().
+        """
+        self._processed = {}
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._processed = None
+
+    def note_processed(self, positions: Offsets) -> bool:
+        """Notes the positions that may be committed. Returns False if the member has left, so processing must stop."""
+        with self._lock:
+            self._processed = dict(positions)
+            return not self.has_left
+
+    def close(self) -> None:
+        """Leaves the group."""
+        self._release()
+        with self._client.clone(_LEAVE_SECONDS) as client:
+            self._leave(client)
+
+    def _commit(self, client: Client, positions: Offsets) -> bool:
         changed = {key: offset for key, offset in positions.items() if self._committed.get(key) != offset}
         try:
             if changed:
-                offsets.commit(self._client, self._group, changed, self._generation, self._member_id)
+                offsets.commit(client, self._group, changed, self._generation, self._member_id)
         except BrokerError as error:
             if error.code not in _MUST_REJOIN:
                 raise
@@ -96,13 +131,15 @@ class GroupMember:
         self._committed |= changed
         return True
 
-    def close(self) -> None:
-        """Leaves the group."""
+    def _release(self) -> None:
+        self._released.set()
         self._generation_ended.set()
+
+    def _leave(self, client: Client) -> None:
         if self._member_id:
             request, self._member_id = LeaveGroupRequest(self._group, self._member_id), ""
             # If the request fails, the coordinator removes the member after the session timeout.
-            with self._client.clone(_LEAVE_SECONDS) as client, suppress(ClientError):
+            with suppress(ClientError):
                 client.send_to_coordinator(request, self._group, max_version=_LAST_SINGLE_LEAVE_VERSION)
 
     def _join_once(self) -> tuple[list[TopicPartition], dict[str, int]]:
@@ -151,7 +188,12 @@ class GroupMember:
         return self._client.send_to_coordinator(request, self._group, timeout=timeout)
 
     def _send_heartbeats(
-        self, client: Client, request: HeartbeatRequest, sizes: dict[str, int], ended: threading.Event
+        self,
+        client: Client,
+        request: HeartbeatRequest,
+        sizes: dict[str, int],
+        ended: threading.Event,
+        released: threading.Event,
     ) -> None:
         """Runs until the generation ends. After any error the caller joins again, which reports a lasting problem."""
         with client, suppress(ClientError):
@@ -160,6 +202,19 @@ class GroupMember:
                 if _partition_counts(client, set(sizes)) != sizes:
                     break
         ended.set()
+        while not (released.wait(MAX_PROCESSING_SECONDS) or self._leave_if_processing(released)):
+            pass
+
+    def _leave_if_processing(self, released: threading.Event) -> bool:
+        with self._lock:
+            if self._processed is None or released.is_set():
+                return False
+            self.has_left = True
+            with self._client.clone(_LEAVE_SECONDS) as client:
+                with suppress(ClientError):  # the records are then read again, of which the caller warns
+                    self._commit(client, self._processed)
+                self._leave(client)
+            return True
 
 
 def _parse_subscription(data: bytes) -> ConsumerProtocolSubscription:

@@ -12,6 +12,7 @@ topic_changes               creates, alters and deletes topics
 records_end                 finds where the records of a partition end, for the lag
 topics, groups, produce, consume, saving/   the commands
 clone/                      writes a project from a cluster
+records/                    the bounds of -o, --until and --peek; --repeat and --rate
 reader, writer              consume and produce records
 source, template, screen    input files; the format of consume -f; tables and prompts
 completion                  tab completion for bash, zsh and fish

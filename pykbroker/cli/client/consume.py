@@ -6,7 +6,8 @@ and fails in the other two cases. It always skips deleted records. Each change t
 
 In a group, it works with the assignors range, roundrobin, sticky, cooperative-sticky and kafkajs's, and with KIP-848
 unless `group.consumer.migration.policy` is `disabled`. It pauses all its partitions during a rebalance, and reports how
-many partitions other members read.
+many partitions other members read. If its output is blocked during a rebalance, it leaves the group until the output
+continues.
 """
 
 import sys
@@ -20,6 +21,7 @@ from typing import TYPE_CHECKING
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
+from pykbroker.cli.client.records import bounds
 from pykbroker.cli.client.screen import UsageError, remark
 from pykbroker.cli.client.template import Template
 from pykbroker.cli.output import goes_to_file
@@ -32,46 +34,55 @@ from pykbroker.text import words
 from pykbroker.text.escaping import escape_json
 
 if TYPE_CHECKING:
+    from pykbroker.cli.client.records.peek import Peek
     from pykbroker.cli.schemas.decoding import Decoder
 
 _JSON_FIELDS = ("topic", "partition", "offset", "timestamp", "key", "value")
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
+    peek = None
+    if options.peek:
+        from pykbroker.cli.client.records.peek import Peek
+
+        peek = Peek(kafka, options.group)
+        options.topic = options.topic or peek.topics()
     if options.decode is None:
         options.decode = sys.stdout.isatty()
     if not (options.decode or options.where):
-        _consume(kafka, options, None)
+        _consume(kafka, options, None, peek)
         return
     from pykbroker.cli.schemas.decoding import Decoder
 
     with closing(Decoder(kafka, options)) as decoder:
         try:
-            _consume(kafka, options, decoder)
+            _consume(kafka, options, decoder, peek)
         finally:  # also after Ctrl-C
             decoder.report_on_filter(is_final=True)
 
 
-def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None") -> None:
+def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None", peek: "Peek | None") -> None:
     isolation = options.isolation_level or kafka.config.get("isolation.level", "read_committed").lower()
     if isolation not in ("read_committed", "read_uncommitted"):
         raise UsageError(f"isolation.level={isolation}: must be read_committed or read_uncommitted")
     partitions = topic_facts.chosen(topic_facts.require(kafka, options.topic), options.partition)
     ends = list_offsets(kafka, partitions, END, isolation)
+    stops = bounds.stops_at(kafka, options.until, ends, isolation) if options.until else ends
     if options.exit and isolation == "read_committed":
-        topic_facts.remark_on_open_transactions(kafka, partitions)
+        topic_facts.remark_on_open_transactions(kafka, [key for key in partitions if stops[key] == ends[key]])
     position = options.offset or Position("start" if options.exit else "end")
     reset = "latest" if options.group and position.kind == "end" else "earliest"
-    with closing(Reader(kafka, ends if options.exit else None, isolation, reset)) as reader:
+    with closing(Reader(kafka, stops if options.exit else None, isolation, reset)) as reader:
         reader.takes_new_partitions = not (options.partition or options.exit)
         if decoder:
             reader.on_new_topic = decoder.forget_schemas
         total = 0
-        if options.group:
+        if options.group and not peek:
             reader.subscribe(options.group, partitions)
         else:
-            reader.assign(starts := topic_facts.offsets_at(kafka, position, ends))
-            total = sum(ends.values()) - sum(starts.values())
+            starts = peek.starts(position, ends) if peek else bounds.starts_at(kafka, position, ends, isolation)
+            reader.assign(starts)
+            total = sum(max(0, stops[key] - start) for key, start in starts.items())
         if sys.stderr.isatty() and not options.exit and position.kind == "end":
             how = f"as {words.name(options.group)}" if options.group else "from now on (-o start shows all)"
             remark(f"Reading {words.names(options.topic)} {how}. Ctrl-C ends it.")
@@ -89,17 +100,13 @@ def _print_all(reader: Reader, options: Namespace, bar: Progress, decoder: "Deco
     shown, count, most = _format(options, decoder if options.decode else None), 0, options.count or sys.maxsize
     while count < most and not reader.is_done:
         # A consumer in a group commits everything that it has polled, so it must not poll more than it prints.
-        records = reader.poll(most - count) if options.group else reader.poll()
+        records = reader.poll(most - count) if reader.is_member else reader.poll()
         records = [record for record in records if options.key in (None, record.key)]
         records = list(islice(filter(decoder.matches, records) if decoder and options.where else records, most - count))
-        sys.stdout.buffer.writelines(map(shown, records))
-        sys.stdout.buffer.flush()
-        count += len(records)
+        count += reader.write_out(records, shown, sys.stdout.buffer)
         bar.add(reader.passed)
         if decoder:
             decoder.report_on_filter(is_idle=not (options.exit or reader.passed))
-        if options.group:
-            reader.commit()
     return count
 
 

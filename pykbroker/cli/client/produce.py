@@ -32,16 +32,27 @@ def run(kafka: Kafka, options: Namespace) -> None:
         if options.partition is not None:
             topic_facts.chosen([writer.topic], [options.partition])
         if options.file == "-" and sys.stdin.isatty():
-            remark("Each line that you type is a record. Ctrl-C ends it.")
+            ending = "Ctrl-C ends it." if options.repeat == 1 else "--repeat writes them when the input ends."
+            remark(f"Each line that you type is a record. {ending}")
+        if is_paced := options.repeat > 1 or options.rate is not None:
+            records = _paced(records, options)
         if common_key is not None or options.header or options.partition is not None:
             writer.write(with_common_fields(records, common_key, options.header, options.partition))
-        elif reader.has_plain_lines:
+        elif reader.has_plain_lines and not is_paced:
             writer.write_lines(reader.line_runs(file))
         else:
             writer.write(records)
     writer.report(options)
     if options.key and options.file.lower().endswith(file_records.SUFFIXES):
         remark(f"All records have the key {os.fsdecode(options.key)!r}; use --key FIELD to take each key from a field.")
+
+
+def _paced(records: Iterator[NewRecord], options: Namespace) -> Iterator[NewRecord]:
+    from pykbroker.cli.client.records import pacing
+
+    if options.repeat > 1:
+        records = pacing.repeated(records, options.repeat)
+    return records if options.rate is None else pacing.paced(records, options.rate)
 
 
 @contextmanager

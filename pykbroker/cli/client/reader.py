@@ -2,17 +2,20 @@
 
 import time
 from collections.abc import Callable, Iterable
+from typing import BinaryIO
 
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, remark
-from pykbroker.client import ClientError, reader
+from pykbroker.client import Client, ClientError, reader
 from pykbroker.client.consumer import MAX_POLL_RECORDS, POLL_SECONDS, Consumer
 from pykbroker.client.offsets import END, Offsets, list_offsets
 from pykbroker.client.topic_watch import Change, Layout
 from pykbroker.ids import TopicPartition
 from pykbroker.serde.record import Record
 from pykbroker.text import words
+
+_PIECE_BYTES = 4096  # a piece that is being written when the member leaves its group is read again
 
 
 class Reader:
@@ -59,6 +62,10 @@ class Reader:
         is_assigned = self._is_settled and not self._reader.needs_join
         return self._has_end and not self._reader.unfinished and is_assigned
 
+    @property
+    def is_member(self) -> bool:
+        return self._reader.member is not None
+
     def assign(self, starts: Offsets) -> None:
         self._reader.watch({topic for topic, _ in starts})
         self._reader.assign(starts)
@@ -88,10 +95,39 @@ class Reader:
             self._time_out(self._reader.unfinished)
         return records
 
-    def commit(self) -> None:
-        """Commits all records that poll() has returned."""
-        if not self._reader.commit(self._reader.positions):
+    def finish(self, partition: TopicPartition) -> None:
+        """Stops reading the partition. The reader must have `ends`."""
+        self._reader.skip_to_end(partition)
+
+    def write_out(self, records: list[Record], shown: Callable[[Record], bytes], output: BinaryIO) -> int:
+        """Writes records of the latest poll, and commits that poll if in a group. Returns the number written.
+
+        If `output` blocks during a rebalance, the member commits what is written, and leaves until the next poll.
+        """
+        member, count = self._reader.member, 0
+        if member is None:
+            output.writelines(map(shown, records))
+            output.flush()
+            return len(records)
+        piece, positions = bytearray(), {}
+        with member.processing():
+            for count, record in enumerate(records, 1):
+                piece += shown(record)
+                positions[TopicPartition(record.topic, record.partition)] = record.offset + 1
+                if len(piece) >= _PIECE_BYTES or count == len(records):
+                    output.write(piece)
+                    output.flush()
+                    piece.clear()
+                    if not member.note_processed(positions):
+                        break
+        if member.has_left:
+            remark(
+                f"Left the group {words.name(self._group)} while the output was blocked, so that it could rebalance. "
+                "The last records may be read once more."
+            )
+        elif not self._reader.commit(self._reader.positions):
             remark("The group is rebalancing, so the last records may be read once more.")
+        return count
 
     def close(self) -> None:
         self._reader.leave()
@@ -131,7 +167,7 @@ class Reader:
         self._is_settled = not is_incremental or self._shared <= self._reader.positions.keys()
         self._stalled_seconds, self._joined_at = 0, time.monotonic()
         if self._has_end:
-            self._report_offsets_after_the_end()
+            report_offsets_after_the_end(self._client, self._reader.positions)
         if self._is_settled:
             self._report_share()
 
@@ -159,15 +195,6 @@ class Reader:
         if notice and notice != self._notice:
             remark(notice)
         self._notice = notice
-
-    def _report_offsets_after_the_end(self) -> None:
-        positions = self._reader.positions
-        for partition, end in list_offsets(self._client, positions, END).items():
-            if positions[partition] > end:
-                remark(
-                    f"Warning: the group's offset {positions[partition]} is after the end of {_place(partition)}, "
-                    f"which is {end}. `pykbroker groups reset` moves it."
-                )
 
     def _report_jump(self, jump: reader.Jump) -> None:
         partition, old, new = jump
@@ -198,6 +225,15 @@ class Reader:
         if self.takes_new_partitions and not self._reader.member:
             partitions = (TopicPartition(topic, number) for number in range(layout.partitions))
             self._reader.add({partition: 0 for partition in partitions if partition not in self._reader.positions})
+
+
+def report_offsets_after_the_end(client: Client, committed: Offsets) -> None:
+    for partition, end in list_offsets(client, committed, END).items():
+        if committed[partition] > end:
+            remark(
+                f"Warning: the group's offset {committed[partition]} is after the end of {_place(partition)}, "
+                f"which is {end}. `pykbroker groups reset` moves it."
+            )
 
 
 def _place(partition: TopicPartition) -> str:

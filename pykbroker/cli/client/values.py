@@ -4,6 +4,7 @@ import os
 import re
 import time
 from argparse import ArgumentTypeError
+from contextlib import suppress
 
 from pykbroker.serde import position as moments
 
@@ -35,11 +36,15 @@ def numbers(text: str) -> list[int]:
     return [number(part) for part in text.split(",")]
 
 
-def seconds(text: str) -> float:
+class GivenSeconds(float):
+    """A duration that the user has given, unlike an option's default."""
+
+
+def seconds(text: str) -> GivenSeconds:
     span = moments.milliseconds(text) or moments.milliseconds(f"{text}s")
     if not span or span > 3_600_000:
         raise ArgumentTypeError(f"{text!r} is not a duration of up to an hour, such as 5, 500ms or 2m")
-    return span / 1000
+    return GivenSeconds(span / 1000)
 
 
 def position(text: str) -> moments.Position:
@@ -47,6 +52,21 @@ def position(text: str) -> moments.Position:
         return moments.parse(text, time.time(), None, warn=_warn)
     except ValueError as error:
         raise ArgumentTypeError(str(error)) from None
+
+
+def last_position(text: str) -> moments.Position:
+    """Works like position(), but warns if a time of day means yesterday, which is rarely intended for an end."""
+    parsed = position(text)
+    with suppress(ValueError):  # the text is not a time of day
+        if moments.parse(f"today {text}", time.time(), None) != parsed:
+            _warn(f"{text} is still to come, so it means yesterday. For today, write 'today {text}'.")
+    return parsed
+
+
+def rate(text: str) -> float:
+    if not re.fullmatch(r"[0-9]{0,10}\.?[0-9]{1,6}", text.strip()) or not float(text):
+        raise ArgumentTypeError(f"{text!r} is not a number of records a second above 0, such as 100 or 0.5")
+    return float(text)
 
 
 def _warn(warning: str) -> None:

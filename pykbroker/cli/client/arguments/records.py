@@ -11,10 +11,13 @@ from pykbroker.serde.position import FORMS
 _PRODUCE = """\
   pykbroker produce orders orders.csv --key id
   pykbroker produce orders orders.csv --key id --schema orders-value
-  echo hello | pykbroker produce greetings -k me -H source=desk"""
+  echo hello | pykbroker produce greetings -k me -H source=desk
+  pykbroker produce orders orders.csv --repeat 100 --rate 50"""
 _CONSUME = f"""\
-  pykbroker consume orders                 print new records until Ctrl-C
-  pykbroker consume orders -o 14:00 -e     print the records from 14:00 to the end
+  pykbroker consume orders                   print new records until Ctrl-C
+  pykbroker consume orders -o 14:00 -e       print the records from 14:00 to the end
+  pykbroker consume orders -o 2h --until 1h
+  pykbroker consume -g billing --peek -n 1   print the group's next record, and commit nothing
   pykbroker consume orders -o start -k c-7 -n 3 -f '%d %p:%o %k %v\\n'
   pykbroker consume orders -e --decode --where 'price > 10 and customer.id = 7'
 
@@ -48,6 +51,9 @@ def produce(arguments: list[str]) -> int:
     )
     add("-z", "--compression", type=str.lower, choices=CODECS, help="compress the batches (default: none)")
     add("-Z", "--tombstones", action="store_true", help="write empty values as tombstones (with -K or --schema)")
+    add("--repeat", type=values.count, default=1, metavar="N", help="write the whole input N times (default: 1)")
+    add("--rate", type=values.rate, metavar="R", help="write R records a second, such as 0.5 (default: no limit)")
+    parser.added_in("0.6", "--rate", "--repeat")
     add = parser.add_argument_group("schemas (Avro, JSON Schema or Protobuf)").add_argument
     add("--schema", type=values.name, metavar="SUBJECT", help="encode the values with the subject's latest schema")
     add("--key-schema", type=values.name, metavar="SUBJECT", help="encode the keys of -k, -K or --key in the same way")
@@ -121,7 +127,13 @@ def produce(arguments: list[str]) -> int:
 def consume(arguments: list[str]) -> int:
     parser = client_parser("consume", "TOPIC ...", "Prints records.", _CONSUME, uses_registry=True)
     add = parser.add_argument
-    add("topic", nargs="+", type=values.name, metavar="TOPIC", help="read these topics")
+    add(
+        "topic",
+        nargs="*",
+        type=values.name,
+        metavar="TOPIC",
+        help="read these topics (with --peek, default: the group's)",
+    )
     add("-o", "--offset", type=values.position, metavar="POSITION", help=f"start each partition at {FORMS}")
     add(
         "--from-beginning",
@@ -132,6 +144,9 @@ def consume(arguments: list[str]) -> int:
     )
     add(
         "-e", "--exit", action="store_true", help="exit at the current end offsets; implies -o start unless -o is given"
+    )
+    add(
+        "--until", type=values.last_position, metavar="POSITION", help="stop each partition before POSITION; implies -e"
     )
     add("-n", "-c", "--count", type=values.count, metavar="N", help="stop after this many records")
     add("-f", "--format", type=Template, help=r"print each record in this format (default: '%%v\n')")
@@ -150,6 +165,8 @@ def consume(arguments: list[str]) -> int:
     )
     add("-p", "--partition", type=values.numbers, action="extend", metavar="N,N", help="read only these partitions")
     add("-g", "--group", type=values.name, help="read as a member of this group, and commit offsets")
+    add("--peek", action="store_true", help="print the group's next records without joining or committing; implies -e")
+    parser.added_in("0.6", "--peek", "--until")
     levels = ("read_committed", "read_uncommitted")
     add(
         "--isolation-level",
@@ -159,8 +176,16 @@ def consume(arguments: list[str]) -> int:
     )
     add("-C", "-t", action="store_true", help=SUPPRESS)
     options = parser.parse_in_any_order(arguments)
+    if options.peek and not options.group:
+        parser.error("--peek needs --group")
+    if not (options.topic or options.peek):
+        parser.error("the following arguments are required: TOPIC")
     if options.json and options.format:
         parser.error("give either --json or --format")
-    if options.group and (options.partition or (options.offset and options.offset.kind not in ("start", "end"))):
+    start, joins = options.offset, options.group and not options.peek
+    if (joins and options.partition) or (options.group and start and start.kind not in ("start", "end")):
         parser.error("--group decides the partitions and offsets; change offsets with `pykbroker groups reset`")
+    if start and options.until and start.is_after(options.until):
+        parser.error("--until is before -o, so there is nothing to read")
+    options.exit = options.exit or options.peek or options.until is not None
     return run_command(parser, "consume:run", options)

@@ -4,7 +4,7 @@ A partition that cannot be read gets a note. Failure or ClientError is raised on
 """
 
 import time
-from collections import defaultdict, deque
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from functools import partial
@@ -14,6 +14,7 @@ from pykbroker.cli.client.clone.notes import Notes
 from pykbroker.cli.client.clone.retrying import ask_each, cause_of, is_temporary, kind_of, may_pass
 from pykbroker.cli.client.connection import Kafka, is_denial
 from pykbroker.cli.client.reader import Reader
+from pykbroker.cli.client.records.last import starts_of_last
 from pykbroker.client.consumer import MAX_POLL_RECORDS
 from pykbroker.client.errors import BrokerError, ClientError, ConnectionFailed
 from pykbroker.client.offsets import END, START, Offsets, list_offsets_at
@@ -26,7 +27,6 @@ from pykbroker.state.model import Topic
 
 _ISOLATION = "read_committed"
 _DELETED = "the topic was deleted during the clone"
-_WINDOW_GROWTH = 4
 _SHORT_TIMEOUT = 2.0  # seconds; enough for a leader to move
 
 _Outcomes = Iterator[tuple[TopicPartition, int | ClientError]]
@@ -58,31 +58,10 @@ class RecordSource:
         return firsts, {key: ends[key] for key in sorted(firsts)}
 
     def starts_of_last(self, firsts: Offsets, ends: Offsets, count: int, on_progress: Callable[[int], None]) -> Offsets:
-        """Returns the offsets from which each partition of `ends` has `count` records, or all if it has fewer.
-
-        Compaction and transactions leave offsets without a record, so it counts backwards in growing windows.
-        """
-        starts, missing, window = dict(ends), dict.fromkeys(ends, count), count
-        while missing:
-            for key in [key for key in missing if starts[key] - firsts[key] <= missing[key]]:
-                starts[key] = min(firsts[key], ends[key])
-                del missing[key]
-            window_ends = {key: starts[key] for key in missing}
-            starts |= {key: max(firsts[key], end - window) for key, end in window_ends.items()}
-            last: dict[TopicPartition, deque[int]] = {key: deque(maxlen=number) for key, number in missing.items()}
-            # A gap gets its note when the records are copied, because it may be before the start.
-            for record in self._read(starts, window_ends, on_progress, Notes()):
-                last[TopicPartition(record.topic, record.partition)].append(record.offset)
-            for key, offsets in last.items():
-                missing[key] -= len(offsets)
-                if key in self._failed:
-                    starts[key] = window_ends[key]  # the later windows were readable
-                    del missing[key]
-                elif not missing[key]:
-                    starts[key] = offsets[0]
-                    del missing[key]
-            window *= _WINDOW_GROWTH
-        return starts
+        """Returns the offsets from which each partition of `ends` has `count` records, or all if it has fewer."""
+        # A gap gets its note when the records are copied, because it may be before the start.
+        read = partial(self._read, on_progress=on_progress, gaps=Notes())
+        return starts_of_last(count, firsts, ends, read, self._failed)
 
     def read(self, starts: Offsets, ends: Offsets, on_progress: Callable[[int], None]) -> Iterator[Record]:
         """Yields the records of the partitions in `ends`. Calls `on_progress` with the number of offsets passed."""

@@ -1,0 +1,7 @@
+"""Chooses the records that the commands read, and the pace at which they write.
+
+bounds    the offsets at which -o starts and --until stops
+last      finds the last records of partitions by reading backwards
+peek      the offsets from which a group would read
+pacing    --repeat and --rate of produce
+"""

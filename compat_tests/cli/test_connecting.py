@@ -56,12 +56,12 @@ def test_authentication_and_tls_errors_name_the_cause(cli, folder):
     assert "wrong" not in told
     assert "TLS failed" in cli(f"topics {changed(folder, 'ssl.ca', '#')}", 1)
     assert "cannot be read" in cli(f"topics {changed(folder, '.pem', '.gone')}", 2)
-    assert "with --config FILE" in cli("topics", 1)
+    assert "with --config FILE" in cli("topics --timeout 1", 1)
 
 
 def test_an_unreachable_address_is_reported_or_skipped(cli, kit):
     with socket.socket() as held:
         held.bind(("127.0.0.1", 0))
         dead = f"127.0.0.1:{held.getsockname()[1]}"
-        assert f"cannot connect to {dead} (Connection refused)" in cli(f"topics -b {dead}", 1)
+        assert f"cannot connect to {dead} (Connection refused)" in cli(f"topics -b {dead} --timeout 10ms", 1)
         assert cli.json(f"topics -b {dead},{kit.bootstrap_servers}") == []

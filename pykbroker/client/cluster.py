@@ -60,9 +60,7 @@ class Client:
         self.listed: Mapping[int, tuple[str, int]] = {}
         self.skipped: set[int] = set()
         self.waits = Waits()
-        self._bootstrap = [_parse_address(address) for address in bootstrap]
-        if not self._bootstrap:
-            raise InvalidSettings("bootstrap.servers is empty: give a broker's address, such as localhost:9092")
+        self.set_bootstrap(bootstrap)
         self._connections: dict[tuple[str, int], Connection] = {}
         self._coordinators: dict[str, int] = {}
         self._unanswered: set[str] = set()  # the `subject` of each optional request that gets no response
@@ -76,6 +74,11 @@ class Client:
     def close(self) -> None:
         while self._connections:
             self._connections.popitem()[1].close()
+
+    def set_bootstrap(self, addresses: Sequence[str]) -> None:
+        self._bootstrap = [_parse_address(address) for address in addresses]
+        if not self._bootstrap:
+            raise InvalidSettings("bootstrap.servers is empty: give a broker's address, such as localhost:9092")
 
     def clone(self, timeout: float | None = None) -> Self:
         """Returns a client with its own connections, for another thread or for long requests.

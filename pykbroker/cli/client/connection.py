@@ -9,11 +9,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from pykbroker.cli.client import client_config
-from pykbroker.cli.client.screen import Failure, UsageError
+from pykbroker.cli.client.screen import Failure, UsageError, remark
 from pykbroker.cli.client.waiting import reporting_waits
 from pykbroker.client import Client, errors
 from pykbroker.ids import COMMANDS_CLIENT_ID
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text import words
 
 _MIN_STALL_TIMEOUT = 30
 _SECURITY_PREFIXES = ("security.", "sasl.", "ssl.", "https.")
@@ -42,8 +43,11 @@ def milliseconds(seconds: float) -> str:
 
 
 @contextmanager
-def connected(options: Namespace, role: str = "admin") -> Iterator[Kafka]:
-    """Connects to the cluster. Raises Failure if that fails, or if the client raises an error in the block."""
+def connected(options: Namespace, role: str = "admin", *, waits: bool = False) -> Iterator[Kafka]:
+    """Connects to the cluster. Raises Failure if that fails, or if the client raises an error in the block.
+
+    With `waits`, it tries to connect until --timeout is over. Otherwise a wrong address is reported immediately.
+    """
     config, addresses = client_config.load(options.config, options.bootstrap, role)
     try:
         kafka = Kafka(addresses, config, options.timeout)
@@ -51,7 +55,10 @@ def connected(options: Namespace, role: str = "admin") -> Iterator[Kafka]:
         raise UsageError(str(error)) from None
     with kafka:
         try:
-            kafka.fetch_metadata([])  # not retried, so that a wrong address or password is reported immediately
+            if waits:
+                _await_broker(kafka, options.bootstrap)
+            else:
+                kafka.fetch_metadata([])
         except errors.ClientError as error:
             if error.code != ErrorCode.LEADER_NOT_AVAILABLE:
                 raise Failure(_connection_problem(kafka, error)) from None
@@ -64,6 +71,29 @@ def connected(options: Namespace, role: str = "admin") -> Iterator[Kafka]:
             if _is_outage(failure):
                 failure.args = (_with_outage(kafka, str(failure)),)
             raise
+
+
+def _await_broker(kafka: Kafka, bootstrap: str | None) -> None:
+    """Retries all but final errors, such as a wrong password. Prints each new problem.
+
+    A closed connection is retried too, because Docker and other proxies accept connections before the broker does.
+    """
+    problems: set[str] = set()
+
+    def attempt() -> None:
+        if problems:  # without a given address, a pykbroker that has started meanwhile can have any port
+            kafka.set_bootstrap(client_config.addresses(bootstrap, kafka.config))
+        try:
+            kafka.fetch_metadata([])
+        except errors.ClientError as error:
+            problem = _connection_problem(kafka, error)
+            # NoResponse has used up the timeout.
+            if error.is_retriable and not isinstance(error, errors.NoResponse) and problem not in problems:
+                remark(f"Waiting up to {words.duration(kafka.timeout)} for a broker: {problem}.")
+            problems.add(problem)
+            raise
+
+    kafka.retry(attempt)
 
 
 def _is_outage(error: BaseException | None) -> bool:

@@ -8,6 +8,7 @@ from importlib import import_module
 
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.client.signals import interruptible
+from pykbroker.cli.client.values import GivenSeconds
 from pykbroker.cli.output import run_quietly
 
 # Selects among the settings that a framework's --config file has for its producers and its consumers.
@@ -52,5 +53,5 @@ def _run(command: str, options: Namespace) -> None:
     from pykbroker.cli.client.connection import connected
 
     module, _, function = command.partition(":")
-    with connected(options, _ROLES.get(command, "admin")) as kafka:
+    with connected(options, _ROLES.get(command, "admin"), waits=isinstance(options.timeout, GivenSeconds)) as kafka:
         getattr(import_module(f"pykbroker.cli.client.{module}"), function)(kafka, options)

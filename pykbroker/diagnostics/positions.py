@@ -29,6 +29,7 @@ class Fetched(NamedTuple):
     offset: int
     error: int
     has_records: bool
+    read_committed: bool
 
 
 class _Lookup(NamedTuple):
@@ -173,12 +174,13 @@ class PositionRule(Rule):
         starts = self._fetching.of(sampled.sampled_request.peer)
         if not sampled.size or not any(starts.values()):
             return
+        read_committed = bool((query := sampled.sampled_request.query) and query.isolation_level)
         if (read := outcomes(sampled)) is None:
             # The response was too large to copy. The partition of its records is known only if exactly one partition
             # had unread data.
             behind = [tp for tp, at in offsets.items() if (ends := view.offsets(tp)) and ends[0] <= at < ends[1]]
             if len(behind) == 1 and (start := starts.get(behind[0])):
-                yield start, Fetched(offsets[behind[0]], 0, True)
+                yield start, Fetched(offsets[behind[0]], 0, True, read_committed)
             return
         results = {} if read.error_code else dict.fromkeys(moved, (0, 0))
         for topic, topic_id, entries in read.topics:
@@ -186,7 +188,7 @@ class PositionRule(Rule):
             results.update({TopicPartition(name, index): (error, size) for index, error, size in entries})
         for partition, (error, size) in results.items():
             if partition in offsets and (start := starts.get(partition)):
-                yield start, Fetched(offsets[partition], error, size > 0)
+                yield start, Fetched(offsets[partition], error, size > 0, read_committed)
 
 
 def committed_offsets(sampled: SampledResponse, view: View) -> Iterator[tuple[str, TopicPartition, int]]:

@@ -4,12 +4,12 @@ An offset that is found at the broker's start is a problem. One that is committe
 may commit any number. The group's coordinator must have a replica of the partition.
 """
 
-import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import islice
 
 from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.resets import reset_advice
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.events.offsets import OffsetBeyondEnd
@@ -99,8 +99,7 @@ def _text(excess: _Excess) -> str:
         )
     else:
         effect = f"The group has continued, and may have skipped the offsets {end} to {offset - 1}"
-    command = shlex.join(["pykbroker", "groups", "reset", group, topic, "-p", str(number), "--to", str(end)])
     return (
         f"Group {words.name(group)} committed offset {offset} of {words.name(topic)}-{number}, but the log ended at "
-        f"{end}{cause}. {effect}. To read from offset {end}, stop the group and run `{command}`."
+        f"{end}{cause}. {effect}. To read from offset {end}, {reset_advice(group, excess.found.partition, end)}."
     )

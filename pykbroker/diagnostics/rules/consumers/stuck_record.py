@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from pykbroker.diagnostics.positions import Fetched, PositionRule, committed_now
 from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.resets import first_record, reset_advice
 from pykbroker.diagnostics.rule import Finding, Findings, Over
 from pykbroker.diagnostics.starts import Start
 from pykbroker.diagnostics.view import View
@@ -56,6 +57,7 @@ class StuckRecord(PositionRule):
                 f"Group {words.name(start.group)} got offset {offset} of {words.name(topic)}-{number} at least "
                 f"{words.count(loop.deliveries, 'time')} and has not committed past it. The program probably fails on "
                 "that record or one soon after: catch the error, and skip the record or move it to another topic."
+                f"{_how_to_skip(start, fetched, committed_now(start, view), view)}"
             )
             yield Finding(key, text, group=start.group, topic=topic, client=start.peer.client)
 
@@ -64,3 +66,17 @@ class StuckRecord(PositionRule):
             if committed_now(start, view) > offset:
                 del self._reported[key]
                 yield Over(key)
+
+
+def _how_to_skip(start: Start, fetched: Fetched, committed: int, view: View) -> str:
+    """Returns the sentences on skipping the first record that the group gets again. They name all that is skipped."""
+    replica = view.broker.replicas.find(*start.partition)
+    record = replica and first_record(replica.log, fetched.offset, read_committed=fetched.read_committed)
+    if replica is None or record is None:
+        return ""
+    text = f" To skip the record at offset {record}, {reset_advice(start.group, start.partition, record + 1)}."
+    if (first := max(committed, replica.log.log_start_offset)) < (last := fetched.offset - 1):
+        text += f" That also skips offsets {first} to {last}, which the group has not committed."
+    elif first == last:
+        text += f" That also skips offset {last}, which the group has not committed."
+    return f"{text} Check first that this is the record that fails."

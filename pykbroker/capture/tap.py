@@ -50,6 +50,10 @@ class Interceptor(Subscriber[E]):
         """Returns the response to send, for a request that had to wait."""
         raise NotImplementedError
 
+    async def review_missed(self, exchange: E, response: Answer) -> Answer:
+        """Returns the response to send, for a request that was already waiting when the interceptor was set."""
+        return response
+
 
 def resume(sessions: Iterable[Session]) -> None:
     """Sends all requests of these connections through the tap again."""
@@ -65,6 +69,7 @@ class Tap:
         self.watchers: tuple[Subscriber[Any], ...] = ()
         self._dispatcher = dispatcher
         self._sampler = sampler
+        self._interceptor: Interceptor[Any] | None = None
         dispatcher.tap = self
 
     def add_watcher(self, watcher: Subscriber[Any]) -> None:
@@ -76,7 +81,19 @@ class Tap:
 
     def set_interceptor(self, interceptor: Interceptor[Any] | None) -> None:
         """Sets or removes the interceptor. Remove it as soon as possible, because it slows down every request."""
+        self._interceptor = interceptor
         self._dispatcher.set_intercept(None if interceptor is None else partial(self._intercept, interceptor))
+
+    async def review(
+        self, session: Session, frame: memoryview, received_at: float, response: Answer
+    ) -> tuple[Answer, float]:
+        """Offers the response of a request that the interceptor has missed. Returns it with a throttle time."""
+        interceptor, arrival = self._interceptor, read_arrival(session, frame, received_at)
+        if interceptor is None or arrival is None or is_broker(session.principal, arrival.client_id):
+            return response, 0.0
+        exchange = interceptor.capture(arrival)
+        assert exchange is not None
+        return await interceptor.review_missed(exchange, response), exchange.throttle_time
 
     def _intercept(
         self, interceptor: Interceptor[Any], session: Session, frame: memoryview, received_at: float

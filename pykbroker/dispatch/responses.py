@@ -43,16 +43,22 @@ class Named(Protocol):
     name: str
 
 
+class Interceptable(Named, Protocol):
+    """The part of a Session that a waiting request needs. The members are documented there."""
+
+    @property
+    def has_missed_interceptor(self) -> bool: ...
+    async def review(self, frame: memoryview, received_at: float, response: Answer) -> tuple[Answer, float]: ...
+
+
 class Suspended:
     """A request whose handler has returned a coroutine. The coroutine does not start until finish() is called."""
 
-    __slots__ = ("_api", "_coroutine", "_ctx", "_frame", "_request", "_session", "keeps_frame")
-
-    throttle_time = 0.0
+    __slots__ = ("_api", "_coroutine", "_ctx", "_frame", "_request", "_session", "keeps_frame", "throttle_time")
 
     def __init__(
         self,
-        session: Named,
+        session: Interceptable,
         api: ServedApi,
         ctx: RequestContext,
         frame: memoryview,
@@ -66,6 +72,7 @@ class Suspended:
         self._request = request
         self._coroutine = coroutine
         self.keeps_frame = api.keeps_frame
+        self.throttle_time = 0.0
 
     def on_wake(self, listener: Callable[[Callable[[], Answer]], None]) -> None:
         """Calls `listener` when the request stops waiting, if its handler can respond early (see EarlyResponder).
@@ -77,7 +84,9 @@ class Suspended:
 
     def _try_finish(self) -> Answer:
         early = self._ctx.early
-        return None if early is None else encode_response_frame(self._api, self._ctx, early.try_respond())
+        if early is None or self._session.has_missed_interceptor:
+            return None
+        return encode_response_frame(self._api, self._ctx, early.try_respond())
 
     async def finish(self) -> Answer:
         """Runs the coroutine and returns the response. Raises MalformedFrame."""
@@ -87,12 +96,18 @@ class Suspended:
         except MalformedFrame as error:
             raise MalformedFrame(f"{request_name(api, ctx)}: {error}") from error
         except Exception as error:
-            return encode_error(session, api, ctx, self._frame, self._request, error)
-        if not isinstance(result, Message) or count_entries(result) < MANY_ENTRIES:
-            return _encode_or_fail(session, api, ctx, self._frame, self._request, result)
-        messages = [self._request, result]
-        del result
-        return await in_thread(partial(_encode_and_free, session, api, ctx, self._frame, messages))
+            response = encode_error(session, api, ctx, self._frame, self._request, error)
+        else:
+            if not isinstance(result, Message) or count_entries(result) < MANY_ENTRIES:
+                response = _encode_or_fail(session, api, ctx, self._frame, self._request, result)
+            else:
+                messages = [self._request, result]
+                del result
+                response = await in_thread(partial(_encode_and_free, session, api, ctx, self._frame, messages))
+        # The frame is valid unless the handler has got a decoded request and has released the receive buffer.
+        if response is not None and session.has_missed_interceptor and (self.keeps_frame or self._request is None):
+            response, self.throttle_time = await session.review(self._frame, ctx.received_at, response)
+        return response
 
 
 class LargeRequest:

@@ -59,6 +59,9 @@ class RequestTap(Protocol):
     def sample(self, session: "Session", frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
     def watch(self, session: "Session", frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
     def closed(self, session: "Session") -> None: ...
+    async def review(
+        self, session: "Session", frame: memoryview, received_at: float, response: Answer
+    ) -> tuple[Answer, float]: ...
 
 
 class SessionHost(Protocol):
@@ -247,6 +250,16 @@ class Session:
             # Copy the frame, because an error response may need it after the receive buffer has been reused.
             frame = memoryview(bytes(frame))
         return Suspended(self, api, ctx, frame, request, coroutine)
+
+    @property
+    def has_missed_interceptor(self) -> bool:
+        """Whether an interceptor was installed while the current request waited."""
+        return self._dispatcher.intercept is not None and not self.is_intercepted
+
+    async def review(self, frame: memoryview, received_at: float, response: Answer) -> tuple[Answer, float]:
+        """Shows a response to the interceptor that its request has missed. Returns the response and a throttle time."""
+        assert self._dispatcher.tap is not None
+        return await self._dispatcher.tap.review(self, frame, received_at, response)
 
     def authenticated(self, principal: str) -> None:
         """Sets the principal of all later requests."""

@@ -82,7 +82,7 @@ class Requests(Part):
 
     def on_arrival(self, exchange: LoggedExchange) -> None:
         self.unanswered[exchange.session] = exchange
-        self.has_had_client |= exchange.client_id != COMMANDS_CLIENT_ID
+        self.has_had_client |= not (exchange.client_id or "").startswith(COMMANDS_CLIENT_ID)
         if self.kit.has_test:
             self.kept.append(exchange)
             self._sizes[exchange] = 0
@@ -124,6 +124,10 @@ class _BrokerInterceptor(Interceptor[LoggedExchange]):
     async def review(self, exchange: LoggedExchange, answer: Answer) -> Answer:
         rules = self._requests.rules
         return answer if rules is None else await rules.review(exchange, answer)
+
+    async def review_missed(self, exchange: LoggedExchange, response: Answer) -> Answer:
+        exchange.is_served = True
+        return await self.review(exchange, response)
 
     def on_end(self, exchange: LoggedExchange) -> None:
         self._requests.on_end(exchange)

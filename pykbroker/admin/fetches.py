@@ -1,9 +1,14 @@
-"""Which clients fetch from which partitions. A fetch names no group, so a member is known by its client id."""
+"""Which clients fetch from which partitions.
 
+A fetch names neither group nor member, and comes on another connection than the member's own requests. Its client id
+is often shared too. So a connection counts as a member's if it began to fetch a partition after the member had got it.
+"""
+
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from math import inf
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.exchange import LoggedExchange
@@ -11,37 +16,74 @@ from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
-from pykbroker.coordinator.group.group_types import STREAMS
+from pykbroker.coordinator.group.group_types import SHARE, STREAMS
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
-from pykbroker.state.model import Group
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.state.groups import parse_classic
+from pykbroker.state.model import Group, Member
 
-_HEARTBEATS = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.SHARE_GROUP_HEARTBEAT)
+_NOTED_AT_START = (ApiKey.FETCH, ApiKey.SHARE_FETCH, ApiKey.LIST_OFFSETS)
+_NOTED_AT_END = (ApiKey.SHARE_FETCH, ApiKey.JOIN_GROUP, ApiKey.SYNC_GROUP, ApiKey.CONSUMER_GROUP_HEARTBEAT)
+_MAX_MEMBERS = 1_000  # members that are remembered per client id
 _MAX_CONNECTIONS = 100  # connections that are remembered per client id and partition
+
+
+class Tenure(NamedTuple):
+    """When a member got its partitions, by name: `first` for the first time, and `held` for those that it has now.
+
+    `is_whole`: the member's joining was seen, so `first` lacks nothing. `changed`: when this was last updated.
+    """
+
+    group: str
+    is_whole: bool
+    changed: float
+    first: dict[str, float]
+    held: dict[str, float]
+
+    def merged(self, other: "Tenure") -> "Tenure":
+        earlier, later = sorted((self, other), key=lambda tenure: tenure.changed)
+        return later._replace(is_whole=earlier.is_whole, first=later.first | earlier.first)
+
+    def since(self, partition: str) -> float:
+        """Returns the earliest time at which the member can have fetched the partition."""
+        return self.first.get(partition, inf) if self.is_whole else -inf
 
 
 class Activity(NamedTuple):
     """The requests of one client id. Times are MACHINE.monotonic(), which all processes of a machine share.
 
-    `polled`: the last fetch, by API. `joined`: by group. `fetched`: the last fetch, by partition name and connection.
-    `offsets`: the last fetch offset, by partition name. `sharing`: the last finished ShareFetch, by member id.
+    `polled`: the last fetch, by API. `fetched`: the first and the last fetch, by partition name and connection.
+    `offsets`: the last fetch offset, and `listed`: the last ListOffsets, by partition name.
+    `tenures`, and `sharing`: the last finished ShareFetch, are by member id.
     """
 
     polled: dict[str, float]
-    joined: dict[str, float]
-    fetched: dict[str, dict[str, float]]
+    tenures: dict[str, Tenure]
+    fetched: dict[str, dict[str, tuple[float, float]]]
     offsets: dict[str, int]
     sharing: dict[str, float]
+    listed: dict[str, float]
+
+    @classmethod
+    def empty(cls) -> "Activity":
+        return cls({}, {}, {}, {}, {}, {})
 
     def add(self, other: "Activity") -> None:
         """Adds what another broker has seen."""
-        for own, times in ((self.polled, other.polled), (self.joined, other.joined), (self.sharing, other.sharing)):
+        for own, times in ((self.polled, other.polled), (self.listed, other.listed), (self.sharing, other.sharing)):
             own.update({key: time for key, time in times.items() if time > own.get(key, -inf)})
-        for partition, times in other.fetched.items():
-            own = self.fetched.setdefault(partition, {})
-            if partition in other.offsets and max(times.values()) > max(own.values(), default=-inf):
+        for member_id, tenure in other.tenures.items():
+            self.tenures[member_id] = self.tenures.get(member_id, tenure).merged(tenure)
+        for partition, spans in other.fetched.items():
+            known = self.fetched.setdefault(partition, {})
+            if partition in other.offsets and _last(spans) > _last(known):
                 self.offsets[partition] = other.offsets[partition]
-            own.update(times)
+            known.update(spans)
+
+
+def _last(spans: Mapping[str, tuple[float, float]]) -> float:
+    return max((last for _, last in spans.values()), default=-inf)
 
 
 class Fetches(Part):
@@ -49,18 +91,18 @@ class Fetches(Part):
 
     def __init__(self, kit: LocalCluster) -> None:
         super().__init__(kit)
-        self.by_client: dict[str, Activity] = defaultdict(lambda: Activity({}, {}, {}, {}, {}))
+        self.by_client: dict[str, Activity] = defaultdict(Activity.empty)
         requests = kit.part(Requests)
         for exchange in (*requests.kept, *requests.unanswered.values()):
             self._note(exchange)
         requests.observers.append(self._observe)
 
     def _observe(self, exchange: LoggedExchange) -> None:
-        if exchange.ended is None or exchange.key == ApiKey.SHARE_FETCH:
+        if exchange.key in (_NOTED_AT_START if exchange.ended is None else _NOTED_AT_END):
             self._note(exchange)
 
     def _note(self, exchange: LoggedExchange) -> None:
-        if exchange.key not in (ApiKey.FETCH, ApiKey.SHARE_FETCH, ApiKey.SYNC_GROUP, *_HEARTBEATS):
+        if exchange.key not in (*_NOTED_AT_START, *_NOTED_AT_END):
             return
         if (request := exchange.request) is None:
             return
@@ -77,17 +119,49 @@ class Fetches(Part):
             # Count only finished fetches, because a share group's first fetch sets its start offset.
             if exchange.ended is not None:
                 activity.sharing[request.member_id or ""] = exchange.began
-        elif exchange.key == ApiKey.SYNC_GROUP or request.member_epoch == 0:
-            activity.joined[request.group_id] = exchange.began
+        elif exchange.key == ApiKey.LIST_OFFSETS:
+            activity.listed.update(dict.fromkeys(_partition_names(exchange), exchange.began))
+        elif exchange.ended is not None and (response := exchange.response) is not None:
+            _note_tenure(exchange, request, response, activity.tenures)
+
+
+def _partition_names(exchange: LoggedExchange) -> Iterator[str]:
+    for place in exchange.places:
+        if place.topic is not None and place.partition is not None:
+            yield f"{place.topic}-{place.partition}"
+
+
+def _note_tenure(exchange: LoggedExchange, request: Any, response: Any, tenures: dict[str, Tenure]) -> None:
+    """Notes the partitions that a response to JoinGroup, SyncGroup or ConsumerGroupHeartbeat leaves a member with."""
+    assert exchange.ended is not None
+    names: list[str] = []
+    if response.error_code not in (ErrorCode.NONE, ErrorCode.MEMBER_ID_REQUIRED):
+        return
+    if exchange.key == ApiKey.JOIN_GROUP:
+        member_id, is_new = response.member_id, not request.member_id
+    elif exchange.key == ApiKey.SYNC_GROUP:
+        member_id, is_new = request.member_id, False
+        names += map(str, parse_classic(b"", response.assignment)[1])
+    else:
+        member_id, is_new = response.member_id or request.member_id, request.member_epoch == 0
+        if response.assignment is None and not is_new:  # the assignment has not changed
+            return
+        for entry in response.assignment.topic_partitions if response.assignment else ():
+            if (topic := exchange.broker.image.topics.by_id(entry.topic_id)) is not None:
+                names += [f"{topic.name}-{number}" for number in entry.partitions]
+    before = tenures.pop(member_id, None) or Tenure(request.group_id, is_new, exchange.ended, {}, {})
+    held = {name: exchange.ended if is_new else before.held.get(name, exchange.ended) for name in names}
+    tenures[member_id] = before._replace(changed=exchange.ended, first=held | before.first, held=held)
+    if len(tenures) > _MAX_MEMBERS:
+        del tenures[next(iter(tenures))]
 
 
 def _note_partitions(exchange: LoggedExchange, activity: Activity) -> None:
-    for place in exchange.places:
-        if place.topic is not None and place.partition is not None:
-            times = activity.fetched.setdefault(f"{place.topic}-{place.partition}", {})
-            times[exchange.session.name] = exchange.began
-            if len(times) > _MAX_CONNECTIONS:
-                del times[min(times, key=times.__getitem__)]
+    for name in _partition_names(exchange):
+        spans, now = activity.fetched.setdefault(name, {}), exchange.began
+        spans[exchange.session.name] = spans.pop(exchange.session.name, (now, now))[0], now
+        if len(spans) > _MAX_CONNECTIONS:
+            del spans[next(iter(spans))]
 
 
 @broker_call
@@ -98,7 +172,7 @@ async def read_activity(local: LocalBroker, clients: list[str]) -> dict[str, Act
 
 async def activity_of(cluster: Cluster, group: Group) -> dict[str, Activity]:
     """Returns what the clients of the group's members have sent to all brokers, by client id."""
-    merged = {member.client: Activity({}, {}, {}, {}, {}) for member in group.members}
+    merged = {member.client: Activity.empty() for member in group.members}
     for reported in (await cluster.brokers.call_all(read_activity, list(merged))).values():
         for client, activity in reported.items():
             merged[client].add(activity)
@@ -106,19 +180,53 @@ async def activity_of(cluster: Cluster, group: Group) -> dict[str, Activity]:
 
 
 def unfetched(group: Group, groups: Iterable[Group], activities: Mapping[str, Activity]) -> Iterator[TopicPartition]:
-    """Yields the assigned partitions that their member has not fetched since it joined. `groups` has all groups."""
-    # Members of several groups may share a client id and a partition. Their joins are collected, because each of these
-    # members must be seen fetching on a connection of its own.
-    joins: dict[tuple[str, TopicPartition], list[float]] = {}
-    for other in groups:
-        for member in other.members if other.type != STREAMS else ():
-            if (activity := activities.get(member.client)) is not None and member.id not in activity.sharing:
-                for partition in member.partitions:
-                    joins.setdefault((member.client, partition), []).append(activity.joined.get(other.name, -inf))
-    for member in group.members:
+    """Yields the assigned partitions that their member has not fetched since it got them. `groups` has all groups."""
+    others = [
+        member
+        for other in groups
+        if other.name != group.name and other.type not in (SHARE, STREAMS)
+        for member in other.members
+    ]
+    for member in group.members if group.type != STREAMS else ():
         activity = activities[member.client]
         for partition in sorted(member.partitions):
-            if own := joins.get((member.client, partition)):
-                times, joined = activity.fetched.get(str(partition), {}).values(), activity.joined.get(group.name, -inf)
-                if max(times, default=-inf) <= joined or sum(time > min(own) for time in times) < len(own):
-                    yield partition
+            if group.type == SHARE:
+                is_fetched = member.id in activity.sharing
+            else:
+                rivals = [other for other in others if other.client == member.client and partition in other.partitions]
+                is_fetched = _is_fetched(group, member, partition, rivals, activity)
+            if not is_fetched:
+                yield partition
+
+
+def _is_fetched(
+    group: Group, member: Member, partition: TopicPartition, rivals: list[Member], activity: Activity
+) -> bool:
+    """`rivals` are the members of other groups with this client id and partition. Each needs its own connection."""
+    name, tenure = str(partition), activity.tenures.get(member.id)
+    got = -inf if tenure is None else tenure.held.get(name, inf)
+    since, listed = _since(group, member, name, activity), activity.listed.get(name, -inf)
+    has_commit = group.offset(*partition) is not None
+    waiting = sorted(
+        activity.tenures[other.id].since(name) if other.id in activity.tenures else -inf for other in rivals
+    )
+    candidates = 0
+    for first, last in sorted(activity.fetched.get(name, {}).values()):
+        # A consumer may have fetched the partition before it joined. Once the member's position is settled, by a commit
+        # or by a lookup of the offset, such an older connection counts too.
+        if last > got and (first > since or has_commit or got < listed < last):
+            candidates += 1
+            if candidates > bisect_left(waiting, first):
+                return True
+        elif waiting and waiting[0] < first:
+            del waiting[0]  # this connection is not the member's, so it accounts for a rival
+    return False
+
+
+def _since(group: Group, member: Member, partition: str, activity: Activity) -> float:
+    """Returns when the member's consumer first got the partition. It may have been a member that has left since."""
+    if member.id not in activity.tenures:
+        return -inf
+    others = {other.id for other in group.members} - {member.id}
+    own = (tenure for key, tenure in activity.tenures.items() if tenure.group == group.name and key not in others)
+    return min((tenure.since(partition) for tenure in own), default=-inf)

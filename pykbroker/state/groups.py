@@ -1,6 +1,6 @@
 """Reads the groups that one broker coordinates. The modules of the group types are imported on first use."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.group_shard import GroupShard
     from pykbroker.coordinator.group.streams.group import StreamsGroup
     from pykbroker.services import Services
+
+Tasks = Mapping[str, Iterable[int]]  # partition numbers by subtopology id
 
 
 def coordinated_groups(broker: "Services", *, with_members: bool = False) -> Iterator["GroupView"]:
@@ -63,7 +65,7 @@ class GroupView:
 
         described = self._without_offsets
         if self.group.group_type == STREAMS:
-            described = _with_tasks(described, self.group)
+            described = _streams_group(described, self.group)
         subscribed = {*described.subscribed, *subscribed_topics(described.members)}
         return described._replace(subscribed=sorted(subscribed), offsets=by_topic(self.committed))
 
@@ -132,22 +134,28 @@ def parse_classic(subscription: bytes, assignment: bytes) -> tuple[list[str], li
     return topics, [TopicPartition(row.topic, number) for row in rows for number in row.partitions]
 
 
-def _with_tasks(described: Group, group: "StreamsGroup") -> Group:
+def _streams_group(described: Group, group: "StreamsGroup") -> Group:
     parts = group.topology.subtopologies if group.topology else {}
     topology = tuple(
         Subtopology(key, part.inputs, list(part.repartition_sinks), [topic.name for topic in part.changelogs])
         for key, part in sorted(parts.items())
     )
+    held = {member.id: group.member(member.id).held for member in described.members}
+    return with_tasks(described, topology, {key: (own.active, own.standby, own.warmup) for key, own in held.items()})
+
+
+def with_tasks(described: Group, topology: tuple[Subtopology, ...], held: Mapping[str, Sequence[Tasks]]) -> Group:
+    """Completes a streams group. `held` has the active, standby and warmup tasks of each member id."""
     sources = [(part.id, topic) for part in topology for topic in part.sources]
     members = []
     for member in described.members:
-        held = group.member(member.id).held
-        read = (TopicPartition(topic, number) for key, topic in sources for number in held.active.get(key, ()))
-        tasks = {"active": _names(held.active), "standby": _names(held.standby), "warmup": _names(held.warmup)}
+        active, standby, warmup = held[member.id]
+        read = (TopicPartition(topic, number) for key, topic in sources for number in active.get(key, ()))
+        tasks = {"active": _names(active), "standby": _names(standby), "warmup": _names(warmup)}
         members.append(member._replace(partitions=frozenset(read), tasks=tasks))
     subscribed = [topic for _, topic in sources if members]
     return described._replace(members=members, subscribed=subscribed, topology=topology)
 
 
-def _names(tasks: Mapping[str, Iterable[int]]) -> list[str]:
+def _names(tasks: Tasks) -> list[str]:
     return [f"{key}_{number}" for key in sorted(tasks) for number in sorted(tasks[key])]

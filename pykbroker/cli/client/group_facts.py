@@ -11,14 +11,15 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message_classes import request_class
 from pykbroker.protocol.messages.list_groups import ListGroupsRequest
-from pykbroker.state.groups import member_of, parse_classic, subscribed_topics
-from pykbroker.state.model import Group, Member, by_topic
+from pykbroker.state.groups import member_of, parse_classic, subscribed_topics, with_tasks
+from pykbroker.state.model import Group, Member, Subtopology, by_topic
 
 # The request that describes each type of group. Its first field is a list of names.
 _DESCRIBE = {
     "classic": ApiKey.DESCRIBE_GROUPS,
     "consumer": ApiKey.CONSUMER_GROUP_DESCRIBE,
     "share": ApiKey.SHARE_GROUP_DESCRIBE,
+    "streams": ApiKey.STREAMS_GROUP_DESCRIBE,
 }
 _SHARE_LAG_VERSION = 1  # the first version of DescribeShareGroupOffsets that has the lag
 _NOT_DESCRIBED = ""  # the value of Group.protocol if the group could not be described
@@ -32,10 +33,7 @@ class Listed(NamedTuple):
 
 
 def is_described(group: Group) -> bool:
-    """Returns whether the group's members are known.
-
-    They are unknown for streams and Connect groups, and if ACLs deny describing the group.
-    """
+    """Returns whether the group's members are known. They are not if ACLs deny describing the group or its topics."""
     return group.protocol != _NOT_DESCRIBED
 
 
@@ -106,23 +104,55 @@ def _described(kafka: Client, coordinator: int, groups: list[Group]) -> list[Gro
     commits = offsets.committed_at(kafka, coordinator, [group.name for group in groups if group.type != "share"])
     entries: dict[str, Any] = {}
     for kind, api_key in _DESCRIBE.items():
-        if names := [group.name for group in groups if group.type == kind]:
+        if names := [group.name for group in groups if _kind(group) == kind]:
             request: Any = request_class(api_key)
             response = kafka.send_once(request(names), coordinator)
             entries |= {entry.group_id: entry for entry in response.groups}
     described = []
     for listed_group in groups:
         group = listed_group._replace(offsets=by_topic(commits.get(listed_group.name, {})))
-        if entry := entries.get(group.name):
+        if (entry := entries.get(group.name)) and entry.error_code != ErrorCode.TOPIC_AUTHORIZATION_FAILED:
             if entry.error_code == ErrorCode.GROUP_ID_NOT_FOUND:  # it was deleted after it was listed
                 described.append(_with_members(group._replace(state="Dead"), []))
                 continue
             check(entry.error_code, entry.error_message)
-            members = list(map(_classic_member if group.type == "classic" else _member, entry.members))
-            assignor = entry.protocol_data if group.type == "classic" else entry.assignor_name
-            group = _with_members(group._replace(state=entry.group_state, assignor=assignor), members)
+            group = _with_description(group._replace(state=entry.group_state), entry)
         described.append(_with_share_offsets(kafka, coordinator, group) if group.type == "share" else group)
     return described
+
+
+def _kind(group: Group) -> str:
+    """Returns the key in _DESCRIBE. Any other type, such as "connect", is the protocol of a classic group."""
+    return group.type if group.type in _DESCRIBE else "classic"
+
+
+def _with_description(group: Group, entry: Any) -> Group:
+    if group.type == "classic":
+        return _with_members(group._replace(assignor=entry.protocol_data), list(map(_classic_member, entry.members)))
+    if group.type in ("consumer", "share"):
+        return _with_members(group._replace(assignor=entry.assignor_name), list(map(_member, entry.members)))
+    group = _with_members(group, [member_of(member, (), ()) for member in entry.members])
+    if group.type == "streams":
+        return _with_streams_tasks(group, entry)
+    return group._replace(protocol=group.type, assignor=entry.protocol_data)
+
+
+def _with_streams_tasks(group: Group, entry: Any) -> Group:
+    topology = tuple(
+        Subtopology(
+            part.subtopology_id,
+            [*part.source_topics, *(topic.name for topic in part.repartition_source_topics)],
+            part.repartition_sink_topics,
+            [topic.name for topic in part.state_changelog_topics],
+        )
+        for part in (entry.topology and entry.topology.subtopologies) or ()
+    )
+    held = {}
+    for member in entry.members:
+        roles = member.assignment.active_tasks, member.assignment.standby_tasks, member.assignment.warmup_tasks
+        held[member.member_id] = [{task.subtopology_id: task.partitions for task in tasks} for tasks in roles]
+    described = with_tasks(group, topology, held)
+    return described._replace(subscribed=sorted(set(described.subscribed)))
 
 
 def _with_members(group: Group, members: list[Member]) -> Group:

@@ -69,13 +69,17 @@ async def diagnoses(cluster: Cluster) -> list[str]:
 
 def _about_topic(topic: Topic) -> str:
     rows = [f"{topic.name}-{number} {offsets.start} to {offsets.log_end}" for number, offsets in topic.offsets.items()]
-    return f"topic {topic.name}: " + (f"offsets of {', '.join(shortened(rows))}" if rows else "no leader")
+    if not rows:
+        return f"topic {topic.name}: no leader"
+    has_gaps = topic.readable.records != sum(offsets.end - offsets.start for offsets in topic.offsets.values())
+    records = f", which hold {topic.readable}" if has_gaps else ""
+    return f"topic {topic.name}: offsets of {', '.join(shortened(rows))}{records}"
 
 
 async def _about_group(cluster: Cluster, name: str) -> str:
     if (group := await describe_group(cluster, name)) is None:
         return f"group {_name(name)}: Dead"
-    topics = await describe_topics(cluster, group.topics)
+    topics = await describe_topics(cluster, group.topics, readers=[group])
     head = f"group {_name(name)}: {group.state}, {Lag.of(group, topics)}"
     rows = shortened(list(map(about_position, positions(group, topics))))
     return "\n  ".join([head, *await about_members(cluster, name), *rows])

@@ -1,7 +1,8 @@
 """Creates, alters, deletes and describes topics."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from itertools import count
+from time import monotonic
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
@@ -10,17 +11,20 @@ from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records.remote_partitions import remote_offsets
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_hidden
-from pykbroker.pending import in_turns
+from pykbroker.pending import Turn, in_steps, in_turns
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest
 from pykbroker.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicState
 from pykbroker.state import model
-from pykbroker.state.topics import led_logs, offsets_of, read_topic
+from pykbroker.state.lag import uncounted
+from pykbroker.state.topics import RecordCounter, count_from, led_logs, offsets_of, read_topic, with_count
 from pykbroker.text.near_names import most_similar
 
 TIMEOUT = 10  # seconds for the brokers to agree on a change
 BROKER_DEFAULT = -1  # As a partition count or replication factor, this selects the broker's default.
+_MAX_HEADERS = 30_000  # batch headers that one call may read to count records, which takes about 0.1 s
+CountFrom = tuple[str, int, int]  # a topic, a partition and an offset
 
 
 class Topic(NamedTuple):
@@ -234,9 +238,12 @@ async def _described(cluster: Cluster, topic: str) -> Topic:
 
 
 async def describe_topics(
-    cluster: Cluster, names: list[str], *, read_committed: bool = False
+    cluster: Cluster, names: list[str], *, read_committed: bool = False, readers: Iterable[model.Group] = ()
 ) -> dict[str, model.Topic]:
-    """Returns those of the topics that a serving broker knows, with the offsets from all leaders."""
+    """Returns those of the topics that a serving broker knows, with the offsets from all leaders.
+
+    Unless `read_committed`, which waits use, it counts the records, and those that the `readers` have not read.
+    """
     merged: dict[str, model.Topic] = {}
     for reported in (await cluster.brokers.call_all(read_topics, names, read_committed)).values():
         for topic in reported:
@@ -246,15 +253,36 @@ async def describe_topics(
         for name, number, offsets in await cluster.brokers.call_any(remote_offsets, leader, [*merged], read_committed):
             if number in merged[name].partitions:
                 merged[name].set_offsets(number, offsets)
+    wanted = [(*partition, offset) for partition, offsets in uncounted(readers, merged).items() for offset in offsets]
+    for (name, number, offset), counted in (await count_records(cluster, wanted)).items():
+        merged[name].add_counts(number, {offset: counted})
     return merged
+
+
+async def count_records(cluster: Cluster, wanted: list[CountFrom]) -> dict[CountFrom, model.Count]:
+    """Returns the records from each offset on, as far as the serving leaders have counted them already."""
+    reported = await cluster.brokers.call_all(read_counts, wanted) if wanted else {}
+    return {key: counted for rows in reported.values() for key, counted in rows}
+
+
+@broker_call
+async def read_counts(local: LocalBroker, wanted: list[CountFrom]) -> list[tuple[CountFrom, model.Count]]:
+    return await in_turns(
+        ((name, number, offset), count_from(partition.log, offset))
+        for name, number, offset in wanted
+        if (partition := local.broker.replicas.find(name, number)) is not None and partition.is_leader
+    )
 
 
 @broker_call
 async def read_topics(local: LocalBroker, names: list[str], read_committed: bool) -> list[model.Topic]:
     """Returns the topics with the offsets of the partitions that this broker leads."""
     known = [topic for topic in await in_turns(read_topic(local.broker, name) for name in names) if topic]
+    if not read_committed:
+        counter = RecordCounter(local.broker, _MAX_HEADERS)
+        await in_steps((step for topic in known for step in counter.catch_up(topic.name)), Turn(monotonic))
     await in_turns(
-        topic.set_offsets(number, offsets_of(log, read_committed=read_committed))
+        topic.set_offsets(number, with_count(log, offsets_of(log, read_committed=read_committed)))
         for topic in known
         for number, log in led_logs(local.broker, topic.name)
         if number in topic.partitions  # partitions may have been added meanwhile

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     import trio
 
     from pykbroker.ids import Uuid
+    from pykbroker.record.batch import BatchHeader
 
 
 class LogRead(NamedTuple):
@@ -78,6 +79,10 @@ class LocalLog:
         self.closed_segment: LogSegment | None = None
         # Counts truncations. A flush that started before a truncation must not advance the recovery point.
         self.truncations = 0
+        # Counts the times that compaction has replaced segments.
+        self.compactions = 0
+        # Each offset from here on holds a record and no marker, so those records can be counted without reading them.
+        self.gapless_from = log_end_offset
         # The flush that is running in a thread, if any (see flush_loop).
         self.running_flush: RunningFlush | None = None
         # `disk` tracks whether the log directory's disk is slow. `writing` queues the appends that wait for a slow
@@ -149,6 +154,16 @@ class LocalLog:
         self._set_segments([*self.segments, segment])
         self.on_roll(self.topic_partition)
         return segment
+
+    def note_compaction(self) -> None:
+        self.compactions += 1
+        self.gapless_from = max(self.gapless_from, self.active.base_offset)
+
+    def note_batches(self, headers: Sequence["BatchHeader"]) -> None:
+        """Updates `gapless_from` for batches that are not a client's. Call it before the log end offset advances."""
+        end = headers[-1].next_offset
+        if sum(header.record_count for header in headers if not header.is_control) != end - self.log_end_offset:
+            self.gapless_from = end
 
     def _set_segments(self, segments: list[LogSegment]) -> None:
         self.segments = segments
@@ -291,6 +306,7 @@ class LocalLog:
 
     def _end_at(self, offset: int) -> None:
         self.truncations += 1
+        self.gapless_from = min(self.gapless_from, offset)
         self.log_end_offset = offset
         self.recovery_point = min(self.recovery_point, offset)
         self.flushed_to = min(self.flushed_to, offset)

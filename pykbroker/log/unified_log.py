@@ -323,6 +323,7 @@ class UnifiedLog(LocalLog):
                 if aborted is not None:
                     self._add_aborted(aborted)
             position = end
+        self.note_batches(headers)
         if self._appended(headers[-1].last_offset):
             self._flush_trusted()
 
@@ -372,6 +373,7 @@ class UnifiedLog(LocalLog):
         """Replaces the sealed segments `old` with `new` in memory, after swap.swap_in has renamed the files."""
         kept = [segment for segment in self.segments if segment not in old]
         self._set_segments(sorted([*kept, *new], key=lambda segment: segment.base_offset))
+        self.note_compaction()
         self.producer_state.delete_snapshots_at({segment.base_offset for segment in old}.difference(self._bases))
 
     def delete_old_segments(self, now_ms: int) -> int:

@@ -8,6 +8,8 @@
 - The lag of a group is the sum of its known lags, together with the number of partitions that the sum leaves out.
 
 Only a partition's last 64 batches are searched for its last record. Records of an open transaction count as lag.
+
+That number is the `lag` of JSON output. People are shown unread(), which leaves out all offsets without a record.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -15,7 +17,7 @@ from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
 from pykbroker.record.batch import CURRENT_MAGIC, HEADER_SIZE, MAGIC_OFFSET, unpack_header
-from pykbroker.state.model import Group, Offsets, Topic
+from pykbroker.state.model import Count, Group, Offsets, Topic
 from pykbroker.text import words
 
 MAX_MARKER_BYTES = 128  # a batch with a transaction marker has 78 bytes
@@ -36,6 +38,17 @@ def partition_lag(offset: int | None, offsets: Offsets | None, share_lag: int | 
     return max(offsets.records_end - max(offset, offsets.start), 0)
 
 
+def unread(offset: int | None, offsets: Offsets | None, lag: int | None) -> Count | None:
+    """Returns how many records there are among the `lag` offsets, or None if the lag is unknown."""
+    if offset is None or offsets is None or lag is None:
+        return None
+    count = offsets.count_from(offset)
+    records, span = count.records + count.held_back, partition_lag(offset, offsets)
+    # If a share group has finished records out of order, it is unknown whether the gaps are among those that are left.
+    is_exact = count.is_exact and not count.held_back and span in (lag, records)
+    return Count(min(records, lag), is_exact or not lag)
+
+
 def exporter_lag(offset: int, high_watermark: int | None) -> int | None:
     """Returns the lag as kafka_exporter defines it. It includes deleted records and markers, and may be negative."""
     if offset == NO_COMMIT:
@@ -50,6 +63,10 @@ class PartitionProgress(NamedTuple):
     offset: int | None
     offsets: Offsets | None
     lag: int | None
+
+    @property
+    def unread(self) -> Count | None:
+        return unread(self.offset, self.offsets, self.lag)
 
     @property
     def is_at_end(self) -> bool:
@@ -69,18 +86,29 @@ def positions(
             yield PartitionProgress(TopicPartition(topic.name, number), offset, partition.offsets, lag)
 
 
+def uncounted(groups: Iterable[Group], topics: Mapping[str, Topic]) -> dict[TopicPartition, set[int]]:
+    """Returns the offsets from which the records must be counted to make the groups' unread records exact."""
+    wanted: dict[TopicPartition, set[int]] = {}
+    for at in (position for group in groups for position in positions(group, topics)):
+        if at.lag and at.offsets and at.offset is not None and not at.offsets.count_from(at.offset).is_exact:
+            wanted.setdefault(at.partition, set()).add(max(at.offset, at.offsets.start))
+    return wanted
+
+
 def may_have_records(offsets: Offsets | None) -> bool:
     return offsets is None or offsets.records_end > offsets.start
 
 
 class Lag(NamedTuple):
-    """The lag of a group. `records` is None if no partition's lag is known.
+    """The lag of a group. `records` is in offsets, and is None if no partition's lag is known.
 
-    `unknown_partitions` counts the partitions whose lag is unknown, except the empty ones.
+    `unknown_partitions` counts the partitions whose lag is unknown, except the empty ones. `unread` is the
+    number of records in those offsets, which the text shows.
     """
 
     records: int | None = None
     unknown_partitions: int = 0
+    unread: Count | None = None
 
     @classmethod
     def total(cls, partitions: Iterable[tuple[int | None, Offsets | None]]) -> "Lag":
@@ -95,13 +123,16 @@ class Lag(NamedTuple):
 
     @classmethod
     def of(cls, group: Group, topics: Mapping[str, Topic]) -> "Lag":
-        return cls.total((position.lag, position.offsets) for position in positions(group, topics))
+        progress = list(positions(group, topics))
+        lag = cls.total((position.lag, position.offsets) for position in progress)
+        counts = [count for position in progress if (count := position.unread) is not None]
+        return lag._replace(unread=Count.total(counts) if counts else None)
 
     def __str__(self) -> str:
         if self.records is None:
             return "lag unknown"
         unknown = f", lag unknown in {words.count(self.unknown_partitions, 'partition')}"
-        return f"{self.records:,} behind{unknown if self.unknown_partitions else ''}"
+        return f"{(self.unread or Count(self.records)).figure} behind{unknown if self.unknown_partitions else ''}"
 
 
 class EndSearch:

@@ -1,20 +1,50 @@
 """Topics and groups as plain values, which have a JSON form and import nothing of the broker."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from pykbroker.ids import TopicPartition
+from pykbroker.text import words
 
 ByPartition = Mapping[str, Mapping[int, int]]  # by topic name, then by partition number
-_EMPTY: Mapping[str, Any] = MappingProxyType({})
+_EMPTY: Mapping[Any, Any] = MappingProxyType({})
+
+
+class Count(NamedTuple):
+    """The number of records that a read_committed consumer would get. Unless `is_exact`, it is an upper bound.
+
+    `held_back`: the offsets in and after open transactions, which `records` leaves out.
+    """
+
+    records: int = 0
+    is_exact: bool = True
+    held_back: int = 0
+
+    @classmethod
+    def total(cls, counts: Iterable["Count"]) -> "Count":
+        records, is_exact, held_back = 0, True, 0
+        for count in counts:
+            records += count.records
+            is_exact &= count.is_exact
+            held_back += count.held_back
+        return cls(records, is_exact, held_back)
+
+    @property
+    def figure(self) -> str:
+        return f"{'' if self.is_exact else 'up to '}{self.records:,}"
+
+    def __str__(self) -> str:
+        text = f"{'' if self.is_exact else 'up to '}{words.count(self.records, 'record')}"
+        return f"{text} (and up to {self.held_back:,} held back by an open transaction)" if self.held_back else text
 
 
 class Offsets(NamedTuple):
     """The offsets of a partition on its leader.
 
     `end` is the high watermark. `records_end` is the offset after the last record that consumers receive: see
-    lag.EndSearch. `size` is in bytes. The commands fill only the first three fields.
+    lag.EndSearch. `size` is in bytes. `counts` has the records from some offsets on, as far as they were counted. The
+    commands fill only that and the first three fields.
     """
 
     start: int
@@ -23,6 +53,23 @@ class Offsets(NamedTuple):
     log_end: int = -1
     size: int = 0
     is_cut_by_retention: bool = False
+    counts: Mapping[int, Count] = _EMPTY
+
+    @property
+    def readable(self) -> Count:
+        """Returns the records of the whole partition."""
+        return self.count_from(self.start)
+
+    def count_from(self, offset: int) -> Count:
+        """Returns the records from `offset` on. If they were not counted, the result may be an upper bound."""
+        offset = max(offset, self.start)
+        if (counted := self.counts.get(offset)) is not None:
+            return counted
+        span = max(self.records_end - offset, 0)
+        if (whole := self.counts.get(self.start)) is None:
+            return Count(span, not span)
+        has_no_gaps = whole.is_exact and whole.records == self.records_end - self.start
+        return Count(min(span, whole.records + whole.held_back), has_no_gaps or not span)
 
 
 class Partition(NamedTuple):
@@ -47,6 +94,15 @@ class Topic(NamedTuple):
     def offsets(self) -> dict[int, Offsets]:
         """Returns the offsets that leaders have reported, by partition."""
         return {number: partition.offsets for number, partition in self.partitions.items() if partition.offsets}
+
+    @property
+    def readable(self) -> Count:
+        """Returns the records of the partitions that have a leader."""
+        return Count.total(offsets.readable for offsets in self.offsets.values())
+
+    def add_counts(self, number: int, counts: Mapping[int, Count]) -> None:
+        if (offsets := self.partitions[number].offsets) is not None:
+            self.set_offsets(number, offsets._replace(counts={**offsets.counts, **counts}))
 
     def set_offsets(self, number: int, offsets: Offsets) -> None:
         self.partitions[number] = self.partitions[number]._replace(offsets=offsets)

@@ -1,18 +1,26 @@
-"""Reads topics and their offsets from one broker."""
+"""Reads topics and their offsets and record counts from one broker."""
 
 from collections.abc import Iterator
 from math import inf
 from typing import TYPE_CHECKING
+from weakref import WeakKeyDictionary
 
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.network.file_region import read_region
 from pykbroker.state.lag import MAX_MARKER_BYTES, EndSearch
-from pykbroker.state.model import Offsets, Partition, Topic
+from pykbroker.state.model import Count, Offsets, Partition, Topic
 
 if TYPE_CHECKING:
     from pykbroker.log.unified_log import UnifiedLog
     from pykbroker.services import Services
+    from pykbroker.state.counting import Tally
+
+_COUNT_READ_BYTES = 64 * 1024  # takes about a millisecond if the batches are tiny
+_READ_COST = 20  # a read takes as long as this many headers
+_MAX_GAPS = 200_000  # per log, of 24 bytes each
+# The tally of each log, with the log's numbers of truncations and compactions when the tally began.
+_TALLIES: WeakKeyDictionary["UnifiedLog", tuple[tuple[int, int], "Tally"]] = WeakKeyDictionary()
 
 
 def read_topic(broker: "Services", name: str) -> Topic | None:
@@ -49,6 +57,79 @@ def offsets_of(log: "UnifiedLog", earlier: Offsets | None = None, *, read_commit
             search.take(_start_of_batch(log, search.end - 1))
         records_end = search.end
     return Offsets(start, end, records_end, log.log_end_offset, log.size, removed is not None and removed.end == start)
+
+
+class RecordCounter:
+    """Counts the records of the partitions that a broker leads.
+
+    It reads about `max_headers` batch headers, and then only once from each log. A later counter continues where this
+    one has stopped, so that counts which are upper bounds become exact.
+    """
+
+    def __init__(self, broker: "Services", max_headers: int) -> None:
+        self._broker = broker
+        self._left = max_headers
+
+    def catch_up(self, name: str) -> Iterator[None]:
+        """Reads the topic's headers that were not counted yet. The caller may pause after each step."""
+        for number, _ in led_logs(self._broker, name):
+            has_more = True
+            while has_more:
+                has_more = self._read_once(name, number) and self._left > 0
+                yield
+
+    def _read_once(self, name: str, number: int) -> bool:
+        # The partition is looked up for each read, because it may have been deleted or moved during a pause.
+        if (partition := self._broker.replicas.find(name, number)) is None or not partition.is_leader:
+            return False
+        tally = _tally_of(log := partition.log)
+        if tally.end >= log.last_stable_offset or tally.gaps >= _MAX_GAPS:
+            return False
+        headers = _read_headers(log, tally)
+        self._left -= headers + _READ_COST
+        return headers > 0
+
+
+def count_from(log: "UnifiedLog", offset: int) -> Count:
+    """Returns the records from `offset` on, as far as that is known without reading the log. See RecordCounter."""
+    return _tally_of(log).count(max(offset, log.log_start_offset), log.last_stable_offset, log.high_watermark)
+
+
+def with_count(log: "UnifiedLog", offsets: Offsets) -> Offsets:
+    return offsets._replace(counts={offsets.start: count_from(log, offsets.start)})
+
+
+def _tally_of(log: "UnifiedLog") -> "Tally":
+    version, tally = _TALLIES.get(log, (None, None))
+    if tally is None or version != (log.truncations, log.compactions):
+        from pykbroker.state.counting import Tally
+
+        tally = Tally(log.log_start_offset)
+        _TALLIES[log] = (log.truncations, log.compactions), tally
+    tally.drop_before(log.log_start_offset)
+    if tally.end >= log.gapless_from:
+        tally.advance(log.last_stable_offset, log.last_stable_offset - tally.end)
+    return tally
+
+
+def _read_headers(log: "UnifiedLog", tally: "Tally") -> int:
+    """Passes the next headers to the tally, and returns how many there were."""
+    from pykbroker.log.index.sparse_index import CorruptIndex
+    from pykbroker.state.counting import headers_of
+
+    offset, stable = tally.end, log.last_stable_offset
+    try:
+        _, regions, _ = log.read(offset, _COUNT_READ_BYTES, upper_bound=stable, min_one_batch=True)
+        if not regions:  # compaction has left no batch
+            tally.advance(stable, 0)
+            return 0
+        data = read_region(regions[0]._replace(length=min(regions[0].length, _COUNT_READ_BYTES)))
+        headers = [header for header in headers_of(data) if offset < header.next_offset <= stable]
+        aborted = log.aborted_transactions(offset, headers[-1].next_offset) if headers else []
+    except (KafkaError, OSError, CorruptIndex):  # the count stays an upper bound; fetches report the error
+        return 0
+    tally.take(headers, [(transaction.producer_id, transaction.first_offset) for transaction in aborted])
+    return len(headers)
 
 
 def _stable_search(log: "UnifiedLog") -> EndSearch:

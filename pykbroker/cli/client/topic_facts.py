@@ -1,6 +1,9 @@
 """Fills state.model.Topic from the responses of any Kafka. No request here creates a topic."""
 
-from collections.abc import Callable, Iterable
+import time
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from pykbroker.cli.client.connection import check
@@ -9,6 +12,7 @@ from pykbroker.client import Client, errors
 from pykbroker.client.offsets import END, START, Offsets, by_leader, entries_of, list_offsets
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata import topic_names
+from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.serde.position import Position
 from pykbroker.state import model
@@ -18,8 +22,14 @@ from pykbroker.text import words
 if TYPE_CHECKING:
     from pykbroker.protocol.enums import ConfigResourceType
     from pykbroker.protocol.messages.metadata import MetadataResponseTopic
+    from pykbroker.state.counting import Tally
 
 T = TypeVar("T")
+# The limits of counting records. They keep a listing quick on a large or remote cluster.
+_COUNT_BYTES, _COUNT_PARTITIONS, _COUNT_SECONDS = 16 * 2**20, 2_000, 3.0
+_FETCH_BYTES = 2**20  # from one partition in one request
+_USUAL_RECORD_BYTES, _LARGE_RECORD_BYTES = 100, 2**16
+_FIRST_METADATA_WITH_OPERATIONS = 8
 
 
 def find(kafka: Client, names: Iterable[str] | None = None) -> dict[str, Topic]:
@@ -125,6 +135,107 @@ def with_offsets(kafka: Client, topics: list[Topic]) -> list[Topic]:
     for key, end in ends.items():
         by_name[key.topic].set_offsets(key.partition, model.Offsets(starts[key], end, end))
     return list(by_name.values())
+
+
+def with_counts(kafka: Client, topics: list[Topic], known_sizes: Mapping[tuple[str, int], int]) -> list[Topic]:
+    """Adds the offsets and the record counts of the partitions that have a leader. `known_sizes` is from sizes()."""
+    counted = {topic.name: topic for topic in with_offsets(kafka, topics)}
+    starts = {
+        TopicPartition(name, number): [offsets.start]
+        for name, topic in counted.items()
+        for number, offsets in topic.offsets.items()
+    }
+    add_counts(kafka, counted, starts, known_sizes)
+    return list(counted.values())
+
+
+def add_counts(
+    kafka: Client,
+    topics: Mapping[str, Topic],
+    wanted: Mapping[TopicPartition, Collection[int]],
+    known_sizes: Mapping[tuple[str, int], int] | None = None,
+) -> None:
+    """Counts the records from the wanted offsets on, and adds the counts to the topics, which must have offsets.
+
+    Kafka has no request for that, so the batches are fetched. The counts stay upper bounds where that exceeds the
+    limits, is denied or fails.
+    """
+    from pykbroker.state.counting import Tally
+
+    offsets = {key: own for key in wanted if (own := topics[key.topic].partitions[key.partition].offsets)}
+    spans = {key: span for key, own in offsets.items() if (span := own.end - min(wanted[key])) > 0}
+    tallies = {key: Tally(min(wanted[key])) for key in _affordable(spans, known_sizes or {})}
+    leaders = {key: topics[key.topic].partitions[key.partition].leader for key in tallies}
+    ends = {key: offsets[key].end for key in tallies}
+    stable = dict(ends)
+    with kafka.clone(_COUNT_SECONDS) as client:
+        client.client_id += "-count"  # keeps these fetches from counting as those of a consumer with this client id
+        # A failure needs no notice, because the output marks each count that is not exact.
+        with suppress(errors.ClientError):
+            _fetch_headers(client, tallies, leaders, stable)
+    for key, tally in tallies.items():
+        counts = {offset: tally.count(offset, stable[key], ends[key]) for offset in wanted[key]}
+        topics[key.topic].add_counts(key.partition, counts)
+
+
+def _affordable(spans: Offsets, known_sizes: Mapping[tuple[str, int], int]) -> list[TopicPartition]:
+    """Returns the partitions of as many topics as fit the limits, smallest topic first. `spans` are in offsets."""
+    estimates, by_name = Counter[str](), defaultdict(list)
+    for key, span in spans.items():
+        # A partition's size may include records that were deleted.
+        size = min(known_sizes[key], span * _LARGE_RECORD_BYTES) if key in known_sizes else span * _USUAL_RECORD_BYTES
+        estimates[key.topic] += size
+        by_name[key.topic].append(key)
+    partitions: list[TopicPartition] = []
+    left = _COUNT_BYTES
+    for name in sorted(estimates, key=estimates.__getitem__):
+        if estimates[name] <= left and len(partitions) + len(by_name[name]) <= _COUNT_PARTITIONS:
+            left -= estimates[name]
+            partitions += by_name[name]
+    return partitions
+
+
+def _fetch_headers(kafka: Client, tallies: Mapping[TopicPartition, "Tally"], leaders: Offsets, stable: Offsets) -> None:
+    """Advances each tally to its offset in `stable`, which it lowers to the partition's last stable offset."""
+    from pykbroker.client import fetch
+    from pykbroker.state.counting import headers_of
+
+    left, deadline = _COUNT_BYTES, time.monotonic() + _COUNT_SECONDS
+    denied = _unreadable(kafka, {key.topic for key in tallies})
+    pending = {key: tally for key, tally in tallies.items() if key.topic not in denied}
+    while pending and left > 0 and time.monotonic() < deadline:
+        leader = leaders[next(iter(pending))]
+        positions = {key: tally.end for key, tally in pending.items() if leaders[key] == leader}
+        request = fetch.request(positions, _FETCH_BYTES, max_bytes=left, isolation_level=1)
+        response = kafka.send_once(request, leader, max_version=fetch.LAST_VERSION_WITH_NAMES)
+        for topic in response.responses:
+            for entry in topic.partitions:
+                key, data = TopicPartition(topic.topic, entry.partition_index), entry.records or b""
+                left -= len(data)
+                if not entry.error_code:
+                    aborted = [(own.producer_id, own.first_offset) for own in entry.aborted_transactions or ()]
+                    tallies[key].take(headers_of(data), aborted)
+                    if entry.last_stable_offset >= 0:
+                        stable[key] = min(stable[key], entry.last_stable_offset)
+                if entry.error_code or tallies[key].end >= stable[key]:
+                    pending.pop(key, None)
+        # Only the first batch of a response may exceed the size limit, so a partition may have to wait for its turn.
+        if all(tallies[key].end == offset and key in pending for key, offset in positions.items()):
+            pending = {key: tally for key, tally in pending.items() if key not in positions}
+
+
+def _unreadable(kafka: Client, names: Collection[str]) -> set[str]:
+    """Returns the topics that ACLs do not let this user read. The broker would log a fetch from them as denied."""
+    from pykbroker.protocol.enums import AclOperation
+    from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
+
+    if not names or kafka.connection(None).version(ApiKey.METADATA) < _FIRST_METADATA_WITH_OPERATIONS:
+        return set()
+    entries = [MetadataRequestTopic(name=name) for name in names]
+    response = kafka.send_once(MetadataRequest(entries, False, include_topic_authorized_operations=True))
+    # Some services report no operations: a negative number, or 0 although they allow describing the topic.
+    reported = {topic.name: bits for topic in response.topics if (bits := topic.topic_authorized_operations) > 0}
+    return {name for name, bits in reported.items() if not bits & 1 << AclOperation.READ}
 
 
 def offsets_at(kafka: Client, position: Position, ends: Offsets) -> Offsets:

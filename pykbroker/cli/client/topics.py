@@ -16,7 +16,7 @@ from pykbroker.cli.client.screen import Failure, confirm, figure, remark, result
 from pykbroker.cli.output import as_json
 from pykbroker.config.redaction import redact_text
 from pykbroker.metadata.topic_names import loss_warning
-from pykbroker.state.model import Partition, Topic
+from pykbroker.state.model import Count, Partition, Topic
 from pykbroker.text import words
 
 Report = dict[str, Any]  # a topic as --json prints it
@@ -55,7 +55,7 @@ def _reports(kafka: Kafka, topics: list[Topic]) -> list[Report]:
     return [
         {
             "name": topic.name,
-            "records": sum(offsets.end - offsets.start for offsets in topic.offsets.values()),
+            **count_fields(topic),
             "bytes": sum(sizes.get((topic.name, number), 0) for number in topic.partitions) if sizes else None,
             "groups": None if groups is None else readers[topic.name],
             "partitions": [
@@ -63,8 +63,14 @@ def _reports(kafka: Kafka, topics: list[Topic]) -> list[Report]:
                 for number, partition in topic.partitions.items()
             ],
         }
-        for topic in topic_facts.with_offsets(kafka, topics)
+        for topic in topic_facts.with_counts(kafka, topics, sizes)
     ]
+
+
+def count_fields(topic: Topic) -> Report:
+    """Returns the fields of --json for a topic's records. `records` counts offsets, as it has in all releases."""
+    spans = (offsets.end - offsets.start for offsets in topic.offsets.values())
+    return {"records": sum(spans), "readable": topic.readable._asdict()}
 
 
 def _partition_report(number: int, partition: Partition, size: int | None) -> Report:
@@ -78,7 +84,7 @@ def _summary(report: Report) -> list[str]:
     return [
         report["name"],
         words.count(len(report["partitions"]), "partition") + (f" ({offline} without a leader)" if offline else ""),
-        words.count(report["records"], "record"),
+        str(Count(**report["readable"])),
         _size(report["bytes"]),
         _readers(report["groups"]),
     ]
@@ -199,9 +205,10 @@ def _delete(kafka: Kafka, options: Namespace) -> None:
     reports = _reports(kafka, topic_facts.require(kafka, names))
     if not (options.yes or options.json):
         table(map(_summary, reports), figures=(1, 2, 3))
-    records = {report["name"]: report["records"] for report in reports}
-    _warn_of_loss(records)
-    confirm(options, f"Delete {words.names(records)} with {words.count(sum(records.values()), 'record')}?")
-    for name, count in records.items():
+    counts = {report["name"]: Count(**report["readable"]) for report in reports}
+    _warn_of_loss(counts)
+    confirm(options, f"Delete {words.names(counts)} with {Count.total(counts.values())}?")
+    for report in reports:
+        name, fields = report["name"], {key: report[key] for key in ("records", "readable")}
         topic_changes.delete(kafka, name)
-        result(options, f"Deleted {name} with {words.count(count, 'record')}.", name=name, deleted=True, records=count)
+        result(options, f"Deleted {name} with {counts[name]}.", name=name, deleted=True, **fields)

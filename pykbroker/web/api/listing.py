@@ -1,6 +1,7 @@
 """The parameters `match`, `skip` and `limit` of a list."""
 
 from collections.abc import Iterable
+from fnmatch import fnmatchcase
 from typing import Any, NamedTuple, TypeVar
 
 from pykbroker.pending import compute, in_turns
@@ -42,3 +43,8 @@ class Listing(NamedTuple):
         found = list(filter(None, await in_turns(row if self.fits(*row) else None for row in rows)))
         await compute(found.sort, len(found))
         return len(found), self.cut(found)
+
+
+def name_matches(name: str, match: str) -> bool:
+    """Returns whether the name contains `match` in any case, or fits it as a glob."""
+    return match.strip().lower() in name.lower() or fnmatchcase(name, match.strip())

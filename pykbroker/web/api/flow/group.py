@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from pykbroker.state import model
-from pykbroker.state.lag import Lag, partition_lag
+from pykbroker.state.lag import Lag, partition_lag, unread
 from pykbroker.web.api.flow.series import Series
 from pykbroker.web.api.flow.steps import Steps
 from pykbroker.web.api.flow.topic import Partition, Topic
@@ -57,6 +57,25 @@ class PartitionHistory:
     lag: int | None = None
     is_past_end: bool = False
     lags: Series = field(default_factory=lambda: Series(HISTORY))
+    counted: tuple[int, model.Offsets, model.Count] | None = (
+        None  # the leader's count, for this offset and these offsets
+    )
+
+    @property
+    def unread(self) -> model.Count | None:
+        offsets = self.partition.offsets
+        if self.counted is not None and self.counted[:2] == (self.offset, offsets):
+            offset, sampled, count = self.counted
+            offsets = sampled._replace(counts={max(offset, sampled.start): count})
+        return unread(self.offset, offsets, self.lag)
+
+    @property
+    def needs_count(self) -> bool:
+        """Whether only the partition's leader can tell how many records are unread, and has not been asked yet."""
+        offset, offsets = self.offset, self.partition.offsets
+        if not self.lag or offset is None or offsets is None or offsets.count_from(offset).is_exact:
+            return False
+        return self.counted is None or self.counted[:2] != (offset, offsets)
 
     def move(self, offset: int | None, share_lag: int | None, last_sample: float) -> int:
         """Updates the offset and the lag. Returns the number of records read since the last update."""
@@ -102,6 +121,13 @@ class Group:
     @property
     def is_troubled(self) -> bool:
         return self.health in PROBLEMS or bool(self.rules)
+
+    @property
+    def unread(self) -> model.Count | None:
+        """The records among the `lag` offsets."""
+        return (
+            None if self.lag is None else model.Count.total(filter(None, (at.unread for at in self.positions.values())))
+        )
 
     def update(self, topics: Mapping[str, Topic], since: float, now: float) -> Steps:
         """Updates positions, lag, health and rates from the latest sample.
@@ -157,7 +183,8 @@ class Group:
 
     def _sum_up(self) -> None:
         now, self.growth = self.seen, 0.0
-        self.lag, self.unknown_partitions = Lag.total((at.lag, at.partition.offsets) for at in self.positions.values())
+        lag = Lag.total((at.lag, at.partition.offsets) for at in self.positions.values())
+        self.lag, self.unknown_partitions = lag.records, lag.unknown_partitions
         if self.lag is not None:
             self._lags.add(now, self.lag)
             # Compare the minimum lags of two periods, to ignore the normal rise between commits.

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.metadata.topic_names import is_hidden
 from pykbroker.protocol.message_classes import error_of
+from pykbroker.state.model import Count
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.picture import Picture, Rates
 from pykbroker.web.api.flow.sampling import Flow
@@ -36,7 +37,10 @@ class FlowClient(NamedTuple):
 
 
 class FlowTopic(NamedTuple):
-    """A topic. `partitions`: record counts of its first 24 partitions. `offline`: those with no reachable leader."""
+    """A topic. `records` and `partitions`: the offsets in it, and in its first 24 partitions.
+
+    `readable` and `readable_by_partition`: the records among them. `offline`: partitions with no reachable leader.
+    """
 
     name: str
     exists: bool
@@ -44,6 +48,8 @@ class FlowTopic(NamedTuple):
     rate: float = 0.0
     partitions: tuple[int, ...] = ()
     offline: int = 0
+    readable: Count = Count()
+    readable_by_partition: tuple[Count, ...] = ()
 
 
 class FlowNow(NamedTuple):
@@ -112,7 +118,8 @@ class _Choice:
             if topic := topics.get(name):
                 bars = tuple(partition.last.end - partition.last.start for partition in topic.partitions[:_MAX_BARS])
                 offline = sum(partition.leader is None for partition in topic.partitions)
-                self.result.topics.append(FlowTopic(name, True, topic.records, topic.rate, bars, offline))
+                counts = topic.readable, tuple(partition.last.readable for partition in topic.partitions[:_MAX_BARS])
+                self.result.topics.append(FlowTopic(name, True, topic.records, topic.rate, bars, offline, *counts))
             else:
                 self.result.topics.append(FlowTopic(name, False))
 

@@ -7,14 +7,16 @@ import trio
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
-from pykbroker.web.api.flow.group import HISTORY, Health
+from pykbroker.admin.topics import CountFrom, count_records
+from pykbroker.web.api.flow.group import HISTORY, Health, PartitionHistory
 from pykbroker.web.api.flow.picture import Picture
 from pykbroker.web.api.flow.scan import Changes, changes
-from pykbroker.web.api.flow.steps import run
+from pykbroker.web.api.flow.steps import Steps, run
 from pykbroker.web.port import LOG
 
 _SHARE_OF_A_CORE = 0.015
 _MIN_PAUSE, _MAX_PAUSE = 1.0, 20.0  # seconds
+_MAX_COUNTS = 2_000  # positions whose unread records one sample counts; the others follow with later samples
 _TIMEOUT = 5.0  # seconds to wait for a broker's sample
 _FIRST_TIMEOUT = 30.0  # seconds; the first call also imports modules in the broker
 
@@ -78,8 +80,28 @@ class Flow:
             for number, parts in answers.items():
                 nursery.start_soon(self._ask, number, parts)
         cost = await run(self._picture.update(answers, now))
+        cost += await self._count_unread()
         self._has_answers = any(answers.values())
         return cost + max((parts[0].cost for parts in answers.values() if parts), default=0.0)
+
+    async def _count_unread(self) -> float:
+        """Asks the leaders for the groups' unread records in partitions with gaps. Returns the CPU seconds."""
+        wanted: list[tuple[CountFrom, PartitionHistory]] = []
+
+        def choose() -> Steps:
+            for group in self._picture.groups.values():
+                for key, position in group.positions.items():
+                    if position.offset is not None and len(wanted) < _MAX_COUNTS and position.needs_count:
+                        wanted.append(((*key, position.offset), position))
+                yield
+
+        cost = await run(choose())
+        with trio.move_on_after(_TIMEOUT):  # without a response, the counts stay upper bounds
+            counts = await count_records(self._cluster, [key for key, _ in wanted])
+            for key, position in wanted:
+                if key in counts:
+                    position.counted = key[2], position.partition.last, counts[key]
+        return cost
 
     async def _ask(self, number: int, parts: list[Changes]) -> None:
         token = self._tokens.pop(number, "")

@@ -14,7 +14,7 @@ from pykbroker.coordinator.group.group_types import SHARE
 from pykbroker.replica.topic_stats import Flow
 from pykbroker.state.groups import coordinated_groups
 from pykbroker.state.model import Group, Offsets
-from pykbroker.state.topics import led_logs, offsets_of
+from pykbroker.state.topics import RecordCounter, led_logs, offsets_of, with_count
 from pykbroker.web.api.flow.steps import Steps, run
 
 T = TypeVar("T")
@@ -23,6 +23,7 @@ TopicState = tuple[str, int, dict[int, Offsets]]
 Moved = tuple[str, str, int]  # client id, topic, and records written or bytes fetched since the last sample
 
 _MAX_ROWS = 500  # per kind in one response, because encoding it as JSON blocks the event loop
+_MAX_HEADERS = 5_000  # batch headers that one sample may read to count records, which takes about 15 ms
 _LEASE = 60.0  # seconds after the last sample until the broker stops counting traffic per client
 _SHARE_TIMEOUT = 1.0  # seconds for the offsets of all share groups, whose share coordinator may be down
 _SHARE_COST = 0.0005  # estimated CPU seconds that other tasks spend on reading a share group's offsets in one topic
@@ -148,13 +149,14 @@ class _Scan:
         return cost
 
     def _scan_topics(self) -> Steps:
-        topics = self._broker.image.topics
+        topics, counter = self._broker.image.topics, RecordCounter(self._broker, _MAX_HEADERS)
         for name, topic_id, partitions in topics:
             known = self._topics.known.get(name)
             earlier = known[2] if known and known[0] == topic_id.hex() else {}
+            yield from counter.catch_up(name)
             led = {}
             for number, log in led_logs(self._broker, name):
-                led[number] = offsets_of(log, earlier.get(number))
+                led[number] = with_count(log, offsets_of(log, earlier.get(number)))
                 if number not in earlier:
                     log.close_files()  # otherwise sampling would keep a file open for every idle partition
                 yield

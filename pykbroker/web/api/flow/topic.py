@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 
-from pykbroker.state.model import Offsets
+from pykbroker.state.model import Count, Offsets
 from pykbroker.web.api.flow.scan import TopicState
 from pykbroker.web.api.flow.series import Series
 
@@ -22,7 +22,10 @@ class Partition:
 
 @dataclass(slots=True)
 class Topic:
-    """A sampled topic. `records`: end minus start offset, summed over partitions. `rate`: records per second."""
+    """A sampled topic. `records`: end minus start offset, summed over partitions. `rate`: records per second.
+
+    `readable`: the records that a consumer would get.
+    """
 
     name: str
     id: str
@@ -30,6 +33,7 @@ class Topic:
     records: int = 0
     size: int = 0
     rate: float = 0.0
+    readable: Count = Count()  # noqa: RUF009
 
     def update(self, reports: dict[int, TopicState], now: float) -> None:
         for partition in self.partitions:
@@ -43,4 +47,5 @@ class Topic:
                 partition.leader, partition.last = broker, offsets
                 partition.ends.add(now, offsets.records_end)
         self.records = sum(partition.last.end - partition.last.start for partition in self.partitions)
+        self.readable = Count.total(partition.last.readable for partition in self.partitions)
         self.size = sum(partition.last.size for partition in self.partitions)

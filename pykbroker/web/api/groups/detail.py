@@ -32,7 +32,10 @@ class Member(NamedTuple):
 
 
 class GroupPartition(NamedTuple):
-    """`offset`: the committed one, or a share group's start offset. `start` and `end` are null without a leader."""
+    """`offset`: the committed one, or a share group's start offset. `start` and `end` are null without a leader.
+
+    `unread`: the records among the `lag` offsets.
+    """
 
     topic: str
     partition: int
@@ -41,6 +44,7 @@ class GroupPartition(NamedTuple):
     end: int | None
     lag: int | None
     clients: list[str]
+    unread: model.Count | None
 
 
 class LagLine(NamedTuple):
@@ -92,7 +96,7 @@ def _row(group: Group, topic: str, number: int) -> GroupPartition:
     position, partition = group.positions[topic, number], TopicPartition(topic, number)
     start, end = (None, None) if (offsets := position.partition.offsets) is None else (offsets.start, offsets.end)
     clients = [member.client for member in group.state.members if partition in member.partitions]
-    return GroupPartition(topic, number, start, position.offset, end, position.lag, sorted(clients))
+    return GroupPartition(topic, number, start, position.offset, end, position.lag, sorted(clients), position.unread)
 
 
 def _history(group: Group, keys: list[tuple[str, int]]) -> tuple[int, list[LagLine]]:

@@ -5,10 +5,11 @@ from itertools import islice
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
+from pykbroker.state.model import Count
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.group import Group, Health
 from pykbroker.web.api.flow.sampling import Flow
-from pykbroker.web.api.listing import page_of
+from pykbroker.web.api.listing import name_matches, page_of
 
 _MAX_TOPICS = 20
 
@@ -17,7 +18,8 @@ class GroupSummary(NamedTuple):
     """A group. `type`: classic, consumer, share or streams. `state`: as Kafka names it.
 
     `idle_members` have no partition. `topics`: records read per second, for at most 20 of `topic_count` topics.
-    `lag`: the records that the group still has to read, or null if that is unknown. `growth`: its change per second.
+    `lag`: the offsets that the group still has to read, or null if that is unknown. `growth`: its change per second.
+    `unread`: the records among those offsets.
     `unknown_partitions`: partitions that `lag` leaves out, because they have no leader, or records but no offset.
     `rules`: the rules with open warnings or errors about the group. `is_troubled`: it has some, or its `health` is bad.
     """
@@ -36,6 +38,7 @@ class GroupSummary(NamedTuple):
     rules: list[str]
     is_troubled: bool
     unknown_partitions: int
+    unread: Count | None
 
 
 class GroupList(NamedTuple):
@@ -52,13 +55,18 @@ def summary_of(group: Group, only: Container[str] | None = None) -> GroupSummary
     )
     figures = len(state.members), idle, topics, len(rates), sum(rates.values()), group.lag, group.growth
     problems = group.health, group.rules, group.is_troubled, group.unknown_partitions
-    return GroupSummary(group.name, state.type, state.state, *figures, *problems)
+    return GroupSummary(group.name, state.type, state.state, *figures, *problems, group.unread)
 
 
 @endpoint("GET", "/api/groups")
 async def groups(cluster: Cluster, match: str = "", kind: str = "", skip: int = 0, limit: int = 100) -> GroupList:
-    """Lists the groups whose name contains `match`, sorted by name. `kind`: classic, consumer, share or streams."""
-    rows, word = page_of(skip, limit), match.strip().lower()
+    """Lists the groups whose name contains `match` or fits it as a glob, sorted by name.
+
+    `kind`: classic, consumer, share or streams.
+    """
+    rows = page_of(skip, limit)
     known = (await cluster.part(Flow).picture()).groups
-    names = sorted(name for name, group in known.items() if word in name.lower() and kind in ("", group.state.type))
+    names = sorted(
+        name for name, group in known.items() if name_matches(name, match) and kind in ("", group.state.type)
+    )
     return GroupList(len(names), [summary_of(known[name]) for name in names[rows]])

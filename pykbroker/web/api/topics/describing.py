@@ -10,6 +10,7 @@ from pykbroker.admin.topics import describe_topics
 from pykbroker.metadata.topic_names import loss_warning
 from pykbroker.pending import in_thread
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
+from pykbroker.state.model import Count
 from pykbroker.state.topics import read_topic
 from pykbroker.text.near_names import closest
 from pykbroker.web.api.endpoint import endpoint
@@ -65,6 +66,7 @@ class TopicDescription(NamedTuple):
     writers: tuple[str, ...] = ()
     readers: tuple[str, ...] = ()
     loss_warning: str | None = None
+    readable: Count = Count()
 
 
 class TopicAnswer(NamedTuple):
@@ -96,6 +98,7 @@ async def one_topic(cluster: Cluster, name: str, skip: int = 0, limit: int = 100
             for row in topic.listed
         ],
         records=sum(log.end - log.start for log in logs.values()),
+        readable=described.readable if described else Count(),
         size=sum(log.size for log in logs.values()),
         deleted=sum(log.start for log in logs.values()),
         is_cut_by_retention=any(log.is_cut_by_retention for log in logs.values()),

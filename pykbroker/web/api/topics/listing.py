@@ -7,11 +7,12 @@ from typing import NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.metadata.topic_names import is_hidden
 from pykbroker.pending import compute
+from pykbroker.state.model import Count
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.picture import Rates
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.flow.topic import Topic
-from pykbroker.web.api.listing import page_of
+from pykbroker.web.api.listing import name_matches, page_of
 
 _MAX_NAMES = 20
 
@@ -20,6 +21,7 @@ class Order(StrEnum):
     NAME = "name"
     PARTITIONS = "partitions"
     RECORDS = "records"
+    READABLE = "readable"
     SIZE = "size"
     RATE = "rate"
 
@@ -27,6 +29,7 @@ class Order(StrEnum):
 class ListedTopic(NamedTuple):
     """A topic. `records` counts offsets, so it includes compacted records and transaction markers.
 
+    `readable`: the records that a consumer would get.
     `size`: bytes on the leaders. `rate`: records per second. `readers`: up to 20 groups.
     `absent`: partitions whose leader is unreachable. Their last known numbers are used.
     """
@@ -38,6 +41,7 @@ class ListedTopic(NamedTuple):
     rate: float
     readers: list[str]
     absent: int
+    readable: Count
 
 
 class TopicList(NamedTuple):
@@ -49,12 +53,17 @@ class TopicList(NamedTuple):
 async def list_topics(
     cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100, sort: Order = Order.NAME, internal: bool = False
 ) -> TopicList:
-    """Lists the topics whose name contains `match`, as of the latest sample. Numbers sort in descending order."""
+    """Lists the topics whose name contains `match` or fits it as a glob, as of the latest sample.
+
+    Numbers sort in descending order.
+    """
     page, picture = page_of(skip, limit), await cluster.part(Flow).picture()
-    topics, wanted = list(picture.topics.values()), match.strip().lower()
+    topics = list(picture.topics.values())
 
     def chosen() -> list[Topic]:
-        found = [topic for topic in topics if wanted in topic.name.lower() and (internal or not is_hidden(topic.name))]
+        found = [
+            topic for topic in topics if name_matches(topic.name, match) and (internal or not is_hidden(topic.name))
+        ]
         found.sort(key=lambda topic: topic.name.lower())
         if sort is Order.PARTITIONS:
             found.sort(key=lambda topic: -len(topic.partitions))
@@ -67,7 +76,8 @@ async def list_topics(
             names_at(picture.readers, topic.name),
             sum(partition.leader is None for partition in topic.partitions),
         )
-        return ListedTopic(topic.name, len(topic.partitions), topic.records, topic.size, topic.rate, readers, absent)
+        figures = len(topic.partitions), topic.records, topic.size, topic.rate
+        return ListedTopic(topic.name, *figures, readers, absent, topic.readable)
 
     found = await compute(chosen, len(topics))
     return TopicList(len(found), [listed(topic) for topic in found[page]])

@@ -12,6 +12,11 @@ function scaled(value, units) {
 export const number = (value) => (value == null ? "–" : whole.format(value.digits ?? value)); // see long.js
 export const about = (value) => (value < 1e6 ? number(value) : scaled(value, [[1e6, "million"], [1e9, "billion"]]));
 export const count = (value, one, many = `${one}s`) => `${about(value)} ${value === 1 ? one : many}`;
+
+// These take a count of the API, which is an upper bound unless it is exact.
+export const counted = ({ records, is_exact }, format = number) => (is_exact ? "" : "up to ") + format(records);
+export const recordCount = (readable) => counted(readable, (records) => count(records, "record")) +
+  (readable.held_back ? ` (and up to ${about(readable.held_back)} held back by an open transaction)` : "");
 export const rate = (perSecond) => (perSecond == null ? "–" : `${rough(perSecond)}/s`);
 export const bytes = (value) => scaled(value, [[1, "B"], [1e3, "kB"], [1e6, "MB"], [1e9, "GB"], [1e12, "TB"]]);
 export const duration = (ms) => scaled(ms, [[1, "ms"], [1e3, "s"], [6e4, "min"], [36e5, "h"], [864e5, "d"]]);

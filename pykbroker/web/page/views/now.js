@@ -1,7 +1,7 @@
 // The Now view: producers, topics and consumers, with recent events alongside.
 
 import { h, show } from "../lib/dom.js";
-import { count, number, rate } from "../lib/format.js";
+import { count, counted, rate, recordCount } from "../lib/format.js";
 import { clientLink, groupLink, topicLink } from "../lib/parts.js";
 import { getEvents, sentences } from "../lib/sentences.js";
 import { isFailing, members, progress, ruleWords, status } from "./group/words.js";
@@ -90,13 +90,15 @@ function writerCard({ name, rate: flows, topics, rules, error }) {
     spoken("writes to", topics));
 }
 
-function topicCard({ name, exists, records, rate: flows, partitions, offline }) {
+function topicCard({ name, exists, readable, rate: flows, readable_by_partition: partitions, offline }) {
   if (!exists) return h("li.card.sheet.absent", { key: `topics ${name}` }, row(name, h("span.red", "does not exist")));
-  const bar = (size) => h("i", { class: size ? null : "void", style: `flex-grow: ${records ? size : 1}` });
+  const bar = ({ records }) =>
+    h("i", { class: records ? null : "void", style: `flex-grow: ${readable.records ? records : 1}` });
+  const shares = partitions.map((share) => counted(share)).join(" · ");
   return card(`topics ${name}`, offline,
-    row(topicLink(name), dim(count(records, "record"))),
+    row(topicLink(name), dim(recordCount({ ...readable, held_back: 0 }))),
     offline > 0 && h("p.red", `no leader for ${count(offline, "partition")}`),
-    h("div.shares", { title: `Records by partition: ${partitions.map(number).join(" · ")}` }, partitions.map(bar)),
+    h("div.shares", { title: `Records by partition: ${shares}` }, partitions.map(bar)),
     flows > 0 && h("p.spoken.dim", `gets ${rate(flows)}`));
 }
 

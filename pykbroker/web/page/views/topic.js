@@ -1,7 +1,7 @@
 // The view of one topic: its totals, problems, partitions, configs and records.
 
 import { h } from "../lib/dom.js";
-import { bytes, count, duration, number, rate } from "../lib/format.js";
+import { bytes, count, duration, number, rate, recordCount } from "../lib/format.js";
 import {
   button, clientLink, commas, empty, facts, groupLink, href, pager, subjectLink, table, topicLink,
 } from "../lib/parts.js";
@@ -83,7 +83,7 @@ function summary(topic, subjects, rows) {
   const used = fields.filter((field) => field?.subject && !subjects.some(({ id }) => id === field.schema_id));
   const names = [...new Set([...subjects.map(({ name }) => name), ...used.map(({ subject }) => subject)])];
   return facts(
-    h("b", count(topic.records, "record")),
+    h("b", recordCount(topic.readable)),
     count(topic.partitions, "partition"),
     [h("b", bytes(topic.size)), policy.includes("delete") && `, kept ${limits.join(", ") || "for ever"}`],
     policy.includes("compact") && "compacted: older records of a key go, and leave gaps in the offsets",

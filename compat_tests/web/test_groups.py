@@ -95,3 +95,33 @@ def test_streams_group_appears_on_the_page_of_an_empty_broker(page):
             expect(cells(page, "Members")).to_contain_text(["words 0, 1", "active 0_0, 0_1"])
             expect(cells(page, "Topology")).to_have_text(["0", "words", "", "counting-changelog"])
             expect(cells(page, "Partitions").nth(4)).to_have_text("6")
+
+
+def test_a_record_is_skipped_and_leftovers_are_deleted_by_a_glob(page, busy):
+    dialog = page.get_by_role("dialog")
+    for name in "left-1", "left-2":
+        stopped_group(busy, name, 4)
+    stopped_group(busy, "left-1", 4, topic="left-2")
+    page.goto(f"{busy.url}/#group?name=left-1")
+    page.get_by_role("button", name="Remove topic").click()
+    dialog.get_by_label("Topic").fill("left-2")
+    dialog.get_by_role("button", name="Remove topic").click()
+    expect(dialog).to_have_count(0)
+    page.get_by_role("button", name="Shift offsets").click()
+    expect(dialog).to_contain_text("The group will skip 1 record.")
+    page.keyboard.press("Enter")
+    expect(cells(page, "Partitions")).to_have_text(["left-1 0", "0", "5", "10", "5", "nobody"])
+    expect(page.get_by_title("Next records")).to_have_attribute("href", "#topic?name=left-1&partition=0&at=5")
+
+    for view, action, done in (
+        ("groups", "Delete", "Deleted"),
+        ("topics", "Empty", "Emptied"),
+        ("topics", "Delete", "Deleted"),
+    ):
+        page.goto(f"{busy.url}/#{view}?match=left-")
+        expect(page.get_by_role("heading", level=1)).to_have_text(view.title())
+        page.get_by_role("button", name=f"{action} matching").click()
+        expect(dialog.get_by_role("row")).to_contain_text(["Name", "left-1", "left-2"])
+        dialog.get_by_role("button", name=action).click()
+        expect(page.get_by_text(f"{done} 2 {view}.")).to_be_visible()
+    assert busy.get("groups", match="left-")["total"] == busy.get("topics", match="left-")["total"] == 0

@@ -3,6 +3,8 @@
 model     Topic, Partition, Offsets, Count, Group and Member. The commands fill the same types from Kafka's responses
 counting  the definition of a record count, which leaves out the offsets that hold no record for a consumer
 lag       the definition of lag, and kafka_exporter's for /metrics
+shift     moves a group's offset by a number of records
+deleting  what a glob matches, and the side effects of a purge
 topics    reads topics, offsets and record counts from a broker
 groups    reads groups of every type from a broker's coordinator
 

@@ -64,3 +64,16 @@ def fresh(api, name):
     status, detail = api.ask(f"/api/groups/detail?name={name}", method="GET")
     assert status in (200, 409), detail
     return detail | detail["summary"] if status == 200 else {}
+
+
+def write_transactions(api, topic, *outcomes):
+    """Writes one record to partition 0 for each outcome: "commit", "abort" or, at the end, "open"."""
+    producer = Producer(settings(api, transactional_id=f"writes-{topic}"))
+    producer.list_topics(topic, 60)
+    producer.init_transactions(60)
+    for outcome in outcomes:
+        producer.begin_transaction()
+        producer.produce(topic, outcome, partition=0)
+        assert producer.flush(60) == 0
+        if outcome != "open":
+            getattr(producer, f"{outcome}_transaction")(60)

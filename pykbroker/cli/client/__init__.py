@@ -8,7 +8,8 @@ config_scopes               the prefixes of Spring, Quarkus, Micronaut and Conne
 connection                  creates the client and formats its errors
 waiting, outage             report a long wait, and find the nodes that are down
 topic_facts, group_facts    fill the types of state/model.py from Kafka's responses
-topic_changes               creates, alters and deletes topics
+topic_changes               creates, alters, purges and deletes topics
+changing/                   --match, topics delete and purge; shifts and deletes a group's offsets
 records_end                 finds where the records of a partition end, for the lag
 topics, groups, produce, consume, saving/   the commands
 clone/                      writes a project from a cluster

@@ -100,7 +100,7 @@ def _values(command: str, option: str, parsed_args: Namespace, prefix: str = "",
                 from argcomplete.completers import FilesCompleter
 
                 words = list(FilesCompleter()(prefix))
-            case ["describe" | "alter" | "delete" | "reset" | "show" | "diff", *_]:
+            case ["describe" | "alter" | "delete" | "purge" | "reset" | "show" | "diff", *_]:
                 words = _names(command, parsed_args)
     return dict.fromkeys(words, "")
 

@@ -6,23 +6,24 @@ On a terminal, the trend of a group without members is shown even without --tren
 import sys
 import time
 from argparse import Namespace
-from collections.abc import Collection
-from typing import Any
+from collections.abc import Collection, Iterable
+from typing import Any, NamedTuple
 
 from pykbroker.cli.client import group_facts, records_end, topic_facts
 from pykbroker.cli.client.connection import Kafka, check
-from pykbroker.cli.client.screen import Failure, confirm, figure, remark, result, table
+from pykbroker.cli.client.screen import Failure, confirm, figure, remark, result, table, warn
 from pykbroker.cli.output import as_json
 from pykbroker.client.errors import BrokerError
 from pykbroker.client.offsets import END, Offsets, commit, list_offsets
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.state.lag import Lag, positions
-from pykbroker.state.model import Group, Member, Topic
+from pykbroker.state.lag import Lag, positions, uncounted
+from pykbroker.state.model import Count, Group, Member, Topic
 from pykbroker.text import words
 
 Report = dict[str, Any]  # a group as --json prints it
 _TREND_SAMPLE_SECONDS = 0.5
+_COMMITTING_TYPES = ("classic", "consumer", "streams")
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
@@ -69,16 +70,18 @@ def _reports(kafka: Kafka, groups: Collection[Group]) -> list[Report]:
     ends = records_end.find(kafka, {key: topics[key.topic].partitions[key.partition] for key in lagging})
     for key, offsets in lagging.items():
         topics[key.topic].set_offsets(key.partition, offsets._replace(records_end=ends[key]))
+    topic_facts.add_counts(kafka, topics, uncounted(groups, topics))
     return [_report(group, topics) for group in groups]
 
 
 def _report(group: Group, topics: dict[str, Topic]) -> Report:
     clients = {partition: member.client for member in group.members for partition in member.partitions}
     rows = [
-        partition._asdict()
-        | {"committed": offset, "end": offsets and offsets.end, "lag": lag, "client": clients.get(partition)}
-        for partition, offset, offsets, lag in positions(group, topics)
-        if offset is not None or partition in clients
+        at.partition._asdict()
+        | {"committed": at.offset, "end": at.offsets and at.offsets.end, "lag": at.lag}
+        | {"unread": at.unread and at.unread._asdict(), "client": clients.get(at.partition)}
+        for at in positions(group, topics)
+        if at.offset is not None or at.partition in clients
     ]
     total = Lag.of(group, topics)
     return {
@@ -88,6 +91,7 @@ def _report(group: Group, topics: dict[str, Topic]) -> Report:
         "topics": group.topics,
         "missing_topics": [name for name in group.topics if name not in topics],
         "lag": total.records,
+        "unread": total.unread and total.unread._asdict(),
         "unknown_partitions": total.unknown_partitions,
         "members": list(map(_member_report, group.members)) if group_facts.is_described(group) else None,
         "partitions": rows,
@@ -105,7 +109,8 @@ def _summary(report: Report) -> list[str]:
 
 def _status(report: Report) -> str:
     parts = [f"the topic {words.name(name)} doesn't exist" for name in report["missing_topics"][:1]]
-    lag, rows = Lag(report["lag"], report["unknown_partitions"]), report["partitions"]
+    unread = report["unread"] and Count(**report["unread"])
+    lag, rows = Lag(report["lag"], report["unknown_partitions"], unread), report["partitions"]
     if lag.records or (lag.records == 0 and lag.unknown_partitions):
         parts.append(str(lag))
         if rate := report.get("lag_per_second"):
@@ -116,7 +121,7 @@ def _status(report: Report) -> str:
         parts.append("an offset is past the end")
     if parts or lag.records == 0:
         return ", ".join(parts) or "up to date"
-    is_known = report["members"] is not None and report["type"] != "share"
+    is_known = report["members"] is not None and report["type"] in _COMMITTING_TYPES
     return f"{lag}, " + ("nothing committed" if is_known else f"a {report['type']} group")
 
 
@@ -127,7 +132,12 @@ def _members(report: Report) -> str:
     text, idle = words.count(len(members), "member"), sum(not member["partitions"] for member in members)
     if report["state"] != "Stable":
         return f"{text}, rebalancing"
-    return f"{text}, {idle} without a partition" if idle else text
+    has_partitions = report["type"] in (*_COMMITTING_TYPES, "share")  # Connect's workers have none
+    return f"{text}, {idle} without a partition" if idle and has_partitions else text
+
+
+def _unread(row: Report) -> str:
+    return Count(**row["unread"]).figure if row["unread"] else figure(None)
 
 
 def _describe(kafka: Kafka, options: Namespace) -> None:
@@ -135,13 +145,13 @@ def _describe(kafka: Kafka, options: Namespace) -> None:
         kind = f"{report['type']}, {report['state']}"
         result(options, f"{words.name(report['name'])} ({kind}): {_status(report)}, {_members(report)}", **report)
         if report["partitions"] and not options.json:
-            keys = ("partition", "committed", "end", "lag")
+            keys = ("partition", "committed", "end")
             rows = [
-                [row["topic"], *(figure(row[key]) for key in keys), row["client"] or "-"]
+                [row["topic"], *(figure(row[key]) for key in keys), _unread(row), row["client"] or "-"]
                 for row in report["partitions"]
             ]
             print()
-            table([["topic", *keys, "client"], *rows], figures=(1, 2, 3, 4))
+            table([["topic", *keys, "lag", "client"], *rows], figures=(1, 2, 3, 4))
         if report["members"] and not options.json:
             rows = [
                 [member["client"], member["host"], str(len(member["partitions"])), member["id"]]
@@ -152,25 +162,53 @@ def _describe(kafka: Kafka, options: Namespace) -> None:
 
 
 def _reset(kafka: Kafka, options: Namespace) -> None:
-    group, targets = _plan(kafka, options)
+    group, partitions = _to_reset(kafka, options)
     name = words.name(group.name)
-    moves = [
-        partition._asdict() | {"from": group.offset(*partition), "to": target} for partition, target in targets.items()
-    ]
+    plan = _plan_move if options.shift_by is None else _plan_shift
+    moves, fields = plan(kafka, options, group, partitions)
+    fields |= {"partitions": [move.report() for move in moves]}
+    # A commit also replaces the offset's metadata, so a shift leaves out the partitions that it does not move.
+    targets = {move.partition: move.new for move in moves if options.shift_by is None or move.new != move.old}
     if not options.json:
-        table(_move(partition, group.offset(*partition), target) for partition, target in targets.items())
-    if options.dry_run:
-        result(options, "Nothing was changed.", name=group.name, changed=False, partitions=moves)
+        table(move.row() for move in moves)
+    if options.dry_run or not targets:
+        result(options, "Nothing was changed.", name=group.name, changed=False, **fields)
         return
     _require_stopped(group)
     confirm(options, f"Move the offsets of {name}?")
     _commit(kafka, group.name, targets)
-    result(options, f"Moved the offsets of {name}.", name=group.name, changed=True, partitions=moves)
+    result(options, f"Moved the offsets of {name}.", name=group.name, changed=True, **fields)
 
 
-def _plan(kafka: Kafka, options: Namespace) -> tuple[Group, Offsets]:
+class _Move(NamedTuple):
+    """A planned change of an offset. `records` are skipped, or read again if negative.
+
+    Only a shift has `records`. Another move has `between`, the records between the two offsets.
+    """
+
+    partition: TopicPartition
+    old: int | None
+    new: int
+    records: int | None = None
+    between: Count | None = None
+
+    def report(self) -> Report:
+        counted = {} if self.records is None else {"records": self.records}
+        return self.partition._asdict() | {"from": self.old, "to": self.new} | counted
+
+    def row(self) -> list[str]:
+        partition, old, new, records, between = self
+        if old is None or old == new:
+            effect = "had no offset" if old is None else "stays"
+        else:
+            count = between or Count(abs(records or 0))
+            effect = f"{count} would be {'read again' if new < old else 'skipped'}"
+        return [f"{partition.topic} {partition.partition}", f"{figure(old)} → {figure(new)}", effect]
+
+
+def _to_reset(kafka: Kafka, options: Namespace) -> tuple[Group, list[TopicPartition]]:
     name, *topics = options.names
-    if topics and name not in group_facts.listed(kafka):
+    if topics and options.shift_by is None and name not in group_facts.listed(kafka):
         remark(f"There is no group {words.name(name)} yet: a reset creates it.")
         group = Group(name, "classic", "Empty", [], [], {})
     else:
@@ -179,16 +217,35 @@ def _plan(kafka: Kafka, options: Namespace) -> tuple[Group, Offsets]:
         raise Failure(f"{words.name(name)} is a share group: reset its offsets with kafka-share-groups.sh")
     if not (topics or group.topics):
         raise Failure(f"{words.name(name)} has no offsets. Give a topic: `pykbroker groups reset GROUP TOPIC`")
-    partitions = topic_facts.chosen(topic_facts.require(kafka, topics or group.topics), options.partition)
-    return group, topic_facts.offsets_at(kafka, options.to, list_offsets(kafka, partitions, END))
+    return group, topic_facts.chosen(topic_facts.require(kafka, topics or group.topics), options.partition)
 
 
-def _move(partition: TopicPartition, old: int | None, new: int) -> list[str]:
-    if old is None or old == new:
-        effect = "had no offset" if old is None else "stays"
-    else:
-        effect = f"{words.count(abs(old - new), 'record')} would be {'read again' if new < old else 'skipped'}"
-    return [f"{partition.topic} {partition.partition}", f"{figure(old)} → {figure(new)}", effect]
+def _plan_move(
+    kafka: Kafka, options: Namespace, group: Group, partitions: list[TopicPartition]
+) -> tuple[list[_Move], Report]:
+    targets = topic_facts.offsets_at(kafka, options.to, list_offsets(kafka, partitions, END))
+    ranges = {key: (old, new) for key, new in targets.items() if (old := group.offset(*key)) is not None and old != new}
+    between = {} if options.json else topic_facts.counts_between(kafka, ranges)
+    return [_Move(key, group.offset(*key), new, between=between.get(key)) for key, new in targets.items()], {}
+
+
+def _plan_shift(
+    kafka: Kafka, options: Namespace, group: Group, partitions: list[TopicPartition]
+) -> tuple[list[_Move], Report]:
+    """Returns the moves, and further fields for --json."""
+    from pykbroker.cli.client.changing.offsets import shifted
+    from pykbroker.state.shift import shift_warnings
+
+    committed = {key: offset for key in partitions if (offset := group.offset(*key)) is not None}
+    results = shifted(kafka, committed, options.shift_by)
+    try:
+        warnings = shift_warnings(options.shift_by, results, [key for key in partitions if key not in committed])
+    except LookupError as error:
+        raise Failure(f"{error}. Set one with --to. Nothing was changed.") from None
+    for warning in warnings:
+        warn(warning)
+    moves = [_Move(key, committed[key], new, records) for key, (new, records, _) in results.items()]
+    return moves, {"warnings": warnings}
 
 
 def _commit(kafka: Kafka, name: str, targets: Offsets) -> None:
@@ -203,21 +260,75 @@ def _commit(kafka: Kafka, name: str, targets: Offsets) -> None:
 
 
 def _require_stopped(group: Group) -> None:
-    if group_facts.is_active(group):
-        clients = words.names(member.client for member in group.members) or "its members"
-        raise Failure(f"{words.name(group.name)} is still reading: stop {clients} first. Nothing was changed.")
+    if problem := _why_active(group):
+        raise Failure(f"{problem}. Nothing was changed.")
+
+
+def _why_active(group: Group, topic: str | None = None) -> str | None:
+    """Returns which members keep the group from being changed, or from losing the offsets of `topic`."""
+    members = group.members
+    if topic is None or group.type == "share":
+        is_active = group_facts.is_active(group)
+    else:  # the coordinator also knows subscriptions by a pattern, and has the last word
+        members = [member for member in members if topic in member.topics]
+        is_active = bool(members)
+    clients = words.names(member.client for member in members) or "its members"
+    return f"{words.name(group.name)} is still reading: stop {clients} first" if is_active else None
+
+
+def _check_deletion(options: Namespace, problems: Iterable[str | None]) -> None:
+    """Raises Failure for the first problem. A dry run warns of all of them instead."""
+    for problem in filter(None, problems):
+        if not options.dry_run:
+            raise Failure(f"{problem}. Nothing was changed.")
+        warn(problem)
 
 
 def _delete(kafka: Kafka, options: Namespace) -> None:
+    from pykbroker.cli.client.changing.matching import group_names
     from pykbroker.client import admin
 
-    groups = group_facts.require(kafka, options.names)
-    for group in groups:
-        _require_stopped(group)
+    names = group_names(kafka, options)
+    groups = group_facts.require(kafka, names)
+    if options.topic:
+        _delete_offsets(kafka, options, groups)
+        return
+    _check_deletion(options, map(_why_active, groups))
+    if options.dry_run:
+        for group in groups:
+            result(options, f"Would delete {words.name(group.name)}.", name=group.name, deleted=False)
+        return
     if not (options.yes or options.json):
         table(map(_summary, _reports(kafka, groups)))
-    confirm(options, f"Delete {words.names(options.names)} with all committed offsets?")
+    confirm(options, f"Delete {words.names(names)} with all committed offsets?")
     for group in groups:
         entry = admin.delete_group(kafka, group.name)
         check(group.name, entry.error_code, entry.error_message)
         result(options, f"Deleted {words.name(group.name)}.", name=group.name, deleted=True)
+
+
+def _delete_offsets(kafka: Kafka, options: Namespace, groups: list[Group]) -> None:
+    """Deletes the offsets for --topic. Of the groups that a glob matches, only one needs to have some."""
+    from pykbroker.cli.client.changing.offsets import delete_topic_offsets
+
+    topics = list(dict.fromkeys(options.topic))
+    for topic in topics:
+        lacking = [group for group in groups if topic not in group.offsets]
+        if lacking and (options.match is None or len(lacking) == len(groups)):
+            others = words.names(name for group in lacking for name in group.offsets)
+            raise Failure(
+                f"there are no offsets for {words.name(topic)} in {words.names(group.name for group in lacking)}"
+                f"{others and f', only for {others}'}. Nothing was changed."
+            )
+    chosen = [(group, topic) for group in groups for topic in topics if topic in group.offsets]
+    _check_deletion(options, (_why_active(group, topic) for group, topic in chosen))
+    if not options.dry_run:
+        names = words.names(group.name for group, _ in chosen)
+        confirm(options, f"Delete the offsets of {names} for {words.names(topics)}?")
+    for group, topic in chosen:
+        if not options.dry_run:
+            delete_topic_offsets(kafka, group, topic)
+        partitions = sorted(group.offsets[topic])
+        what = f"the offsets of {words.name(group.name)} for {words.count(len(partitions), 'partition')} of {topic}"
+        text = f"{'Would delete' if options.dry_run else 'Deleted'} {what}."
+        result(options, text, name=group.name, topic=topic, partitions=partitions, offsets_deleted=not options.dry_run)

@@ -1,15 +1,17 @@
-"""Creates, alters and deletes topics on any Kafka. All functions raise Failure or ClientError."""
+"""Creates, alters, purges and deletes topics on any Kafka. All functions raise Failure or ClientError."""
 
 from collections.abc import Mapping
 
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import errors_about
 from pykbroker.client import Client, admin
-from pykbroker.client.errors import BrokerError
-from pykbroker.client.offsets import END, list_offsets
+from pykbroker.client.errors import BrokerError, check
+from pykbroker.client.offsets import END, by_leader, entries_of, list_offsets
 from pykbroker.protocol.enums import ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.state.model import Topic
+
+_TO_HIGH_WATERMARK = -1
 
 
 def create(kafka: Client, name: str, partitions: int, configs: dict[str, str], replicas: int = admin.DEFAULT) -> Topic:
@@ -89,3 +91,23 @@ def alter(kafka: Client, topic: Topic, changes: Mapping[str, str | None], partit
 def delete(kafka: Client, name: str) -> None:
     with errors_about(name):
         admin.delete_topics(kafka, [name])
+
+
+def purge(kafka: Client, topic: Topic) -> None:
+    """Deletes all records up to the high watermarks. Raises BrokerError unless all live replicas have done so."""
+    from pykbroker.protocol.messages import delete_records as messages
+
+    left = dict.fromkeys(topic_facts.chosen([topic]))
+
+    def attempt() -> None:
+        for leader, own in by_leader(kafka, left).items():
+            partitions = [messages.DeleteRecordsPartition(number, _TO_HIGH_WATERMARK) for _, number in own]
+            topics = [messages.DeleteRecordsTopic(topic.name, partitions)]
+            response = kafka.send_once(messages.DeleteRecordsRequest(topics, kafka.broker_timeout_ms), leader)
+            for partition, entry in entries_of(response.topics):
+                check(entry.error_code)
+                left.pop(partition, None)
+        if left:
+            raise BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, f"the response to DeleteRecords lacks {min(left)}")
+
+    kafka.retry(attempt, purpose="the leaders of the partitions")

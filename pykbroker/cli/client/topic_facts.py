@@ -178,6 +178,27 @@ def add_counts(
         topics[key.topic].add_counts(key.partition, counts)
 
 
+def counts_between(
+    kafka: Client, ranges: Mapping[TopicPartition, tuple[int, int]]
+) -> dict[TopicPartition, model.Count]:
+    """Returns the records between two offsets of each partition. The offsets may be in either order."""
+    existing = find(kafka, {key.topic for key in ranges}).values() if ranges else ()
+    topics = {topic.name: topic for topic in with_offsets(kafka, list(existing))}
+    known = {TopicPartition(name, n): own for name, topic in topics.items() for n, own in topic.offsets.items()}
+    bounds = {
+        key: sorted(min(max(offset, known[key].start), known[key].end) for offset in pair)
+        for key, pair in ranges.items()
+        if key in known
+    }
+    add_counts(kafka, topics, bounds)
+    counts = {key: model.Count(abs(old - new), False) for key, (old, new) in ranges.items()}
+    for key, (low, high) in bounds.items():
+        before, after = map(topics[key.topic].offsets[key.partition].count_from, (low, high))
+        is_exact = before.is_exact and after.is_exact and before.held_back == after.held_back
+        counts[key] = model.Count(before.records - after.records) if is_exact else model.Count(high - low, low == high)
+    return counts
+
+
 def _affordable(spans: Offsets, known_sizes: Mapping[tuple[str, int], int]) -> list[TopicPartition]:
     """Returns the partitions of as many topics as fit the limits, smallest topic first. `spans` are in offsets."""
     estimates, by_name = Counter[str](), defaultdict(list)

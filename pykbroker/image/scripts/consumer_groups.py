@@ -7,6 +7,7 @@ from argparse import Namespace
 from collections.abc import Iterable
 
 from pykbroker.cli.client import group_facts, topic_facts
+from pykbroker.cli.client.changing.offsets import send_offset_delete
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.client import Client, admin, offsets
 from pykbroker.client.errors import BrokerError
@@ -22,7 +23,6 @@ from pykbroker.image.scripts.command import (
     read_settings,
 )
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.messages import offset_delete
 from pykbroker.state.model import Group, Member
 
 _TYPES = ("classic", "consumer")
@@ -176,13 +176,7 @@ def _delete(client: Client, names: list[str]) -> None:
 
 
 def _delete_offsets(client: Client, name: str, partitions: list[TopicPartition]) -> None:
-    topics = [
-        offset_delete.OffsetDeleteRequestTopic(
-            topic, [offset_delete.OffsetDeleteRequestPartition(index) for index, _ in entries]
-        )
-        for topic, entries in offsets.by_topic(dict.fromkeys(partitions))
-    ]
-    response = client.send_to_coordinator(offset_delete.OffsetDeleteRequest(name, topics), name)
+    response = send_offset_delete(client, name, partitions)
     codes = dict.fromkeys(partitions, response.error_code)
     codes |= {partition: entry.error_code for partition, entry in offsets.entries_of(response.topics)}
     if response.error_code:

@@ -66,4 +66,4 @@ def test_the_members_are_shown(kind, join, partitions, capfd):
         group = json.loads(run("g", "--json"))
         assert (group["type"], group["topics"]) == (kind, ["t"] if partitions else [])
         assert [(member["client"], member["partitions"]) for member in group["members"]] == [("worker", partitions)]
-        assert "1 member" in run()
+        assert run().endswith("\t1 member\n")

@@ -64,6 +64,18 @@ def test_the_command_and_the_report_leave_out_markers_and_aborted_records(kafka,
     assert "t-0 0 to 26, which hold 12 records\ngroup g: Empty, 10 behind" in kafka.report()
 
 
+def test_lag_and_a_reset_are_shown_in_records(kafka, run, monkeypatch):
+    shown = run(kafka.bootstrap_servers, "groups", "g")
+    assert "10 behind, no members topic partition committed end lag client t 0 3 26 10 -" in shown
+    group = json.loads(run(kafka.bootstrap_servers, "groups", "g", "--json"))
+    assert (group["lag"], group["unread"]) == (22, TWELVE | {"records": 10})
+    reset = "groups", "reset", "g", "--dry-run", "--to"
+    assert "3 → 0 2 records would be read again" in run(kafka.bootstrap_servers, *reset, "start")
+    monkeypatch.setattr(topic_facts, "_COUNT_BYTES", 100)
+    assert "up to 22 behind" in run(kafka.bootstrap_servers, "groups")
+    assert "3 → 26 up to 23 records would be skipped" in run(kafka.bootstrap_servers, *reset, "end")
+
+
 def test_counting_causes_no_diagnosis(kafka, run):
     for _ in range(12):
         run(kafka.bootstrap_servers, "topics")

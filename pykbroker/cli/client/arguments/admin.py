@@ -1,24 +1,33 @@
 """The arguments of `topics` and `groups`."""
 
+import re
+from argparse import ArgumentTypeError
+
 from pykbroker.cli.client import values
 from pykbroker.cli.client.arguments.common import VERBS, client_parser, parse_with_verb, run_command
 from pykbroker.serde.position import FORMS
 
+_TARGETS = FORMS.replace("the last records", "the last offsets")  # only readers count records
 _TOPICS = """\
   pykbroker topics                 list all topics and the groups that read them
   pykbroker topics orders          describe a topic: partitions, config overrides, producers, groups
   pykbroker topics create returns -p 3 -c retention.ms=1d
   pykbroker topics alter returns -p 6 --unset retention.ms
-  pykbroker topics delete returns"""
+  pykbroker topics purge returns   delete its records, and keep the topic
+  pykbroker topics delete returns
+  pykbroker topics delete --match 'test-*' --dry-run"""
 _GROUPS = """\
   pykbroker groups                 list all groups and their lag
   pykbroker groups shipping        describe a group: offsets and members
   pykbroker groups reset shipping orders --to 14:00
+  pykbroker groups reset shipping orders -p 2 --shift-by 1    skip one record
+  pykbroker groups delete shipping --topic orders             delete only these offsets
   pykbroker groups delete shipping"""
 
 
 def topics(arguments: list[str]) -> int:
-    parser = client_parser("topics", "[VERB] [TOPIC ...]", "Shows, creates, alters and deletes topics.", _TOPICS)
+    description = "Shows, creates, alters, purges and deletes topics."
+    parser = client_parser("topics", "[VERB] [TOPIC ...]", description, _TOPICS)
     add = parser.add_argument
     add(
         "names", nargs="*", type=values.name, metavar="VERB, TOPIC", help=f"choose a verb: {', '.join(VERBS['topics'])}"
@@ -38,12 +47,21 @@ def topics(arguments: list[str]) -> int:
     )
     add("--unset", type=values.name, action="append", metavar="NAME", help="reset a topic config to its default")
     add("--if-not-exists", action="store_true", help="skip existing topics (for create)")
-    add("--if-exists", action="store_true", help="skip missing topics (for delete)")
-    add("-y", "--yes", action="store_true", help="delete without confirmation")
+    add("--if-exists", action="store_true", help="skip missing topics (for delete and purge)")
+    add(
+        "--match",
+        type=values.name,
+        metavar="GLOB",
+        help="delete or purge the topics that match GLOB, such as 'test-*', except internal topics and _schemas",
+    )
+    add("--dry-run", action="store_true", help="only show what delete or purge would do")
+    add("-y", "--yes", action="store_true", help="delete or purge without confirmation")
+    parser.added_in("0.6", "--match", "--dry-run")
     options = parse_with_verb(parser, "topics", arguments)
     if options.verb == "alter" and not (options.partitions or options.set or options.unset):
         parser.error("alter needs --partitions, --set or --unset")
-    return run_command(parser, "topics:run", options)
+    is_deleting = options.verb in ("delete", "purge")
+    return run_command(parser, f"changing.topics:{options.verb}" if is_deleting else "topics:run", options)
 
 
 def groups(arguments: list[str]) -> int:
@@ -55,11 +73,23 @@ def groups(arguments: list[str]) -> int:
         "names", nargs="*", type=values.name, metavar="VERB, GROUP", help=f"choose a verb: {', '.join(VERBS['groups'])}"
     )
     add("--trend", type=values.seconds, metavar="SECONDS", help="measure how the consumer lag changes over SECONDS")
-    add("--to", type=values.position, metavar="POSITION", help=f"reset the offsets to {FORMS}")
+    add("--to", type=values.position, metavar="POSITION", help=f"reset the offsets to {_TARGETS}")
+    add("--shift-by", type=_shift, metavar="N", help="move the offsets forward by N records, or back if N is negative")
     add("-p", "--partition", type=values.numbers, action="extend", metavar="N,N", help="reset only these partitions")
-    add("--dry-run", action="store_true", help="only show what a reset would do")
+    add("--match", type=values.name, metavar="GLOB", help="delete the groups that match GLOB, such as 'test-*'")
+    add("--topic", type=values.name, action="append", metavar="TOPIC", help="delete only the offsets for TOPIC")
+    add("--dry-run", action="store_true", help="only show what reset or delete would do")
     add("-y", "--yes", action="store_true", help="reset or delete without confirmation")
+    parser.added_in("0.6", "--shift-by", "--match", "--topic")
     options = parse_with_verb(parser, "groups", arguments)
-    if options.verb == "reset" and not options.to:
-        parser.error(f"reset needs --to with {FORMS}")
+    if options.verb == "reset" and not options.to and options.shift_by is None:
+        parser.error(f"reset needs --to with {_TARGETS}; or --shift-by with a number of records")
+    if options.to and options.shift_by is not None:
+        parser.error("give --to or --shift-by, not both")
     return run_command(parser, "groups:run", options)
+
+
+def _shift(text: str) -> int:
+    if not re.fullmatch(r"[+-]?[0-9]{1,18}", text.strip()) or not int(text):
+        raise ArgumentTypeError(f"{text!r} is not a whole number other than 0, such as 1 or -10")
+    return int(text)

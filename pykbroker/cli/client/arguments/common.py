@@ -13,9 +13,15 @@ VERBS: dict[str, dict[str, tuple[str, ...]]] = {
         "describe": (),
         "create": ("partitions", "replicas", "set", "if_not_exists"),
         "alter": ("partitions", "set", "unset"),
-        "delete": ("if_exists",),
+        "delete": ("if_exists", "match", "dry_run"),
+        "purge": ("if_exists", "match", "dry_run"),
     },
-    "groups": {"list": ("trend",), "describe": (), "reset": ("to", "partition", "dry_run"), "delete": ()},
+    "groups": {
+        "list": ("trend",),
+        "describe": (),
+        "reset": ("to", "shift_by", "partition", "dry_run"),
+        "delete": ("match", "topic", "dry_run"),
+    },
     "schemas": {
         "list": ("deleted",),
         "show": ("version", "deleted"),
@@ -56,7 +62,7 @@ def client_parser(
         type=values.seconds,
         default=5,
         metavar="SECONDS",
-        help="stop trying to connect after SECONDS (default: 5)",
+        help="keep trying to connect for SECONDS (default: one attempt, of up to 5)",
     )
     if uses_registry:
         add("--registry", metavar="URL", help="use this schema registry (default: that of --config, or the broker's)")
@@ -70,7 +76,11 @@ def parse_with_verb(parser: Parser, command: str, arguments: list[str]) -> Names
         parser.error(f"{names[0]!r} is not one of {', '.join(verbs)}")
     usual, noun = ("show", "subject") if command == "schemas" else ("describe", command[:-1])
     verb = options.verb = "list" if not names else names.pop(0) if names[0] in verbs else usual
-    if (verb == "list") == bool(names):
+    has_glob = "match" in verbs[verb] and options.match is not None
+    if has_glob and names:
+        parser.error("give names or --match, not both. Quote the glob, so that the shell does not expand it")
+    # `topics purge` alone describes a topic of that name, as it did before purge was a verb.
+    if (verb == "list") == bool(names) and not has_glob and verb != "purge":
         noun = "file or folder" if verb in ("register", "check") else noun
         parser.error("list takes no name" if names else f"{verb} needs the name of a {noun}")
     for other, own in verbs.items():

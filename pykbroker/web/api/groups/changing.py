@@ -1,4 +1,4 @@
-"""Sets offsets and deletes groups. It sends ordinary Kafka requests, so the coordinator validates each change."""
+"""Changes offsets and deletes groups. It sends ordinary Kafka requests, so the coordinator validates each change."""
 
 import time
 from typing import Any, NamedTuple
@@ -6,16 +6,22 @@ from typing import Any, NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
+from pykbroker.admin.records.reader import ABORTED, PartitionReader
+from pykbroker.admin.records.scanner import Scanner
+from pykbroker.admin.topics import count_records
 from pykbroker.coordinator.group.group_types import SHARE
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.pending import give_way
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import alter_share_group_offsets as share
+from pykbroker.protocol.messages import delete_share_group_offsets, offset_delete
 from pykbroker.protocol.messages import offset_commit as commit
 from pykbroker.protocol.messages.delete_groups import DeleteGroupsRequest
 from pykbroker.replica.list_offsets import CONSUMER, offset_for
 from pykbroker.serde import position as moments
+from pykbroker.state.deleting import matching
+from pykbroker.state.shift import Shift, Shifted, shift_warnings
 from pykbroker.text import words
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.group import Group
@@ -31,7 +37,7 @@ _MAX_PARTITIONS = 2000
 
 class OffsetMove(NamedTuple):
     """A planned offset change. `again` and `skipped` count the records that would be reread or skipped.
-    A partition without a committed offset counts from its start.
+    A partition without a committed offset counts from its start. Until a leader has counted, they count offsets.
     """
 
     topic: str
@@ -43,11 +49,35 @@ class OffsetMove(NamedTuple):
 
 
 class OffsetPlan(NamedTuple):
-    """`offsets`: by topic and partition, as POST /api/groups/offsets takes them. `warnings` are about `to`."""
+    """`offsets`: by topic and partition, as POST /api/groups/offsets takes them. `warnings` are about the target."""
 
     moves: list[OffsetMove]
     offsets: Offsets
     warnings: list[str]
+
+
+class MatchingGroup(NamedTuple):
+    """A group that a glob matches. It can be deleted only if it has no `members`."""
+
+    name: str
+    members: int
+
+
+@broker_call
+async def shifted_offset(local: LocalBroker, topic: str, number: int, committed: int, count: int) -> Shifted:
+    """Returns the offset that is `count` records from `committed`, in a partition that this broker leads."""
+    partition = local.broker.replicas.partition(TopicPartition(topic, number))
+    partition.check_leader()
+    log = partition.log
+    shift = Shift(committed, count, log.log_start_offset, log.last_stable_offset, log.high_watermark)
+    while window := shift.window:
+        reader, offsets = PartitionReader(log, Scanner(window.start, window.stop)), []
+        while not reader.scanner.is_done:
+            hits, transactions = await reader.read()
+            offsets += [hit.record.offset for hit in hits if transactions.get(hit.record.offset) != ABORTED]
+            await give_way()
+        shift.take(offsets)
+    return shift.finish()
 
 
 @broker_call
@@ -88,6 +118,24 @@ async def delete(local: LocalBroker, name: str) -> None:
     _check(*(await local.client.ask(DeleteGroupsRequest(groups_names=[name]))).results)
 
 
+@broker_call
+async def delete_committed_offsets(local: LocalBroker, name: str, topic: str, numbers: list[int]) -> None:
+    partitions = list(map(offset_delete.OffsetDeleteRequestPartition, numbers))
+    request = offset_delete.OffsetDeleteRequest(name, [offset_delete.OffsetDeleteRequestTopic(topic, partitions)])
+    response = await local.client.ask(request)
+    entries = [entry for result in response.topics for entry in result.partitions]
+    if any(entry.error_code == ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC for entry in entries):
+        raise LookupError(f"A member of {words.name(name)} subscribes to {topic}. Stop it first.")
+    _check(response, *entries)
+
+
+@broker_call
+async def delete_share_offsets(local: LocalBroker, name: str, topic: str) -> None:
+    topics = [delete_share_group_offsets.DeleteShareGroupOffsetsRequestTopic(topic)]
+    response = await local.client.ask(delete_share_group_offsets.DeleteShareGroupOffsetsRequest(name, topics))
+    _check(response, *response.responses)
+
+
 def _check(*rows: Any) -> None:
     for row in rows:
         if row.error_code:
@@ -95,19 +143,25 @@ def _check(*rows: Any) -> None:
             raise KafkaError(code, getattr(row, "error_message", None) or f"The coordinator answered {code.name}.")
 
 
-async def _stopped(cluster: Cluster, name: str, deed: str) -> tuple[Group, int]:
-    """Returns the group and its coordinator's id. Raises LookupError if it has members or no coordinator."""
+async def _coordinated(cluster: Cluster, name: str) -> tuple[Group, int]:
+    """Returns the group and its coordinator's id. Raises LookupError if it has no coordinator."""
     group = await find(cluster, name, fresh=True)
     if group.coordinator is None:
         raise LookupError(
             f"The coordinator of {words.name(name)} is not available. Try again when another broker has taken over."
         )
+    return group, group.coordinator
+
+
+async def _stopped(cluster: Cluster, name: str, deed: str) -> tuple[Group, int]:
+    """Works like _coordinated(), but also raises LookupError if the group has members."""
+    group, coordinator = await _coordinated(cluster, name)
     if members := group.state.members:
         raise LookupError(
             f"Group {words.name(name)} has {words.count(len(members), 'active member')}, and Kafka {deed} only while "
             f"it has none. Stop {words.names(member.client or member.host for member in members)} first."
         )
-    return group, group.coordinator
+    return group, coordinator
 
 
 async def _partitions(cluster: Cluster, wanted: dict[str, list[int] | None]) -> Partitions:
@@ -129,6 +183,11 @@ async def _partitions(cluster: Cluster, wanted: dict[str, list[int] | None]) -> 
     if not found:
         raise ValueError("There is no offset to set: name a topic.")
     return found
+
+
+async def _chosen(cluster: Cluster, group: Group, topic: str, partition: int | None) -> Partitions:
+    topics = [topic.strip()] if topic.strip() else list(group.rates)
+    return await _partitions(cluster, dict.fromkeys(topics, None if partition is None else [partition]))
 
 
 async def _targets(cluster: Cluster, partitions: Partitions, to: moments.Position) -> dict[tuple[str, int], int]:
@@ -164,13 +223,43 @@ async def plan_offsets(
     plan = OffsetPlan([], {}, [])
     position = moments.parse(to, time.time(), utc_offset, utc_offset_changes, plan.warnings.append)
     group = await find(cluster, name, fresh=True)
-    topics = [topic.strip()] if topic.strip() else list(group.rates)
-    partitions = await _partitions(cluster, dict.fromkeys(topics, None if partition is None else [partition]))
-    for (topic_name, number), new in (await _targets(cluster, partitions, position)).items():
-        known, old = partitions[topic_name, number], group.state.offset(topic_name, number)
-        forward = new - min(max(old or 0, known.last.start), known.last.end)
-        plan.moves.append(OffsetMove(topic_name, number, old, new, max(-forward, 0), max(forward, 0)))
-        plan.offsets.setdefault(topic_name, {})[number] = new
+    partitions = await _chosen(cluster, group, topic, partition)
+    spans = {
+        key: (min(max(group.state.offset(*key) or 0, partitions[key].last.start), partitions[key].last.end), new)
+        for key, new in (await _targets(cluster, partitions, position)).items()
+    }
+    counts = await count_records(cluster, [(*key, offset) for key, span in spans.items() for offset in span])
+    for key, (begin, new) in spans.items():
+        before, after = counts.get((*key, begin)), counts.get((*key, new))
+        forward = new - begin
+        if before and after and before.is_exact and after.is_exact and before.held_back == after.held_back:
+            forward = before.records - after.records
+        plan.moves.append(OffsetMove(*key, group.state.offset(*key), new, max(-forward, 0), max(forward, 0)))
+        plan.offsets.setdefault(key[0], {})[key[1]] = new
+    return plan
+
+
+@endpoint("GET", "/api/groups/plan_shift")
+async def plan_shift(cluster: Cluster, name: str, by: int, topic: str = "", partition: int | None = None) -> OffsetPlan:
+    """Previews a shift of a group's offsets by `by` records: forward, or back if it is negative.
+
+    Transaction markers, aborted records and the gaps of compaction do not count. Partitions without an offset stay.
+    """
+    if not by:
+        raise ValueError("`by` must not be 0: give 1 to skip a record, or -1 to read one again.")
+    group, plan = await find(cluster, name, fresh=True), OffsetPlan([], {}, [])
+    results, without_offset = {}, []
+    for (topic_name, number), known in (await _chosen(cluster, group, topic, partition)).items():
+        key, old = TopicPartition(topic_name, number), group.state.offset(topic_name, number)
+        if old is None:
+            without_offset.append(key)
+            continue
+        assert known.leader is not None
+        new, records, _ = results[key] = await cluster.brokers.call(known.leader, shifted_offset, *key, old, by)
+        plan.moves.append(OffsetMove(*key, old, new, max(-records, 0), max(records, 0)))
+        if new != old:
+            plan.offsets.setdefault(topic_name, {})[number] = new
+    plan.warnings.extend(shift_warnings(by, results, without_offset))
     return plan
 
 
@@ -194,3 +283,25 @@ async def delete_group(cluster: Cluster, name: str) -> None:
     _, coordinator = await _stopped(cluster, name, "deletes a group")
     await cluster.brokers.call(coordinator, delete, name)
     await cluster.part(Flow).picture(fresh=True)
+
+
+@endpoint("POST", "/api/groups/delete_offsets")
+async def delete_topic_offsets(cluster: Cluster, name: str, topic: str) -> None:
+    """Deletes a group's offsets for one topic. No member may subscribe to it, and a share group may have no members."""
+    group, coordinator = await _coordinated(cluster, name)
+    if not (numbers := list(group.state.offsets.get(topic, ()))):
+        raise LookupError(f"Group {words.name(name)} has no offsets for {words.name(topic)}.")
+    if group.state.type == SHARE:
+        await _stopped(cluster, name, "deletes a share group's offsets")
+        await cluster.brokers.call(coordinator, delete_share_offsets, name, topic)
+    else:
+        await cluster.brokers.call(coordinator, delete_committed_offsets, name, topic, numbers)
+    await cluster.part(Flow).picture(fresh=True)
+
+
+@endpoint("GET", "/api/groups/matching")
+async def matching_groups(cluster: Cluster, glob: str, kind: str = "") -> list[MatchingGroup]:
+    """Lists the groups whose whole name matches `glob`, such as `test-*`. `kind`: classic, consumer, share, streams."""
+    groups = (await cluster.part(Flow).picture(fresh=True)).groups
+    names = matching(glob, (name for name, group in groups.items() if kind in ("", group.state.type)))
+    return [MatchingGroup(name, len(groups[name].state.members)) for name in names]

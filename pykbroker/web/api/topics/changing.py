@@ -1,14 +1,57 @@
 """Creates, alters, empties and deletes topics."""
 
+from typing import NamedTuple
+
 from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.admin.records.emptying import empty_topic
 from pykbroker.admin.topics import BROKER_DEFAULT, add_partitions, alter_configs, delete_topic, ensure_topic
 from pykbroker.config.sources.units import without_unit
 from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_internal
+from pykbroker.pending import give_way
+from pykbroker.state.deleting import matching_topics, purge_warnings
+from pykbroker.state.model import Count
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.records.producing import existing_target
 from pykbroker.web.api.topics.checking import without_units
+
+
+class MatchingTopic(NamedTuple):
+    """A topic that a glob matches. `warnings` are the side effects of emptying it."""
+
+    name: str
+    readable: Count
+    warnings: list[str]
+
+
+@broker_call
+async def led_purge_warnings(local: LocalBroker, topics: list[str]) -> dict[str, list[str]]:
+    """Returns the warnings for emptying each topic, as far as the partitions that this broker leads show them."""
+    warnings = {}
+    for name in topics:
+        image = local.broker.image.topics.get(name)
+        partitions = (local.broker.replicas.find(name, number) for number in (image.partitions if image else ()))
+        logs = [partition.log for partition in partitions if partition is not None and partition.is_leader]
+        warnings[name] = purge_warnings(
+            name,
+            is_compacted=any("compact" in log.config.cleanup_policy for log in logs),
+            has_open_transaction=any(log.last_stable_offset < log.high_watermark for log in logs),
+        )
+        await give_way()
+    return warnings
+
+
+@endpoint("GET", "/api/topics/matching")
+async def list_matching_topics(cluster: Cluster, glob: str) -> list[MatchingTopic]:
+    """Lists the topics whose whole name matches `glob`, such as `test-*`. Leaves out internal topics and `_schemas`."""
+    topics = (await cluster.part(Flow).picture(fresh=True)).topics
+    matches = {name: MatchingTopic(name, topics[name].readable, []) for name in matching_topics(glob, topics)}
+    for broker in await cluster.brokers.serving():
+        for name, warnings in (await cluster.brokers.call(broker, led_purge_warnings, list(matches))).items():
+            matches[name].warnings.extend(text for text in warnings if text not in matches[name].warnings)
+    return list(matches.values())
 
 
 @endpoint("POST", "/api/topics/create")

@@ -1,10 +1,10 @@
 // The view of one group: its health, lag, members and offsets.
 
 import { h } from "../lib/dom.js";
-import { number } from "../lib/format.js";
-import { button, clientLink, commas, empty, facts, pager, table, topicLink } from "../lib/parts.js";
+import { counted, number } from "../lib/format.js";
+import { button, clientLink, commas, empty, facts, href, pager, table, topicLink } from "../lib/parts.js";
 import { getEvents, sentences } from "../lib/sentences.js";
-import { deleteGroup, setOffsets } from "./group/changes.js";
+import { deleteGroup, removeTopic, setOffsets, shiftOffsets } from "./group/changes.js";
 import { chart } from "./group/chart.js";
 import { members, sentence, status } from "./group/words.js";
 import { topicsOf } from "./groups.js";
@@ -43,10 +43,15 @@ function content(view, detail, events) {
     open.length > 0 && sentences(open, 10),
     h("div.tools",
       button("Set offsets", () => setOffsets(view, detail)),
+      button("Shift offsets", () => shiftOffsets(view, detail)),
+      group.topic_count > 0 && button("Remove topic", () => removeTopic(view, detail)),
       !group.members && button("Delete group", () => deleteGroup(group.name))),
     chart(detail),
     section("Members", detail.members, () => memberTable(detail)),
-    section("Partitions", detail.partitions, () => partitionTable(detail)),
+    section("Partitions", detail.partitions, () => [
+      partitionTable(detail),
+      group.lag > 0 && h("p.dim", "Click a lag to see the records that the group reads next."),
+    ]),
     pager(view, detail.total),
     section("Topology", detail.topology, () => topologyTable(detail.topology)),
     section("Earlier", over, () => sentences(over, 5)),
@@ -79,9 +84,15 @@ function partitionTable({ partitions, summary: group }) {
     ["Start", (row) => number(row.start), "n"],
     [group.type === "share" ? "Group's start" : "Committed", (row) => number(row.offset), "n"],
     ["End", (row) => number(row.end), "n"],
-    ["Lag", (row) => [number(row.lag), remark(row, group)], "n"],
+    ["Lag", (row) => [lagLink(row), remark(row, group)], "n"],
     ["Read by", (row) => (row.clients.length ? commas(row.clients.map(clientLink)) : "nobody"), "wide hide"],
   ], partitions, { key: (row) => `${row.topic} ${row.partition}` });
+}
+
+// Links to the records that the group reads next.
+function lagLink({ topic: name, partition, offset: at, lag, unread }) {
+  if (at == null || !(lag > 0)) return number(lag);
+  return h("a", { href: href("topic", { name, partition, at }), title: "Next records" }, counted(unread));
 }
 
 function remark({ start, offset, end }, group) {

@@ -1,8 +1,9 @@
 // The Groups view: each group's topics and lag.
 
 import { h } from "../lib/dom.js";
-import { number, rate } from "../lib/format.js";
-import { choice, commas, empty, filter, groupLink, pager, table, topicLink } from "../lib/parts.js";
+import { count, counted, number, rate } from "../lib/format.js";
+import { changeMatching } from "../lib/matching.js";
+import { button, choice, commas, empty, filter, groupLink, pager, table, topicLink } from "../lib/parts.js";
 import { members, status } from "./group/words.js";
 
 const KINDS = [["", "All kinds"], ...["classic", "consumer", "share", "streams"].map((kind) => [kind, kind])];
@@ -14,8 +15,18 @@ const COLUMNS = [
   ["Kind", (group) => group.type, "dim hide"],
   ["State", (group) => group.state, "dim hide"],
   ["Rate", (group) => rate(group.rate), "n hide"],
-  ["Lag", (group) => (group.lag == null ? "unknown" : number(group.lag) + (group.unknown_partitions ? "+" : "")), "n"],
+  ["Lag", ({ unread, unknown_partitions }) => (unread ? counted(unread) + (unknown_partitions ? "+" : "") : "unknown"), "n"],
 ];
+
+const DELETING = {
+  noun: "group",
+  action: "Delete",
+  done: "Deleted",
+  path: "groups/delete",
+  effect: "Their offsets are lost. The records stay.",
+  columns: [["Members", (group) => number(group.members), "n"]],
+  obstacle: ({ name, members }) => members > 0 && `${name} has ${count(members, "member")}. Stop the group first.`,
+};
 
 export function topicsOf({ topics, topic_count: all }) {
   return [commas(Object.keys(topics).slice(0, 3).map(topicLink)), all > 3 && ` and ${number(all - 3)} more`];
@@ -31,7 +42,10 @@ export default function (view) {
         h("code", "pykbroker consume TOPIC --group NAME"), "."];
     view.show(
       h("h1", "Groups"),
-      h("div.tools", filter(view, "match", "Group name"), choice(view, "kind", "Kind", KINDS)),
+      h("div.tools",
+        filter(view, "match", "Group name"),
+        choice(view, "kind", "Kind", KINDS),
+        button("Delete matching", () => changeMatching(view, DELETING), { class: "push" })),
       groups.length ? table("Groups", COLUMNS, groups, { key: (group) => group.name }) : empty(nothing),
       pager(view, total));
   });

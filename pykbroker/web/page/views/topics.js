@@ -1,20 +1,38 @@
 // Topics: one page of the list, which the broker filters and sorts.
 
 import { h } from "../lib/dom.js";
-import { bytes, count, number, rate } from "../lib/format.js";
+import { bytes, count, counted, number, rate } from "../lib/format.js";
+import { changeMatching } from "../lib/matching.js";
 import { button, choice, empty, facts, filter, groupLink, pager, table, topicLink } from "../lib/parts.js";
 import { createTopic, some } from "./topic/manage.js";
 
-const ORDERS = [["", "By name"], ...["records", "size", "rate", "partitions"].map((one) => [one, `By ${one}`])];
+const ORDERS = [["", "By name"], ["readable", "By records"],
+  ...["size", "rate", "partitions"].map((one) => [one, `By ${one}`])];
 const unseen = ({ absent }) => absent > 0 && h("span.red", ` ${count(absent, "partition")} out of reach`);
 const COLUMNS = [
   ["Topic", (topic) => [topicLink(topic.name), unseen(topic)], "wide"],
   ["Partitions", (topic) => number(topic.partitions), "n hide"],
-  ["Records", (topic) => number(topic.records), "n"],
+  ["Records", (topic) => counted(topic.readable), "n"],
   ["Size", (topic) => bytes(topic.size), "n"],
   ["Rate", (topic) => h("span", { class: !topic.rate && "dim" }, rate(topic.rate)), "n"],
   ["Read by", (topic) => some(topic.readers, groupLink) || h("span.dim", "no group"), "wide hide"],
 ];
+const DELETING = {
+  noun: "topic",
+  action: "Delete",
+  done: "Deleted",
+  path: "topics/delete",
+  effect: "Their records and the groups' offsets are lost.",
+  columns: [["Records", (topic) => counted(topic.readable), "n"]],
+};
+const EMPTYING = {
+  ...DELETING,
+  action: "Empty",
+  done: "Emptied",
+  path: "topics/empty",
+  effect: "Their records are lost. Their configs and the groups' offsets stay.",
+  warnings: (topic) => topic.warnings,
+};
 
 export default function (view) {
   view.every(2, async () => {
@@ -28,7 +46,9 @@ export default function (view) {
         filter(view, "match", "Topic name"),
         choice(view, "sort", "Order", ORDERS),
         choice(view, "internal", "Internal topics", [["", "Without internal"], ["true", "With internal"]]),
-        button("Create topic", () => createTopic(view), { class: "push main" })),
+        button("Empty matching", () => changeMatching(view, EMPTYING), { class: "push" }),
+        button("Delete matching", () => changeMatching(view, DELETING)),
+        button("Create topic", () => createTopic(view), { class: "main" })),
       topics.length ? table("Topics", COLUMNS, topics, { key: (topic) => topic.name }) : empty(nothing),
       pager(view, total));
   });

@@ -1,7 +1,7 @@
 // Describes a group's health, as a short label and as a sentence.
 
 import { h } from "../../lib/dom.js";
-import { about, count, rate } from "../../lib/format.js";
+import { about, count, counted, rate, recordCount } from "../../lib/format.js";
 
 const RULES = {
   starts_at_end: "gets nothing",
@@ -23,7 +23,7 @@ export function status(group) {
 }
 
 function health(group) {
-  const behind = `${about(group.lag)} behind`;
+  const behind = group.unread && `${counted(group.unread, about)} behind`;
   return {
     keeps_up: ["green", "keeps up"],
     behind: ["amber", behind],
@@ -63,7 +63,7 @@ export function sentence(detail) {
 }
 
 export function progress(group) {
-  const [records, growth] = [count(group.lag, "record"), rate(Math.abs(group.growth))];
+  const [records, growth] = [group.unread && recordCount(group.unread), rate(Math.abs(group.growth))];
   return {
     keeps_up: group.rate
       ? `It keeps up, and reads ${rate(group.rate).replace("/s", " records a second")}.`

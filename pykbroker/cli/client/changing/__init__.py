@@ -1,0 +1,6 @@
+"""The parts of `topics` and `groups` that delete by a glob, purge, and shift or delete offsets.
+
+matching  resolves --match
+topics    topics delete and topics purge
+offsets   shifts and deletes a group's offsets
+"""

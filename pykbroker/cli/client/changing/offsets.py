@@ -1,0 +1,75 @@
+"""Shifts and deletes the offsets of a group on any Kafka. All functions raise Failure or ClientError."""
+
+from collections import defaultdict
+from collections.abc import Iterable
+from contextlib import closing
+from typing import Any
+
+from pykbroker.cli.client.connection import Kafka, check, describe
+from pykbroker.cli.client.screen import Failure
+from pykbroker.client import Client, ClientError
+from pykbroker.client.offsets import END, START, Offsets, by_topic, entries_of, list_offsets
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.messages import offset_delete
+from pykbroker.state.model import Group
+from pykbroker.state.shift import Shift, Shifted
+from pykbroker.text import words
+
+
+def shifted(kafka: Kafka, committed: Offsets, count: int) -> dict[TopicPartition, Shifted]:
+    """Returns the offsets that are `count` records from the committed ones."""
+    starts = list_offsets(kafka, committed, START)
+    stable, ends = list_offsets(kafka, committed, END, "read_committed"), list_offsets(kafka, committed, END)
+    shifts = {key: Shift(offset, count, starts[key], stable[key], ends[key]) for key, offset in committed.items()}
+    while windows := {key: shift.window for key, shift in shifts.items() if shift.window}:
+        try:
+            offsets = _record_offsets(kafka, windows)
+        except ClientError as error:
+            advice = "`--to OFFSET` moves an offset without reading records. Nothing was changed."
+            raise Failure(f"the records to pass cannot be counted: {describe(error)}. {advice}") from None
+        for key in windows:
+            shifts[key].take(offsets[key])
+    return {key: shift.finish() for key, shift in shifts.items()}
+
+
+def _record_offsets(kafka: Kafka, windows: dict[TopicPartition, range]) -> dict[TopicPartition, list[int]]:
+    from pykbroker.cli.client.reader import Reader
+
+    offsets = defaultdict(list)
+    with kafka.clone() as client:
+        client.client_id += "-shift"  # so that the broker's diagnostics do not take these fetches for a consumer's
+        with closing(Reader(client, {key: window.stop for key, window in windows.items()}, "read_committed")) as reader:
+            reader.assign({key: window.start for key, window in windows.items()})
+            while not reader.is_done:
+                for record in reader.poll():
+                    offsets[TopicPartition(record.topic, record.partition)].append(record.offset)
+    return offsets
+
+
+def delete_topic_offsets(kafka: Client, group: Group, topic: str) -> None:
+    """Deletes all offsets that the group has for the topic."""
+    if group.type == "share":
+        from pykbroker.protocol.messages import delete_share_group_offsets as share
+
+        request = share.DeleteShareGroupOffsetsRequest(group.name, [share.DeleteShareGroupOffsetsRequestTopic(topic)])
+        response = kafka.send_to_coordinator(request, group.name)
+        entries = response.responses
+    else:
+        response = send_offset_delete(kafka, group.name, (TopicPartition(topic, n) for n in group.offsets[topic]))
+        entries = [entry for _, entry in entries_of(response.topics)]
+    for entry in (response, *entries):
+        if entry.error_code == ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC:
+            raise Failure(f"a member of {words.name(group.name)} subscribes to {topic}: stop it first")
+        check(group.name, entry.error_code, getattr(entry, "error_message", None))
+
+
+def send_offset_delete(kafka: Client, group: str, partitions: Iterable[TopicPartition]) -> Any:
+    """Returns the response to OffsetDelete, whose error codes the caller checks."""
+    topics = [
+        offset_delete.OffsetDeleteRequestTopic(
+            topic, [offset_delete.OffsetDeleteRequestPartition(number) for number, _ in entries]
+        )
+        for topic, entries in by_topic(dict.fromkeys(partitions))
+    ]
+    return kafka.send_to_coordinator(offset_delete.OffsetDeleteRequest(group, topics), group)

@@ -1,0 +1,95 @@
+"""pykbroker topics delete and pykbroker topics purge."""
+
+from argparse import Namespace
+
+from pykbroker.cli.client import topic_changes, topic_facts, topics
+from pykbroker.cli.client.changing.matching import topic_names
+from pykbroker.cli.client.connection import Kafka, describe
+from pykbroker.cli.client.screen import Failure, UsageError, confirm, result, table, warn
+from pykbroker.client.errors import BrokerError
+from pykbroker.client.offsets import END, list_offsets
+from pykbroker.metadata.topic_names import is_internal, loss_warning
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.state.deleting import purge_warnings
+from pykbroker.state.model import Count, Topic
+from pykbroker.text import words
+
+
+def delete(kafka: Kafka, options: Namespace) -> None:
+    if not (names := topic_names(kafka, options)):
+        return
+    if not options.dry_run:
+        topics.run(kafka, Namespace(**vars(options) | {"names": names}))
+        return
+    for name, topic in _counted(kafka, topic_facts.require(kafka, names)).items():
+        if warning := loss_warning(name):
+            warn(warning)
+        text = f"Would delete {name} with {topic.readable}."
+        result(options, text, name=name, deleted=False, **topics.count_fields(topic))
+
+
+def purge(kafka: Kafka, options: Namespace) -> None:
+    if not options.names and options.match is None:
+        _describe_topic_named_purge(kafka, options)
+        return
+    if not (names := topic_names(kafka, options)):
+        return
+    chosen = topic_facts.require(kafka, names)
+    # All topics are checked first, so that a rejection leaves all of them as they are.
+    for warning in [warning for topic in chosen for warning in _check_purge(kafka, topic)]:
+        warn(warning)
+    counted = _counted(kafka, chosen)
+    counts = {name: topic.readable for name, topic in counted.items()}
+    if not (options.dry_run or options.yes):
+        if not options.json:
+            table(([name, str(count)] for name, count in counts.items()), figures=(1,))
+        confirm(options, f"Delete {Count.total(counts.values())} from {words.names(counts)}?")
+    for topic in chosen:
+        name, count = topic.name, counts[topic.name]
+        if not options.dry_run:
+            _purge(kafka, topic)
+        text = f"{'Would delete' if options.dry_run else 'Deleted'} {count} from {name}."
+        result(options, text, name=name, purged=not options.dry_run, **topics.count_fields(counted[name]))
+
+
+def _describe_topic_named_purge(kafka: Kafka, options: Namespace) -> None:
+    if options.dry_run or "purge" not in topic_facts.find(kafka):
+        raise UsageError("purge needs the name of a topic, or --match")
+    topics.run(kafka, Namespace(**vars(options) | {"verb": "describe", "names": ["purge"]}))
+
+
+def _counted(kafka: Kafka, chosen: list[Topic]) -> dict[str, Topic]:
+    return {topic.name: topic for topic in topic_facts.with_counts(kafka, chosen, topic_facts.sizes(kafka, chosen))}
+
+
+def _check_purge(kafka: Kafka, topic: Topic) -> list[str]:
+    """Returns the warnings for a purge. Raises Failure if the brokers would reject it."""
+    name = topic.name
+    if topic.is_internal or is_internal(name):
+        raise Failure(f"{name} is an internal topic, whose records the brokers need. Nothing was changed.")
+    partitions = topic_facts.chosen([topic])
+    policy = topic_facts.configs(kafka, name, with_defaults=True).get("cleanup.policy", "")
+    if "compact" in policy and "delete" not in policy:
+        raise Failure(f"{_compacted(name)} Nothing was changed.")
+    # The high watermarks come first, because a record that arrives in between must not look like an open transaction.
+    ends, stable = list_offsets(kafka, partitions, END), list_offsets(kafka, partitions, END, "read_committed")
+    is_open = any(stable[partition] < end for partition, end in ends.items())
+    return purge_warnings(name, is_compacted="compact" in policy, has_open_transaction=is_open)
+
+
+def _purge(kafka: Kafka, topic: Topic) -> None:
+    try:
+        with kafka.clone(kafka.stall_timeout) as client:  # a leader waits until its followers have deleted the records
+            topic_changes.purge(client, topic)
+    except BrokerError as error:
+        if error.code == ErrorCode.POLICY_VIOLATION:  # the user may not see the configs
+            raise Failure(_compacted(topic.name)) from None
+        raise Failure(f"{topic.name} may still have records: {describe(error)}") from error
+
+
+def _compacted(name: str) -> str:
+    return (
+        f"{name} is compacted, so Kafka's protocol cannot delete its records. Run `pykbroker topics alter {name} -c "
+        "cleanup.policy=compact,delete`, purge it, and set cleanup.policy=compact again. For a pykbroker, Empty on the "
+        "page works too."
+    )

@@ -1,0 +1,64 @@
+// The dialog that deletes or empties all topics or groups that match a glob.
+
+import { post } from "./api.js";
+import { h, show } from "./dom.js";
+import { count } from "./format.js";
+import { dialog, field, input, table, toast, warning } from "./parts.js";
+
+const TYPING_PAUSE = 250;
+const HINT = "The whole name, with * for any text and ? for one character. Case matters.";
+
+// `path` changes one topic or group. `obstacle(row)` returns why it cannot, and `warnings(row)` the side effects.
+export function changeMatching(view, { noun, action, done, path, effect, columns, obstacle, warnings }) {
+  const [outcome, list] = [h("p.say", { role: "status" }), h("div.offset-plan")];
+  let rows, timer;
+  let edits = 0;
+
+  async function preview() {
+    const [edit, glob] = [edits, box.querySelector("input").value];
+    const query = { glob, kind: noun === "group" ? view.query.kind : null };
+    const answer = glob ? await view.get(`${noun}s/matching`, query).catch((error) => ({ error })) : [];
+    if (edit !== edits) return;
+    rows = answer.error ? [] : answer;
+    const summary = rows.length ? `This matches ${count(rows.length, noun)}. ${effect}` : `No ${noun} matches.`;
+    show(outcome, answer.error ? h("span.red", answer.error.message) : summary);
+    show(list,
+      rows.flatMap((row) => obstacle?.(row) || warnings?.(row) || []).map((text) => warning(text)),
+      rows.length > 0 && table(`Matching ${noun}s`, [["Name", (row) => row.name, "wide"], ...columns], rows));
+  }
+
+  function oninput() {
+    rows = null;
+    edits += 1;
+    clearTimeout(timer);
+    timer = setTimeout(preview, TYPING_PAUSE);
+  }
+
+  // Only what the preview has shown is changed.
+  async function submit() {
+    if (!rows?.length) throw new Error("Nothing was changed. Check the preview, then confirm.");
+    const [chosen, problem] = [rows, obstacle && rows.map(obstacle).find(Boolean)];
+    if (problem) throw new Error(`Nothing was changed. ${problem}`);
+    let changed = 0;
+    try {
+      for (const { name } of chosen) {
+        if (!box.open) break;
+        await post(path, { name });
+        show(outcome, `${done} ${(changed += 1)} of ${count(chosen.length, noun)}.`);
+      }
+    } catch (error) {
+      oninput();
+      throw new Error(`${done} ${changed} of ${count(chosen.length, noun)}. ${chosen[changed].name}: ${error.message}`);
+    } finally {
+      view.refresh();
+    }
+    toast(`${done} ${count(changed, noun)}.`);
+  }
+
+  // The list's filter finds a part of a name.
+  const typed = view.query.match?.trim() ?? "";
+  const value = !typed || /[*?[]/.test(typed) ? typed : `*${typed}*`;
+  const glob = field("Glob", input("glob", { value, required: true, placeholder: "test-*" }), HINT);
+  const box = dialog(`${action} the matching ${noun}s?`, h("div", { oninput }, glob, outcome, list), action, submit);
+  preview();
+}

@@ -35,6 +35,10 @@ class Load:
         self.has_schemas = bool(saved.schemas) and not options.no_schemas
         self._rewriter = None if options.no_schemas else Rewriter((), {})
         self._oldest = NO_LIMIT
+        if partitions is None and not saved.has_settings:
+            warn(
+                f"{saved.name} was saved without its configs, so {topic} gets the defaults, such as for cleanup.policy"
+            )
         self.place(partitions)
 
     def place(self, partitions: int | None) -> None:

@@ -38,6 +38,7 @@ class SavedTopic(NamedTuple):
     records: Iterable[NewRecord]
     schemas: tuple[SavedSchema, ...] = ()
     is_dump: bool = False  # if so, `partitions` is only a minimum
+    has_settings: bool = True  # false if the broker did not show them to `save`
 
     def fits(self, partitions: int) -> bool:
         """Returns whether the records can keep their partitions in a topic with that many."""
@@ -79,13 +80,15 @@ def replacing(path: str | os.PathLike[str]) -> Iterator[TextIO]:
             part.unlink()
 
 
-def head_line(name: str, partitions: int, settings: dict[str, str], schemas: Iterable[SavedSchema] = ()) -> str:
+def head_line(name: str, partitions: int, settings: dict[str, str] | None, schemas: Iterable[SavedSchema] = ()) -> str:
     """Returns the first line. Its field `has_end` says that the file must end with END_LINE.
 
     Older files have neither that field nor END_LINE. The schemas are in this line, because earlier releases
-    reject unknown fields in all others.
+    reject unknown fields in all others. `settings` is None if they are unknown.
     """
-    head = {"format": FORMAT, "topic": name, "partitions": partitions, "settings": settings, "has_end": True}
+    head = {"format": FORMAT, "topic": name, "partitions": partitions, "settings": settings or {}, "has_end": True}
+    if settings is None:
+        head["has_settings"] = False
     listed = [schema.to_json() for schema in schemas]
     return json_line(head | {"schemas": listed} if listed else head)
 
@@ -166,7 +169,8 @@ def stream(lines: Iterable[str]) -> tuple[SavedTopic, Iterator[NewRecord]]:
             if not isinstance(listed := head.get("schemas", []), list):
                 raise ValueError(f"the schemas in line {number} are not a list")
             schemas = tuple(map(SavedSchema.from_json, listed))
-            return SavedTopic(name, count, settings, [], schemas), _records(numbered, count, has_end="has_end" in head)
+            topic = SavedTopic(name, count, settings, [], schemas, has_settings=head.get("has_settings") is not False)
+            return topic, _records(numbered, count, has_end="has_end" in head)
         case None if not line.endswith("\n") and _START.startswith(line[: len(_START)]):
             raise _incomplete(f"the file is truncated in line {number}")
     raise NotSavedTopic(_OTHER_FORMAT)

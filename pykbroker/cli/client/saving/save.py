@@ -11,6 +11,7 @@ from contextlib import closing, nullcontext
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
+from pykbroker.cli.client.records import bounds
 from pykbroker.cli.client.screen import confirm, result, warn
 from pykbroker.cli.output import goes_to_file
 from pykbroker.cli.progress import Progress
@@ -31,11 +32,15 @@ def run(kafka: Kafka, options: Namespace) -> None:
         confirm(options, f"{path} exists. Replace it?")
     topic_facts.remark_on_open_transactions(kafka, partitions)
     ends = list_offsets(kafka, partitions, END, "read_committed")
-    starts = topic_facts.offsets_at(kafka, options.offset, ends)
+    starts = bounds.starts_at(kafka, options.offset, ends, "read_committed")
     total = sum(ends.values()) - sum(starts.values())
     configs = topic_facts.configs(kafka, name)
-    if not (configs or topic_facts.configs(kafka, name, with_defaults=True)):
-        warn(f"the configs of {name} are not saved, because the broker does not report them")
+    has_configs = bool(configs or topic_facts.configs(kafka, name, with_defaults=True))
+    if not has_configs:
+        warn(
+            f"the configs of {name} are not saved, because the broker does not report them, so `load` will create it "
+            "with the defaults. If the cluster has ACLs, this user needs DescribeConfigs on the topic"
+        )
     has_registry, unsaved = not options.no_schemas and _has_registry(kafka, options), Uses()
     with closing(Reader(kafka, ends, "read_committed")) as reader:
         try:
@@ -45,7 +50,9 @@ def run(kafka: Kafka, options: Namespace) -> None:
                 Progress(total, sys.stderr, "records", is_wanted=path != "-" or goes_to_file()) as bar,
             ):
                 shown = escape_json if file.isatty() else str
-                file.write(shown(saved_topic.head_line(name, len(partitions), configs, schemas)))
+                file.write(
+                    shown(saved_topic.head_line(name, len(partitions), configs if has_configs else None, schemas))
+                )
                 reader.assign(starts)
                 while not reader.is_done:
                     records = reader.poll()
@@ -64,7 +71,8 @@ def run(kafka: Kafka, options: Namespace) -> None:
             raise
     unsaved.warn_of_missing((), "To save the schemas, give --registry URL", warn)
     if path != "-":
-        result(options, f"{words.count(count, 'record')} of {name} in {path}", topic=name, records=count, file=path)
+        text = f"{words.count(count, 'record')} of {name} in {path}{'' if has_configs else ', without its configs'}"
+        result(options, text, topic=name, records=count, file=path, has_configs=has_configs)
 
 
 def _has_registry(kafka: Kafka, options: Namespace) -> bool:

@@ -11,14 +11,22 @@ _PRODUCE = "`pykbroker produce orders` writes a record for each line that it rea
 _CONSUME = "`pykbroker consume orders` prints new records; with -e it prints the existing ones"
 _GROUPS = "`pykbroker groups` shows groups and their lag"
 _SCHEMAS = "`pykbroker schemas` lists the schemas of the built-in registry; `pykbroker --registry-port 8081` serves it"
-_START = "`pykbroker` alone starts a broker, `pykbroker serve --brokers 3` three, `pykbroker serve --help` shows more"
-_STOP = "Ctrl-C stops a broker in its terminal, `kill PID` elsewhere; `pykbroker cluster stop N` one of several"
-_STATUS = "`pykbroker cluster status` shows the brokers of serve --brokers N, `pykbroker topics` the topics"
+_START = "`pykbroker` alone starts a broker, `pykbroker up` one in the background; `pykbroker serve --help` shows more"
+_STOP = "Ctrl-C stops a broker, `pykbroker down` one in the background, `pykbroker cluster stop N` one of several"
+_STATUS = "`pykbroker status` shows the broker, `pykbroker cluster status` several, `pykbroker topics` the topics"
 _BROKERS = "`pykbroker serve --brokers 3` starts three brokers: see `pykbroker help cluster`"
-_CONFIG = """\
+_ADMIN = "after `pip install kafka-python`, run: python -m kafka.admin -b localhost:9092"
+_CONFIG = f"""\
 settings are given at the start: see `pykbroker help settings`
-  of a running broker: kafka-configs.sh --bootstrap-server localhost:9092"""
-_DATA = "`pykbroker help running` explains where data is stored and how to wipe it; `pykbroker --ephemeral` keeps none"
+  For a running broker, {_ADMIN} configs --help"""
+_ACLS = f"""\
+Kafka's own tools work here: kafka-acls.sh --bootstrap-server localhost:9092
+  Without Java, {_ADMIN} acls --help"""
+_USERS = f"""\
+`pykbroker --user NAME:PASSWORD` starts a broker with a user: see `pykbroker help security`
+  For a running broker, {_ADMIN} users --help"""
+_PURGE = "`pykbroker topics purge orders` deletes a topic's records, `pykbroker topics delete orders` the topic"
+_DATA = "`pykbroker reset` deletes the broker's data, `pykbroker --ephemeral` keeps none: see `pykbroker help running`"
 _FORMAT = "`pykbroker format` does what kafka-storage does; `pykbroker serve` formats a fresh directory by itself"
 _ZOOKEEPER = "no ZooKeeper is needed: `pykbroker` alone starts a broker"
 _CONNECT = "pykbroker has no Kafka Connect; `pykbroker help works-with` lists compatible services"
@@ -29,19 +37,23 @@ _COMMANDS = {
     _CONSUME: "consumer subscribe read listen tail kafka-console-consumer console-consumer",
     _GROUPS: "group consumer-groups kafka-consumer-groups lag",
     _SCHEMAS: "schema subject subjects registry schema-registry schema-registry-start",
-    _START: "start server broker up launch node daemon kafka-server-start kafka-run-class",
-    _STOP: "stop down kill quit shutdown restart kafka-server-stop",
-    _STATUS: "status ps ls list show describe metadata",
+    _START: "start server broker launch node daemon kafka-server-start kafka-run-class",
+    _STOP: "stop kill quit shutdown restart kafka-server-stop",
+    _STATUS: "ps ls list show describe metadata",
     _BROKERS: "brokers nodes",
     _CONFIG: "config configs configure settings set kafka-configs",
-    _DATA: "wipe clean purge reset rm delete prune",
+    _ACLS: "acl acls permissions kafka-acls",
+    _USERS: "user users scram passwd",
+    _PURGE: "purge empty truncate kafka-delete-records",
+    _DATA: "wipe clean rm delete prune",
     _FORMAT: "storage init kafka-storage",
     _ZOOKEEPER: "zookeeper zookeeper-server-start zookeeper-shell",
     _CONNECT: "connect connect-standalone connect-distributed",
     "did you mean `pykbroker open`?": "ui web browser dashboard",
     "did you mean `pykbroker save`?": "export backup",
     "did you mean `pykbroker load`?": "import restore",
-    "did you mean `pykbroker dump-log`?": "dump log logs kafka-dump-log",
+    "did you mean `pykbroker dump-log`?": "dump kafka-dump-log",
+    "did you mean `pykbroker logs` or `pykbroker dump-log`?": "log",
     "did you mean `pykbroker check-dir`?": "check verify fsck doctor",
     "did you mean `pykbroker random-uuid`?": "uuid",
 }
@@ -59,7 +71,7 @@ _OPTIONS = {
     "--log-level error": "-q --quiet --silent",
 }
 _NO_OPTIONS = {
-    "pykbroker runs in the foreground; append & to run it in the background": "-d -daemon --daemon --detach",
+    "pykbroker runs in the foreground; `pykbroker up` runs it in the background": "-d -daemon --daemon --detach",
     "that is for clients; the broker's own address is --host and --port": "--bootstrap-server --bootstrap-servers",
 }
 # Options of Kafka's own tools that are positional arguments here.

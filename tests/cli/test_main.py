@@ -57,6 +57,7 @@ def test_serve_is_the_default(
         ("kafka-acls", "no command 'kafka-acls': Kafka's own tools work here: kafka-acls.sh --bootstrap-server"),
         ("kafka-storage.sh", "no command 'kafka-storage.sh': `pykbroker format` does what kafka-storage does"),
         ("start", "no command 'start': `pykbroker` alone starts a broker"),
+        ("purge", "no command 'purge': `pykbroker topics purge orders`"),
         ("config", "no command 'config': settings are given at the start"),
     ],
 )
@@ -66,6 +67,19 @@ def test_an_unknown_command_gets_a_suggestion(word: str, expected: str, capsys: 
     assert output.out == ""
     assert output.err.startswith(f"pykbroker: {expected}")
     assert len(output.err.splitlines()) <= 2
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:.*_text is deprecated:DeprecationWarning")  # in kafka-python
+@pytest.mark.parametrize(("word", "group"), [("acls", "acls"), ("user", "users"), ("kafka-configs.sh", "configs")])
+def test_a_hint_names_kafka_pythons_admin_command(word: str, group: str, capsys: pytest.CaptureFixture[str]) -> None:
+    from kafka.cli.admin import main_parser
+
+    assert main([word]) == MISUSED
+    arguments = capsys.readouterr().err.partition("python -m kafka.admin ")[2].split()
+    assert group in arguments
+    with pytest.raises(SystemExit, match="0"):
+        main_parser().parse_args(arguments)
 
 
 def test_hints_name_only_existing_commands_and_options() -> None:

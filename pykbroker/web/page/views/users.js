@@ -52,10 +52,12 @@ export default function (view) {
       table("Listeners", LISTENERS, known.listeners),
       h("div.tools", filter(view, "match", "User, client or resource")),
       section("Users with a password", USERS, known.users, known.total,
-        "None. Start pykbroker with ", code("--user alice:secret"), " to ask clients for a login."),
+        "None. Start pykbroker with ", code("--user alice:secret"), " to ask clients for a login. ",
+        "Then add more with kafka-python's ", code("python -m kafka.admin users alter-scram-credentials"), "."),
       section("Connected now", CLIENTS, connected.clients, connected.total, "No client is connected."),
       section("ACLs", ACLS, acls.acls, acls.total, known.authorizer
-        ? ["None. Add some with an admin client or ", code("kafka-acls.sh --add"), "."]
+        ? ["None. Add some with kafka-python's ", code("python -m kafka.admin acls create"), ", or with ",
+          code("kafka-acls.sh --add"), "."]
         : ["ACLs need an authorizer. Start pykbroker with ", code(`--user admin:secret ${AUTHORIZER}`),
           ". The first user may then do everything."]),
       section("Quotas", QUOTAS, quotas.quotas, quotas.total,

@@ -21,6 +21,8 @@ _DECODED = {
     "decoded_key": {"description": "The key, decoded with its schema. Absent if it has none."},
     "decoded_error": {"type": "string", "description": "Why the value's schema could not be applied."},
     "decoded_key_error": {"type": "string", "description": "Why the key's schema could not be applied."},
+    "decoded_warning": {"type": "string", "description": "Why the value may fit its declared type only by chance."},
+    "decoded_key_warning": {"type": "string", "description": "Why the key may fit its declared type only by chance."},
 }
 
 

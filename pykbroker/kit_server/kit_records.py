@@ -4,8 +4,10 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from pykbroker.admin.json_values import to_json
+from pykbroker.admin.records.types import topic_types
 from pykbroker.admin.schemas import schema_texts
 from pykbroker.pending import compute, in_thread
+from pykbroker.serde.data_types import TopicTypes
 from pykbroker.serde.decoding import MAX_TEXT_BYTES, decode
 from pykbroker.serde.framing import AVRO_CONTAINER, has_schema, schema_keys
 from pykbroker.serde.record import Record
@@ -22,13 +24,14 @@ async def response_with_decoded(result: Any, run: Run) -> Response:
     if not records or not isinstance(records[0], Record):
         return json_response(to_json(result))
     named = await compute(lambda: [r for r in records if has_schema(r.key, r.value, r.headers)], len(records))
-    if not named:
+    types = await run(topic_types, {"topic": records[0].topic})
+    if not (named or any(types)):
         return json_response(to_json(result))
     keys = await compute(lambda: {key for r in named for key in schema_keys(r.key, r.value, r.headers)}, len(named))
     texts = await run(schema_texts, {"topic": records[0].topic, "keys": list(keys)}) if keys else None
 
     def body() -> bytes:
-        writer = _Writer(texts)
+        writer = _Writer(texts, types)
         parts = b", ".join(map(writer.write, records))
         return (b"[%b]\n" if isinstance(result, list) else b"%b\n") % parts
 
@@ -38,26 +41,28 @@ async def response_with_decoded(result: Any, run: Run) -> Response:
 class _Writer:
     """Writes records as JSON. MAX_TEXT_BYTES limits the decoded values of all of them together."""
 
-    def __init__(self, texts: SchemaTexts | None) -> None:
+    def __init__(self, texts: SchemaTexts | None, types: TopicTypes) -> None:
+        self._types = types
         self._has_registry = texts is not None
         self._cache = (texts or SchemaTexts()).cache()
         self._room = MAX_TEXT_BYTES
 
     def write(self, record: Record) -> bytes:
         fields = to_json(record)
-        if has_schema(None, record.value, record.headers):
+        if has_schema(None, record.value, record.headers) or (self._types.value and record.value is not None):
             fields |= self._decoded("decoded", record.value or b"", record, is_key=False)
-        if has_schema(record.key, None, record.headers):
+        if has_schema(record.key, None, record.headers) or (self._types.key and record.key is not None):
             fields |= self._decoded("decoded_key", record.key or b"", record, is_key=True)
         return json_text.dumps(fields, is_spaced=True)
 
     def _decoded(self, name: str, data: bytes, record: Record, *, is_key: bool) -> dict[str, str | bytes]:
-        if not self._has_registry and not data.startswith(AVRO_CONTAINER):
+        declared = self._types.of(is_key=is_key)
+        if not (declared or self._has_registry or data.startswith(AVRO_CONTAINER)):
             return {}  # without a registry, data that seems to start with a schema id is probably just binary
         too_large: dict[str, str | bytes] = {f"{name}_error": f"The decoded values exceed {MAX_TEXT_BYTES:,} bytes."}
         if self._room <= 0:
             return too_large
-        decoded = decode(data, record.headers, self._cache.schema, is_key=is_key)
+        decoded = decode(data, record.headers, self._cache.schema, is_key=is_key, declared=declared)
         if not decoded.has_schema:
             return {f"{name}_error": decoded.problem} if decoded.problem else {}
         try:
@@ -66,4 +71,5 @@ class _Writer:
             self._room = 0
             return too_large
         self._room -= len(text)
-        return {name: text}  # `text` is already JSON, and json_text.dumps() inserts bytes unchanged
+        fields: dict[str, str | bytes] = {name: text}  # `text` is JSON, and json_text.dumps() inserts bytes unchanged
+        return fields | {f"{name}_warning": decoded.doubt} if decoded.doubt else fields

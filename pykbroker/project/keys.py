@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
+from pykbroker.serde.data_types import FORMS
 from pykbroker.serde.options import DATE_ORDERS, MONTH_LANGUAGES
 
 # A "list" may also be a single string. A "table" has the keys in `Key.keys`, and "tables" has one such table for each
@@ -58,7 +59,10 @@ PRODUCE_KEYS = {
     "null": Key("list", '["n/a"]', "Reads cells with these texts as no value."),
     "unit": Key("list", '["created=seconds"]', "Sets the unit of numbers, as `UNIT` or `COLUMN=UNIT`."),
     "column": Key(
-        "list", '["Preis=price"]', "Stores a CSV column in another field. `COLUMN=` leaves it out.", needs=("schema",)
+        "list",
+        '["Preis=price"]',
+        "Stores a CSV column in another field. `COLUMN=` leaves it out.",
+        needs=("schema", "value_type"),
     ),
 }
 RECORDS_KEYS = {
@@ -75,6 +79,10 @@ TOPIC_KEYS = {
         "integer", "3", "Sets the number of replicas (default: the broker's).", limits=(1, 2**15 - 1)
     ),
     "config": Key("topic", '{ "retention.ms" = "7d" }', "Sets topic configs. Units such as 7d and 10MB are accepted."),
+    "key_type": Key(
+        "string", '"long"', f"Reads and writes keys without a schema id, as {FORMS}.", excludes=("key_schema",)
+    ),
+    "value_type": Key("string", '"subject:orders-value"', "Does the same for values.", excludes=("schema",)),
     "records": Key("path", '"orders.csv"', "Loads this file, which may be any that `produce` or `load` reads."),
     **{name: key._replace(needs=key.needs or ("records",)) for name, key in RECORDS_KEYS.items()},
 }

@@ -7,6 +7,7 @@ from pykbroker.config.errors import ConfigError
 from pykbroker.config.known_names import KAFKA_VERSION
 from pykbroker.config.sources.setting import Setting
 from pykbroker.project.service import Service
+from pykbroker.serde.data_types import NO_TYPES, TopicTypes
 
 
 class ProjectError(ConfigError):
@@ -49,15 +50,21 @@ class RecordsFile(NamedTuple):
     no_schemas: bool = False
     keep_ids: bool = False
     by_key: bool = False
+    types: TopicTypes = NO_TYPES  # the topic's
+
+    @property
+    def has_keys(self) -> bool:
+        return bool(self.key or self.fixed_key or self.key_separator)
 
 
 class DeclaredTopic(NamedTuple):
-    """A number is None if the file does not give it."""
+    """A number is None if the file does not give it. The `types` lack their schemas."""
 
     partitions: int | None
     replication_factor: int | None
     config: dict[str, str]
     records: RecordsFile | None
+    types: TopicTypes = NO_TYPES
 
 
 class Project(NamedTuple):

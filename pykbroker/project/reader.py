@@ -18,6 +18,7 @@ from pykbroker.project.model import DeclaredTopic, Project, RecordsFile
 from pykbroker.project.model import ProjectError as ProjectError
 from pykbroker.project.notices import notices_in
 from pykbroker.project.service import Service
+from pykbroker.serde.data_types import DataType, TopicTypes, parse_type
 from pykbroker.text.near_names import closest
 
 _RESERVED_TOPICS = {
@@ -75,7 +76,7 @@ def _project(path: Path) -> Project:
     version, tables = values.get("kafka_version"), values.get("topics", {})
     settings, broker = configs.read_settings(values.get("settings", {}), version, path.parent)
     _check_topic_names(tables)
-    topics = {name: _topic(table, ("topics", name), broker) for name, table in tables.items()}
+    topics = {name: _topic(table, ("topics", name), broker, path.parent) for name, table in tables.items()}
     service = _service(values["service"]) if "service" in values else None
     notices = tuple(escaped(f"{path}: {notice}") for notice in notices_in(content))
     return Project(path, version, values.get("schemas"), settings, topics, service, notices)
@@ -129,7 +130,7 @@ def _value(value: Any, key: Key, place: Place, folder: Path) -> Any:
         case "list", list() if all(isinstance(entry, str) for entry in value):
             return tuple(value)
         case "path", str() if value:
-            return _existing(folder / os.path.expanduser(document.with_slashes(value, place)), place)
+            return _path(value, place, folder)
         case ("version", str(text)) | ("version", Float(text)):
             return _version(text, place)
         case "table", _:
@@ -163,7 +164,9 @@ def _version(text: str, place: Place) -> str:
         raise Mistake(place, f"{text!r:.40}: {error}") from None
 
 
-def _existing(path: Path, place: Place) -> Path:
+def _path(text: str, place: Place, folder: Path) -> Path:
+    """Returns the path of a file or folder that exists."""
+    path = folder / os.path.expanduser(document.with_slashes(text, place))
     try:
         path.stat()
     except FileNotFoundError:
@@ -251,17 +254,28 @@ def _check_topic_names(names: Iterable[str]) -> None:
             raise Mistake(place, f"collides with {other}, because Kafka treats . and _ alike")
 
 
-def _topic(values: Table, place: Place, broker: BrokerConfig) -> DeclaredTopic:
+def _topic(values: Table, place: Place, broker: BrokerConfig, folder: Path) -> DeclaredTopic:
     config = configs.read_topic_config(values.get("config", {}), (*place, "config"), broker)
-    records = _records_file(values, place) if "records" in values else None
-    return DeclaredTopic(values.get("partitions"), values.get("replication_factor"), config, records)
+    types = TopicTypes(*(_type(values.get(name), (*place, name), folder) for name in ("key_type", "value_type")))
+    records = _records_file(values, place, types) if "records" in values else None
+    return DeclaredTopic(values.get("partitions"), values.get("replication_factor"), config, records, types)
 
 
-def _records_file(values: Table, place: Place) -> RecordsFile:
+def _type(text: str | None, place: Place, folder: Path) -> DataType | None:
+    try:
+        declared = parse_type(text or "none")
+    except ValueError as error:
+        raise Mistake(place, str(error)) from None
+    if declared is None or declared.kind != "file":
+        return declared
+    return declared._replace(name=str(_path(declared.name, place, folder)))
+
+
+def _records_file(values: Table, place: Place, types: TopicTypes) -> RecordsFile:
     from pykbroker.project.records import read_options
 
     options = {name: values[name] for name in values.keys() & RECORDS_KEYS.keys()}
-    file = RecordsFile(values["records"], place[-1], **options)
+    file = RecordsFile(values["records"], place[-1], types=types, **options)
     if not file.path.is_file():
         raise Mistake((*place, "records"), f"{file.path} is not a regular file")
     for name in ROW_KEYS if file.input == "lines" else ("key_separator",) if file.input else ():

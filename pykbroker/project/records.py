@@ -65,7 +65,8 @@ def read_records(
 ) -> Iterator[NewRecord]:
     """Yields the records of a file that `produce` reads. Errors and warnings start with its path. Raises ProjectError.
 
-    `values` has the latest schema of `file.schema` with `file.message`, and `keys` has that of `file.key_schema`."""
+    `values` has the latest schema of `file.schema` with `file.message`, and `keys` has that of `file.key_schema`.
+    Without these options, they have `file.types`."""
 
     def report(warning: str) -> None:
         warn(f"{file.path}: {warning}")
@@ -103,7 +104,7 @@ def _reader_of(file: RecordsFile) -> Literal["load", "produce", "either"]:
 
 def read_options(file: RecordsFile, warn: Warn) -> ReadOptions:
     """Raises ValueError if an option is invalid."""
-    return _ProjectOptions.of(file, warn)
+    return _ProjectOptions.of(file, warn, has_types=any(file.types))
 
 
 class _ProjectOptions(ReadOptions):

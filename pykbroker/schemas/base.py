@@ -115,3 +115,11 @@ class Schema(ABC):
     def decode_typed(self, data: bytes) -> Any:
         """Decodes like decode(), but into the values of schemas/typed.py, which filters compare."""
         return self.decode(data, as_json=True)
+
+    def encode_bare(self, value: Any, *, message: str | None = None) -> bytes:
+        """Encodes like encode(), but as the format's own library does, for data without a schema id."""
+        return self.encode(value, message=message)
+
+    def decode_bare(self, data: bytes, *, message: str | None = None, as_json: bool, is_typed: bool) -> Any:
+        """Reverses encode_bare(). `is_typed` gives the values of decode_typed(). Raises DataError."""
+        return self.decode_typed(data) if is_typed else self.decode(data, as_json=as_json)

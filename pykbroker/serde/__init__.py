@@ -8,7 +8,8 @@ Records
 
 Keys and values
   framing         Confluent's framing: the schema id or GUID before the data, or in a header
-  decoding        the decoder and the encoder: by a schema, or as plain JSON
+  data_types      the declared types of data without a schema id: long, integer, a schema file or a subject
+  decoding        the decoder and the encoder: by a schema or a type, or as plain JSON
   schema_cache    parses the schemas of any registry with their references, and caches them
   schema_file     reads a schema file: its encoding, its format, and a REST body around it
   schema_type     infers the format of a schema from its text

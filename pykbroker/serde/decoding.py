@@ -3,7 +3,7 @@
 Call these functions in a worker thread, because one value can take a second.
 
 The schema is named in the prefix, or in the header `__key_schema_id` or `__value_schema_id`. A field that cannot be
-converted is shown raw, and an unknown Protobuf field by its number.
+converted is shown raw, and an unknown Protobuf field by its number. Data with a declared type is read only as that.
 """
 
 import json
@@ -11,18 +11,27 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from pykbroker.schemas.base import AVRO, JSON, PROTOBUF, DataError, Schema, SchemaError
-from pykbroker.serde.framing import AVRO_CONTAINER, Frame, Headers, SchemaKey, frame_of, framed, with_payload
+from pykbroker.serde.data_types import INTEGER, LONG, DataType
+from pykbroker.serde.framing import (
+    AVRO_CONTAINER,
+    MAX_LIKELY_ID,
+    Frame,
+    Headers,
+    SchemaKey,
+    frame_of,
+    framed,
+    with_payload,
+)
 from pykbroker.text import json_text
 
 if TYPE_CHECKING:
-    from pykbroker.schemas.avro.schema import AvroSchema
     from pykbroker.schemas.protobuf.schema import ProtobufSchema
 
 # Limits the JSON text of a value, because a few bytes of data can expand to many fields with long names.
 MAX_TEXT_BYTES = 64_000_000
-# The formats of data without a schema. The others are AVRO, JSON and PROTOBUF.
+# The formats of data without a schema. The others are AVRO, JSON, PROTOBUF, LONG and INTEGER.
 NULL, PLAIN_JSON, TEXT, BINARY = "null", "json", "text", "binary"
-_NAMES = {AVRO: "Avro", JSON: "JSON with a schema", PROTOBUF: "Protobuf"}
+_NAMES = {AVRO: "Avro", JSON: "JSON with a schema", PROTOBUF: "Protobuf", LONG: "a Long", INTEGER: "an Integer"}
 _MAX_PROBLEM_LENGTH = 400
 
 Lookup = Callable[[SchemaKey], Schema]  # raises ValueError or LookupError
@@ -33,6 +42,8 @@ class Decoded(NamedTuple):
 
     `key` is the id or GUID that the data names. `problem` is a sentence that says why a schema could not be applied;
     the format is then BINARY. `message` is the full name of a Protobuf message.
+
+    `type` is the declared type, if there is one. `doubt` is a sentence if the data fits it, but perhaps only by chance.
     """
 
     value: Any
@@ -40,6 +51,8 @@ class Decoded(NamedTuple):
     key: SchemaKey | None = None
     problem: str | None = None
     message: str | None = None
+    type: str | None = None
+    doubt: str | None = None
 
     @property
     def has_schema(self) -> bool:
@@ -59,11 +72,13 @@ def decode(
     as_json: bool = True,
     is_typed: bool = False,
     given: Schema | None = None,
+    declared: DataType | None = None,
 ) -> Decoded:
     """Decodes a key or value. Bad data and unknown schemas give a `problem`, and raise nothing.
 
-    It tries the schema that the data contains or names, and then the Avro schema `given`. Without any, the data is
-    JSON, text or binary. For `as_json`, see Schema.decode(). `is_typed` selects Schema.decode_typed() instead.
+    It tries the `declared` type or else the schema that the data contains or names, and then the Avro schema `given`.
+    Without any, the data is JSON, text or binary. For `as_json`, see Schema.decode(). `is_typed` selects
+    Schema.decode_typed() instead.
     """
     if data is None:
         return Decoded(None, NULL)
@@ -73,12 +88,14 @@ def decode(
     def read(schema: Schema, payload: bytes) -> Any:
         return schema.decode_typed(payload) if is_typed else schema.decode(payload, as_json=as_json)
 
-    if frame is not None:
+    if declared is not None:
+        result = _by_type(data, frame, lookup, declared, as_json, is_typed)
+    elif frame is not None:
         result = _by_frame(data, frame, lookup, read)
     elif data.startswith(AVRO_CONTAINER):
         result = _attempt(data, AVRO, lambda: _container(data, as_json, is_typed))
     if given is not None and (result is None or result.problem):
-        result = _attempt(data, given.TYPE, lambda: _unframed(given, data, as_json, is_typed))
+        result = _attempt(data, given.TYPE, lambda: given.decode_bare(data, as_json=as_json, is_typed=is_typed))
         if result.problem and frame is not None:
             result = _attempt(data, given.TYPE, lambda: read(given, frame.payload))
     return result or without_schema(data, as_json=as_json)
@@ -120,6 +137,38 @@ def _by_frame(data: bytes, frame: Frame, lookup: Lookup, read: Callable[[Schema,
     return result._replace(key=frame.key, message=None if result.problem else _message(schema, frame))
 
 
+def _by_type(
+    data: bytes, frame: Frame | None, lookup: Lookup, declared: DataType, as_json: bool, is_typed: bool
+) -> Decoded:
+    misfit = f"The bytes do not fit the type {declared.text}"
+    if frame and frame.is_in_header:
+        return Decoded(data, BINARY, problem=f"{misfit}: a header gives them a schema id.", type=declared.text)
+    try:
+        codec = declared.codec()
+        value = codec.decode(data, as_json=as_json, is_typed=is_typed)
+    except SchemaError as error:
+        return Decoded(data, BINARY, problem=_error_message("The bytes are not read", error), type=declared.text)
+    except DataError as error:
+        problem = _error_message(misfit, error)
+        if frame and isinstance(frame.key, int) and 0 < frame.key < MAX_LIKELY_ID:
+            problem += f" They start like a record with the schema id {frame.key}."
+        return Decoded(data, BINARY, problem=problem, type=declared.text)
+    doubt = None
+    if frame and frame.key and _fits_frame(frame, lookup):
+        doubt = f"The bytes are read as {declared.text}, but are also a valid record with the schema id {frame.key}."
+    elif codec.format == PROTOBUF and isinstance(value, dict) and (numbers := list(filter(str.isdigit, value))):
+        doubt = f"The bytes have a field {numbers[0]}, which {codec.message} lacks or defines with another type."
+    return Decoded(value, codec.format, message=codec.message, type=declared.text, doubt=doubt)
+
+
+def _fits_frame(frame: Frame, lookup: Lookup) -> bool:
+    try:
+        lookup(frame.key).decode(frame.payload)
+    except (LookupError, ValueError):
+        return False
+    return True
+
+
 def _message(schema: Schema, frame: Frame) -> str | None:
     return cast("ProtobufSchema", schema).message_name(frame.payload) if schema.TYPE == PROTOBUF else None
 
@@ -129,16 +178,6 @@ def _container(data: bytes, as_json: bool, is_typed: bool) -> Any:
 
     items = read_container(data, as_json=as_json, is_typed=is_typed)
     return items[0] if len(items) == 1 else items
-
-
-def _unframed(schema: Schema, data: bytes, as_json: bool, is_typed: bool) -> Any:
-    """Decodes plain Avro. Unlike in Confluent's payload, a value of the schema "bytes" starts with its length."""
-    from pykbroker.schemas.avro.decoder import Decoder
-    from pykbroker.schemas.avro.json_decoder import JsonDecoder
-    from pykbroker.schemas.avro.typed_decoder import TypedDecoder
-
-    decoder = (TypedDecoder if is_typed else JsonDecoder if as_json else Decoder)(data)
-    return decoder.read_all(cast("AvroSchema", schema).root)
 
 
 def _attempt(data: bytes, schema_type: str, read: Callable[[], Any]) -> Decoded:

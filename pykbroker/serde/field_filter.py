@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from pykbroker.schemas.typed import Branch
+from pykbroker.serde.data_types import NO_TYPES, TopicTypes
 from pykbroker.serde.decoding import Decoded, Lookup, decode, without_schema
 from pykbroker.serde.filtering.comparison import Comparison, Raw
 from pykbroker.serde.filtering.notice import Notice
@@ -32,11 +33,14 @@ class FieldFilter:
         self.examined = 0
         self._tests = [_Test(condition) for text in texts for condition in parse(text)]
 
-    def matches(self, key: bytes | None, value: bytes | None, headers: Headers, lookup: Lookup) -> bool:
+    def matches(
+        self, key: bytes | None, value: bytes | None, headers: Headers, lookup: Lookup, types: TopicTypes = NO_TYPES
+    ) -> bool:
         """Returns whether a record matches."""
 
         def decoded(is_key: bool) -> Decoded:
-            return decode(key if is_key else value, headers, lookup, is_key=is_key, is_typed=True)
+            data, declared = (key, types.key) if is_key else (value, types.value)
+            return decode(data, headers, lookup, is_key=is_key, is_typed=True, declared=declared)
 
         return self.accepts(key, value, headers, decoded)
 
@@ -69,6 +73,7 @@ class FieldFilter:
         if with_decoding:
             problems = [problem for test in self._tests for problem in test.decoding_problems]
             notices += [Notice(f"A record that cannot be decoded does not match. {problem}") for problem in problems]
+            notices += [Notice(test.decoding_doubt) for test in self._tests if test.decoding_doubt]
         return list({notice.text: notice for notice in notices}.values())
 
     def resolved(self) -> list[str]:
@@ -82,6 +87,7 @@ class _Test:
     def __init__(self, condition: Condition) -> None:
         self.condition = condition
         self.decoding_problems: list[str] = []
+        self.decoding_doubt: str | None = None
         self._path = Path(condition.path)
         self._comparison = Comparison(condition)
         self._has_seen_fields = False
@@ -98,9 +104,10 @@ class _Test:
         may_be_long = len(decoded.value) == _LONG_BYTES and (
             decoded.key == 0 or self.condition.literal.number is not None
         )
-        return bool(self.condition.path) or not may_be_long
+        return bool(self.condition.path or decoded.type) or not may_be_long
 
     def holds_for(self, data: bytes | None, decoded: Decoded) -> bool:
+        self.decoding_doubt = self.decoding_doubt or decoded.doubt
         if decoded.problem and self.needs_schema(decoded):
             if decoded.problem not in self.decoding_problems and len(self.decoding_problems) < _MAX_PROBLEMS:
                 self.decoding_problems.append(decoded.problem)

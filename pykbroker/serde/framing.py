@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 FRAME_BYTES = 5
 _GUID_FRAME_BYTES = 17
+MAX_LIKELY_ID = 2**24  # a larger id is probably the start of other binary data
 KEY_HEADER, VALUE_HEADER = "__key_schema_id", "__value_schema_id"
 AVRO_CONTAINER = b"Obj\x01"
 

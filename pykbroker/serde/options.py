@@ -82,7 +82,7 @@ class ReadOptions:
         self.columns = self._columns(columns or ())
 
     @classmethod
-    def of(cls, given: Any, on_warning: Callable[[str], object]) -> Self:
+    def of(cls, given: Any, on_warning: Callable[[str], object], *, has_types: bool = False) -> Self:
         """Takes the options of `pykbroker produce` from parsed arguments or a project's declaration."""
         names = None if given.columns == () else given.columns
         options = cls(
@@ -103,7 +103,7 @@ class ReadOptions:
             columns=given.column,
             is_command=True,
         )
-        if not (given.schema or given.key_schema):
+        if not (given.schema or given.key_schema or has_types):
             options.reject_cell_options()
         return options
 

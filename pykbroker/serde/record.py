@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from pykbroker.record.builder import BinaryName
 
 if TYPE_CHECKING:
+    from pykbroker.serde.data_types import TopicTypes
     from pykbroker.serde.schema_cache import SchemaCache, SchemaTexts
 
 
@@ -35,6 +36,7 @@ class Record(NamedTuple):
     def decoded(self) -> Any:
         """Returns the value decoded with the schema that its prefix or a header names, or None for a tombstone.
 
+        If the project declares the topic's `value_type`, that type is used instead.
         Logical types become Python's, such as Decimal and datetime. A value without a schema is returned as parsed
         JSON, or else as text, or else as bytes. Raises ValueError if the schema is unknown or the bytes do not fit it.
         """
@@ -47,25 +49,28 @@ class Record(NamedTuple):
 
 
 class RecordWithSchemas(Record):
-    """A record that carries the schemas that it names. It compares, unpacks and prints as any Record does."""
+    """A record that carries the schemas that it names, and its topic's types. It compares and prints as any Record."""
 
     texts: "SchemaTexts"
     cache: "SchemaCache"
+    types: "TopicTypes | None"
 
     @classmethod
-    def of(cls, record: Record, texts: "SchemaTexts", cache: "SchemaCache | None" = None) -> "RecordWithSchemas":
+    def of(
+        cls, record: Record, texts: "SchemaTexts", cache: "SchemaCache | None" = None, types: "TopicTypes | None" = None
+    ) -> "RecordWithSchemas":
         result = cls(*record)
-        result.texts, result.cache = texts, cache or texts.cache()
+        result.texts, result.cache, result.types = texts, cache or texts.cache(), types
         return result
 
     def _replace(self, /, **changes: Any) -> "RecordWithSchemas":
-        return self.of(Record(*self)._replace(**changes), self.texts, self.cache)
+        return self.of(Record(*self)._replace(**changes), self.texts, self.cache, self.types)
 
     def __repr__(self) -> str:
         return repr(Record(*self))
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return self.of, (Record(*self), self.texts)
+        return self.of, (Record(*self), self.texts, None, self.types)
 
 
 def schemas_of(record: Record) -> "SchemaCache":
@@ -75,13 +80,25 @@ def schemas_of(record: Record) -> "SchemaCache":
     return getattr(record, "cache", None) or SchemaTexts().cache()
 
 
+def types_of(record: Record) -> "TopicTypes":
+    """Returns the declared types that the record carries."""
+    from pykbroker.serde.data_types import NO_TYPES
+
+    return getattr(record, "types", None) or NO_TYPES
+
+
 def _decode(record: Record, *, is_key: bool) -> Any:
     from pykbroker.serde.decoding import decode
 
-    cache = schemas_of(record)
-    result = decode(record.key if is_key else record.value, record.headers, cache.schema, is_key=is_key, as_json=False)
-    if result.problem:
-        raise ValueError(f"Offset {record.offset} of {record.topic}-{record.partition}: {result.problem}")
+    data, declared = record.key if is_key else record.value, types_of(record).of(is_key=is_key)
+    result = decode(data, record.headers, schemas_of(record).schema, is_key=is_key, as_json=False, declared=declared)
+    if remark := result.problem or result.doubt:
+        text = f"Offset {record.offset} of {record.topic}-{record.partition}: {remark}"
+        if result.problem:
+            raise ValueError(text)
+        from logging import getLogger
+
+        getLogger("pykbroker.testing").warning("%s", text)
     return result.value
 
 
@@ -90,6 +107,11 @@ class SentBytes(bytes):
 
     sent: Any
 
+    @property
+    def is_base64(self) -> bool:
+        """Returns whether the caller has sent bytes, instead of a value that a declared type encodes."""
+        return type(self.sent) is dict and list(self.sent) == ["base64"]
+
 
 class NewRecord(NamedTuple):
     """A record to write. The writer chooses the partition and the timestamp if they are None.
@@ -97,7 +119,7 @@ class NewRecord(NamedTuple):
     A header's name is bytes if it is not UTF-8. `line` is the record's line in its file, for error messages."""
 
     value: SentBytes | bytes | None = None
-    key: bytes | None = None
+    key: SentBytes | bytes | None = None
     headers: Sequence[tuple[str | bytes, bytes | None]] | None = None
     partition: int | None = None
     timestamp: int | None = None

@@ -21,6 +21,7 @@ from pykbroker.serde.cells.column import TIMES, ColumnReader
 from pykbroker.serde.cells.conventions import Evidence
 from pykbroker.serde.cells.table import TableReader, collect_evidence, listed
 from pykbroker.serde.csv_layout import no_header_advice
+from pykbroker.serde.data_types import Codec, DataType
 from pykbroker.serde.framing import framed
 from pykbroker.serde.json_file import Row, bytes_of, is_json, json_value, up_to_text
 from pykbroker.serde.options import CSV_OPTIONS, ReadOptions
@@ -33,15 +34,30 @@ _JSON_LITERAL = re.compile(r"true|false|null|-?(?:0|[1-9][0-9]*+)(?:\.[0-9]++)?(
 
 
 class Encoder(NamedTuple):
-    """The schema with the id `id`, for keys or values. `message` selects a Protobuf message."""
+    """The schema with the id `id`, for keys or values. `message` selects a Protobuf message.
+
+    With a `codec`, it writes a declared type instead, which has no id. `subject` is then the type's name.
+    """
 
     subject: str
     id: int
     schema: Schema
     message: str | None = None
+    codec: Codec | None = None
+
+    @classmethod
+    def of_type(cls, declared: DataType) -> "Encoder":
+        """Returns the encoder of a declared type. Raises SchemaError."""
+        return cls.of_codec(declared.text, declared.codec())
+
+    @classmethod
+    def of_codec(cls, name: str, codec: Codec) -> "Encoder":
+        return cls(name, 0, codec.schema, codec.message, codec)
 
     def encode(self, value: Any) -> bytes:
-        """Returns the value with the schema id as its prefix. Raises DataError."""
+        """Returns the value, with the schema id as its prefix unless there is a `codec`. Raises DataError."""
+        if self.codec:
+            return self.codec.encode(value)
         return framed(self.id, self.schema.encode(value, message=self.message))
 
     def fits(self, value: Any) -> bool:
@@ -193,6 +209,11 @@ class ValueEncoder:
         # A command may have a schema for keys too, so it names the subject.
         where = f"{place} does not fit {self._name}" if self._options.is_command else place
         return ValueError(f"{where}: {error}{advice}")
+
+
+def stored_key(declared: DataType, text: bytes, options: ReadOptions) -> bytes:
+    """Returns the bytes of a key that a user searches for, as `produce -k` writes them. Raises ValueError."""
+    return ValueEncoder(Encoder.of_type(declared), options).of_text(text, "the key")
 
 
 def records_of(

@@ -27,6 +27,9 @@ class KitProject:
         self.declared, self.files, self._schemas = declared, files, schemas
         warnings: list[str] = []
         self._state = prepare(declared, {}, warnings.append, schemas=schemas)
+        # Only the reading shows which files a schema imports.
+        self.type_stamps = {str(path): _stamp(str(path)) for path in self._state.type_files}
+        self.files += [file for file in self.type_stamps if file not in files]
         # Kits run side by side, and must not write to the data of `pykbroker serve`.
         self._settings = {name: text for name, text in declared.settings.items() if name not in OWN_SETTINGS}
         if ignored := sorted(declared.settings.keys() - self._settings.keys()):
@@ -65,7 +68,11 @@ def kit_project(path: str, schemas: str | None = None) -> KitProject:
     # The stamps are taken first, so that a change during the reading counts.
     own = _stamp(path)
     others = ((file, _stamp(file)) for file in _named_files(_read(path, own), schemas))
-    return _checked(((path, own), *others), schemas)
+    project = _checked(stamps := ((path, own), *others), schemas)
+    if any(_stamp(file) != stamp for file, stamp in project.type_stamps.items()):
+        _checked.cache_clear()
+        return _checked(stamps, schemas)
+    return project
 
 
 @lru_cache(_MAX_CACHED)

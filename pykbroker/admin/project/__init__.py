@@ -5,6 +5,7 @@ preparing   builds it before any broker starts; checking rehearses the schemas a
 applying    the order of the steps, and their repetition while other nodes are starting
 topics      creates the missing topics, and reports how the others differ
 schemas     registers the schemas, first in memory and then in the cluster
+types       reads the schema files of the declared types, and hands the types to the operations and the commands
 batches     reads a records file into batches, which are the same at each start and on each node
 loading     writes each record once
 ledger      the topic that lists the loads that have begun and ended

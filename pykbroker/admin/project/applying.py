@@ -35,6 +35,10 @@ async def apply(cluster: Cluster, state: StartState, *, is_shared: bool = False)
             LOG.warning("%s", message)
 
     try:
+        if state.types:
+            from pykbroker.admin.project.types import declare
+
+            await declare(cluster, state.types, warn)
         if is_shared or cluster.has_persistent_data:
             await _with_retries(cluster, state, warn)
         else:

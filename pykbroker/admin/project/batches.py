@@ -17,6 +17,7 @@ from pykbroker.record.compression import CODEC_NAMES
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.schemas.base import PROTOBUF
 from pykbroker.serde.batches import batch_of, size_of
+from pykbroker.serde.data_types import Codec, DataType
 from pykbroker.serde.partitioners import choose_partition
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_topic import SavedTopic
@@ -50,6 +51,10 @@ def opened(
     if saved is None:
         values = _encoder(file, file.schema, file.message, schemas) if file.schema else None
         keys = _encoder(file, file.key_schema, None, schemas) if file.key_schema else None
+        if file.types.value:
+            values = _type_encoder(file, file.types.value, schemas)
+        if file.types.key and file.has_keys:
+            keys = _type_encoder(file, file.types.key, schemas)
         return read_records(file, warn, values, keys)
     # A topic that has the file's partitions restores it, whatever its name is.
     partitions = None if topic.partitions == saved.partitions else topic.partitions
@@ -79,6 +84,16 @@ def _encoder(file: RecordsFile, subject: str, message: str | None, schemas: Sche
     if message is not None and latest.schema.TYPE != PROTOBUF:
         raise ProjectError(f"{file.path}: `message` is for Protobuf, and {subject} is {latest.schema.TYPE}")
     return Encoder(subject, latest.id, latest.schema, message)
+
+
+def _type_encoder(file: RecordsFile, declared: DataType, schemas: Schemas) -> Encoder:
+    if declared.kind != "subject":
+        return Encoder.of_type(declared)
+    schema = _encoder(file, declared.name, None, schemas).schema
+    try:
+        return Encoder.of_codec(declared.text, Codec(schema, declared.message))
+    except ValueError as error:
+        raise ProjectError(f"{file.path}: the type {declared.text} cannot be used: {error}") from None
 
 
 def chunks_of(

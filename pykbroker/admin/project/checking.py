@@ -23,6 +23,7 @@ from pykbroker.log import validator
 from pykbroker.project.model import Project, ProjectError, RecordsFile
 from pykbroker.project.records import read_saved
 from pykbroker.serde.batches import size_of
+from pykbroker.serde.data_types import NO_TYPES
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_topic import SavedTopic, accepted_settings
 
@@ -37,9 +38,15 @@ def with_files(state: StartState, project: Project, config: BrokerConfig | None,
         add_folder(state.schemas, warn, rehearsal.schemas)
     subjects = rehearsal.schemas.call("GET", "/subjects")
     for name, declared in project.topics.items():
+        types = state.types.get(name, NO_TYPES)
+        for data_type in filter(None, types):
+            if data_type.kind == "subject" and data_type.name not in subjects and not declared.records:
+                warn(f"{project.path}: the type {data_type.text} of {name} works only once that subject is registered")
         if (file := declared.records) is None:
             continue
-        if (saved := read_saved(file, warn)) is None:
+        # A saved topic has whole records, so the types do not apply to it.
+        if (saved := read_saved(file := file._replace(types=NO_TYPES), warn)) is None:
+            file = file._replace(types=types)
             _warn_of_unused_subjects(project, file, subjects, warn)
         topic = topics[name] if saved is None else _with_saved_shape(topics[name], file, saved, assumed, warn)
         limits = Limits.of(TopicConfig.build(assumed, topic.config))
@@ -71,8 +78,8 @@ def _assumed_broker(project: Project) -> BrokerConfig:
 
 def _warn_of_unused_subjects(project: Project, file: RecordsFile, subjects: list[str], warn: Warn) -> None:
     """Reports a schema that is named after the topic, but that the records do not use."""
-    unused = {"schema": "value"} if not file.schema else {}
-    if not file.key_schema and (file.key or file.fixed_key or file.key_separator):
+    unused = {"schema": "value"} if not (file.schema or file.types.value) else {}
+    if not (file.key_schema or file.types.key) and file.has_keys:
         unused["key_schema"] = "key"
     folders = project.path.parent, project.path.parent / "schemas", file.path.parent
     for key, role in unused.items():
@@ -156,6 +163,7 @@ def _digest(file: RecordsFile) -> str:
     except OSError as error:
         raise ProjectError(f"{file.path}: cannot read it: {error.strerror}") from None
     defaults = RecordsFile(file.path, file.topic)._asdict()
-    given = sorted(option for option in file._asdict().items() if option[1] != defaults[option[0]])
+    options = file._asdict() | {"types": tuple(declared and declared.text for declared in file.types)}
+    given = sorted(option for option in options.items() if option[1] != defaults[option[0]])
     digest.update(ascii(given).encode())
     return digest.hexdigest()

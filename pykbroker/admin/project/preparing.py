@@ -57,6 +57,10 @@ def prepare(
 
         folder = read_folder(folder, warn_once)
     state = StartState(wanted, folder)
+    if project is not None and any(any(topic.types) for topic in project.topics.values()):
+        from pykbroker.admin.project.types import with_types
+
+        state = with_types(state, project, warn_once)
     if project is not None and (project.schemas or any(topic.records for topic in project.topics.values())):
         from pykbroker.admin.project.checking import with_files
 

@@ -8,6 +8,7 @@ if TYPE_CHECKING:
     from pykbroker.loading.limits import Extent
     from pykbroker.project.model import RecordsFile
     from pykbroker.registry.transfer.files import Entry
+    from pykbroker.serde.data_types import TopicTypes
     from pykbroker.serde.record import NewRecord
     from pykbroker.serde.saved_topic import SavedTopic
 
@@ -51,13 +52,16 @@ class SchemaFolder(NamedTuple):
 class StartState(NamedTuple):
     """`registry_records` is what an empty registry writes for all schemas, or None if only its API can add them.
 
-    `warnings` were reported when the files were checked.
+    `warnings` were reported when the files were checked. `types` has the topics that declare any, and `type_files`
+    has the schema files that were read for them.
     """
 
     topics: dict[str, StartTopic]
     schemas: SchemaFolder | None = None
     registry_records: "Sequence[NewRecord] | None" = ()
     warnings: frozenset[str] = frozenset()
+    types: Mapping[str, "TopicTypes"] = {}
+    type_files: Sequence[Path] = ()
 
     @property
     def files(self) -> dict[str, StartRecords]:

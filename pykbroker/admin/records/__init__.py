@@ -1,9 +1,11 @@
 """Reads and writes records inside the brokers, for the test kit, the HTTP API and the page.
 
 scanner   decodes the matching records of a piece of a log; sans-I/O
+clues     tells from the stored bytes that a text is not in a record's decoded JSON; sans-I/O
 reader    reads one partition piece by piece, and knows the outcome of each record's transaction
 found     a record as a search returns it
 search    one bounded step of a search through all partitions, by timestamp
+types     the types that a project declares for its topics' keys and values
 decoded   decodes the records of a search with the registry's schemas, and filters them by text and field
 read      whole topics in order of arrival: records and the waits for records
 sending   encodes batches and sends them to the leaders

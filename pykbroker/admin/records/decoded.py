@@ -2,16 +2,19 @@
 
 import time
 from collections.abc import Collection
-from math import inf
+from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.records.clues import clue_of
 from pykbroker.admin.records.found import UNCUT, Content, FoundRecord, cut_record
 from pykbroker.admin.records.scanner import RecordFilter
 from pykbroker.admin.records.search import MAX_STEP_WORK, Search, Step, step
+from pykbroker.admin.records.types import topic_types
 from pykbroker.admin.schemas import find_version, has_registry, registry_of
 from pykbroker.pending import in_thread
-from pykbroker.schemas.base import Schema, SchemaError
+from pykbroker.schemas.base import JSON, Schema, SchemaError
+from pykbroker.serde.data_types import NO_TYPES, TopicTypes
 from pykbroker.serde.decoding import Decoded, decode
 from pykbroker.serde.field_filter import FieldFilter
 from pykbroker.serde.framing import (
@@ -36,6 +39,8 @@ MAX_DECODING_SECONDS = 1.0  # CPU seconds for the records of one response
 MAX_FILTERING_SECONDS = 0.25  # CPU seconds for one search step; the current record is still finished
 MAX_FILTERED_RECORDS = 4000  # records per search step
 
+_Parts = tuple[bytes | None, bytes | None, Headers]  # the key, the value and the headers
+
 
 class KnownSchemas:
     """Holds parsed schemas by id or GUID. `problems` has the reason for each schema that was not found."""
@@ -52,10 +57,11 @@ class KnownSchemas:
 
 
 class Given(NamedTuple):
-    """The Avro schemas that a user has pasted, for data that names no known schema."""
+    """The Avro schemas that a user has pasted, for data that names no known schema, and the topic's types."""
 
     key: Schema | None = None
     value: Schema | None = None
+    types: TopicTypes = NO_TYPES
 
     @classmethod
     async def of(cls, key_text: str, value_text: str) -> "Given":
@@ -89,7 +95,8 @@ async def registered_schemas(cluster: Cluster, topic: str, keys: Collection[Sche
 
 
 async def with_decoded(cluster: Cluster, topic: str, records: list[FoundRecord], given: Given) -> list[FoundRecord]:
-    """Adds the JSON text or a problem to each key and value that has a schema."""
+    """Adds the JSON text or a problem to each key and value that has a schema or a declared type."""
+    given = given._replace(types=await topic_types(cluster, topic))
     if given == Given() and not await in_thread(lambda: any(has_schema(*_parts(record)) for record in records)):
         return records
     known = await _schemas_of(cluster, topic, records)
@@ -98,8 +105,8 @@ async def with_decoded(cluster: Cluster, topic: str, records: list[FoundRecord],
         deadline = time.thread_time() + MAX_DECODING_SECONDS
         return [
             record._replace(
-                key=_shown(record, known, given.key, deadline, is_key=True),
-                value=_shown(record, known, given.value, deadline, is_key=False),
+                key=_shown(record, known, given, deadline, is_key=True),
+                value=_shown(record, known, given, deadline, is_key=False),
             )
             for record in records
         ]
@@ -110,9 +117,10 @@ async def with_decoded(cluster: Cluster, topic: str, records: list[FoundRecord],
 async def filtered_step(cluster: Cluster, search: Search, where: str, given: Given) -> Step:
     """Runs one search step, which also finds the text in decoded keys and values. `where` is a field filter."""
     field_filter = FieldFilter(where) if where.strip() else None
+    given = given._replace(types=await topic_types(cluster, search.topic))
     text_filter = RecordFilter(None, search.text)
     if search.text:
-        search = search._replace(schema_signs=await _schema_signs(cluster, given))
+        search = await _with_schema_signs(cluster, search, given)
 
     def stores_text(record: FoundRecord) -> bool:
         return not search.text or text_filter.finds_text(*_parts(record))
@@ -125,19 +133,14 @@ async def filtered_step(cluster: Cluster, search: Search, where: str, given: Giv
     result = await step(cluster, search._replace(limit=limit, cut=UNCUT))
     known = await _schemas_of(cluster, search.topic, result.records)
 
-    def shown_text(record: FoundRecord, *, is_key: bool) -> bytes | None:
-        shown = _shown(record, known, given.key if is_key else given.value, inf, is_key=is_key)
-        return shown.avro.encode() if shown and shown.avro else None
-
-    def shows_text(record: FoundRecord) -> bool:
-        return text_filter.finds_text(shown_text(record, is_key=True), shown_text(record, is_key=False), ())
-
     def is_match(record: FoundRecord) -> bool:
-        if not (stores_text(record) or shows_text(record)):
-            return False
+        parts = _parts(record)
+        if search.text and not text_filter.finds_text(*parts):
+            key, value = _json_of(parts, known, given, is_key=True), _json_of(parts, known, given, is_key=False)
+            if not text_filter.finds_text(key, value, ()):
+                return False
         return field_filter is None or field_filter.accepts(
-            *_parts(record),
-            lambda is_key: _decode(record, known, given.key if is_key else given.value, is_key=is_key, is_typed=True),
+            *parts, lambda is_key: _decode(parts, known, given, is_key=is_key, is_typed=True)
         )
 
     def select() -> Step:
@@ -157,23 +160,25 @@ async def filtered_step(cluster: Cluster, search: Search, where: str, given: Giv
     )
 
 
-async def _schema_signs(cluster: Cluster, given: Given) -> tuple[bytes, ...]:
-    """Returns the byte strings that mark a record with a schema. A text search does not decode other records."""
-    if given != Given():
-        return (b"",)  # A given schema applies to every record.
-    if not await has_registry(cluster):
-        return (AVRO_CONTAINER,)
+async def _with_schema_signs(cluster: Cluster, search: Search, given: Given) -> Search:
+    """Adds what marks a record whose decoded JSON may have the text. A text search does not decode other records."""
+    signs, texts = [AVRO_CONTAINER], [schema.text for schema in (given.key, given.value) if schema]
+    texts += [stored.text for declared in given.types if declared for _, stored in declared.texts.schemas]
 
-    def id_prefixes(state: "State") -> set[bytes]:
-        subjects = state.subject_names()
+    def add_registered(state: "State") -> None:
+        versions = [stored for name in state.subject_names() for stored in state.newest_first(name, deleted=True)]
         # Without its last byte, one frame stands for 256 ids.
-        return {framed(stored.id, b"")[:-1] for name in subjects for stored in state.newest_first(name, deleted=True)}
+        signs.extend({KEY_HEADER.encode(), VALUE_HEADER.encode(), *(framed(each.id, b"")[:-1] for each in versions)})
+        texts.extend(each.content.text for each in versions if each.content.schema_type != JSON)
 
-    try:
-        prefixes = await (await registry_of(cluster)).read(id_prefixes)
-    except ValueError:  # The records then stay encoded, and each of them reports the registry's problem.
-        return (AVRO_CONTAINER,)
-    return AVRO_CONTAINER, KEY_HEADER.encode(), VALUE_HEADER.encode(), *prefixes
+    if await has_registry(cluster):
+        with suppress(ValueError):  # The records then stay encoded, and each of them reports the registry's problem.
+            await (await registry_of(cluster)).read(add_registered)
+    if given != Given():
+        signs = [b""]  # A given schema or a type applies to every record.
+    elif signs == [AVRO_CONTAINER]:
+        return search._replace(schema_signs=tuple(signs))
+    return search._replace(schema_signs=tuple(signs), clue=await in_thread(lambda: clue_of(search.text, texts)))
 
 
 def _ending_before(rest: list[FoundRecord], result: Step, search: Search) -> Step:
@@ -196,40 +201,55 @@ async def _schemas_of(cluster: Cluster, topic: str, records: list[FoundRecord]) 
     return await registered_schemas(cluster, topic, keys)
 
 
-def _parts(record: FoundRecord) -> tuple[bytes | None, bytes | None, Headers]:
+def _parts(record: FoundRecord) -> _Parts:
     headers = [(name, content and content.data) for name, content in record.headers]
     return record.key and record.key.data, record.value and record.value.data, headers
 
 
-def _decode(
-    record: FoundRecord, known: KnownSchemas, given: Schema | None, *, is_key: bool, is_typed: bool = False
-) -> Decoded:
-    key, value, headers = _parts(record)
-    return decode(key if is_key else value, headers, known.schema, is_key=is_key, is_typed=is_typed, given=given)
+def _may_decode(parts: _Parts, given: Given, *, is_key: bool) -> bool:
+    key, value, headers = parts
+    if is_key:
+        return bool(given.key or given.types.key) or has_schema(key, None, headers)
+    return bool(given.value or given.types.value) or has_schema(None, value, headers)
+
+
+def _json_of(parts: _Parts, known: KnownSchemas, given: Given, *, is_key: bool) -> bytes | None:
+    """Returns the JSON that _shown() gives a key or a value, or None if it gives none."""
+    if not _may_decode(parts, given, is_key=is_key):
+        return None
+    decoded = _decode(parts, known, given, is_key=is_key)
+    try:
+        return decoded.as_text(MAX_DECODED_BYTES, is_spaced=True).encode() if decoded.has_schema else None
+    except ValueError:  # it is too large to be shown
+        return None
+
+
+def _decode(parts: _Parts, known: KnownSchemas, given: Given, *, is_key: bool, is_typed: bool = False) -> Decoded:
+    key, value, headers = parts
+    data, pasted, declared = (key, given.key, given.types.key) if is_key else (value, given.value, given.types.value)
+    return decode(data, headers, known.schema, is_key=is_key, is_typed=is_typed, given=pasted, declared=declared)
 
 
 def _with_schema(content: Content, registered: "Registered") -> Content:
     return content._replace(schema_id=registered.id, subject=registered.subject, version=registered.version)
 
 
-def _shown(
-    record: FoundRecord, known: KnownSchemas, given: Schema | None, deadline: float, *, is_key: bool
-) -> Content | None:
-    key, value, headers = _parts(record)
+def _shown(record: FoundRecord, known: KnownSchemas, given: Given, deadline: float, *, is_key: bool) -> Content | None:
+    _, _, headers = parts = _parts(record)
     content, header = (record.key, KEY_HEADER) if is_key else (record.value, VALUE_HEADER)
-    if content is None or not (
-        given or (has_schema(key, None, headers) if is_key else has_schema(None, value, headers))
-    ):
+    if content is None or not _may_decode(parts, given, is_key=is_key):
         return content
+    if declared := given.types.of(is_key=is_key):
+        content = content._replace(type=declared.text)
     needed = [content, *(part for name, part in record.headers if name == header and part)]
     if (is_cut := any(len(part.data) < part.size for part in needed)) or time.thread_time() > deadline:
         frame = frame_of(content.data, headers, is_key=is_key)
-        if frame and (named := known.registered.get(frame.key)):
+        if frame and not declared and (named := known.registered.get(frame.key)):
             content = _with_schema(content, named)._replace(format=named.schema.TYPE)
         if is_cut:
             return content._replace(problem="Only a whole value can be decoded, and this one is cut.")
         return content._replace(problem="Decoding these records takes too long. Open this one to decode it.")
-    decoded = _decode(record, known, given, is_key=is_key)
+    decoded = _decode(parts, known, given, is_key=is_key)
     if decoded.key is not None and (registered := known.registered.get(decoded.key)):
         content = _with_schema(content, registered)
     if not decoded.has_schema:
@@ -238,4 +258,4 @@ def _shown(
         text = decoded.as_text(MAX_DECODED_BYTES, is_spaced=True)
     except ValueError as error:
         return content._replace(problem=f"The decoded value cannot be shown: {error}.")
-    return content._replace(avro=text, format=decoded.format, message=decoded.message)
+    return content._replace(avro=text, format=decoded.format, message=decoded.message, warning=decoded.doubt)

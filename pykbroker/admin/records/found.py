@@ -20,6 +20,9 @@ class Content(NamedTuple):
     Content that is cut has the `format` of the schema that it names, but no `avro`.
     `problem` says why decoding failed. `schema_id`, `subject` and `version` are those of a registered schema, and
     `message` is the name of a Protobuf message.
+
+    `type` is the project's `key_type` or `value_type`, which adds the formats Long and Integer. `warning` says why the
+    content may fit it only by chance.
     """
 
     data: bytes
@@ -31,6 +34,8 @@ class Content(NamedTuple):
     subject: str | None = None
     version: int | None = None
     message: str | None = None
+    type: str | None = None
+    warning: str | None = None
 
 
 class FoundRecord(NamedTuple):

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
 from typing import NamedTuple
 
+from pykbroker.admin.records.clues import CLUE_WORK, Clue
 from pykbroker.protocol.primitives import write_varint
 from pykbroker.record.batch import CURRENT_MAGIC, HEADER_SIZE, MAGIC_OFFSET, BatchHeader, iterate_frames, unpack_header
 from pykbroker.record.compression import decompress
@@ -25,9 +26,12 @@ class RecordFilter:
     """Matches records by their whole `key`, and by `text` in the key, the value or a header, ignoring case.
 
     A record that contains one of `schema_signs` need not contain the text, because the caller decodes and checks it.
+    If there is a `clue` from clue_of(), such a record must have that instead. `work` counts the time for finding it.
     """
 
-    def __init__(self, key: bytes | None, text: str, schema_signs: Sequence[bytes] = ()) -> None:
+    def __init__(self, key: bytes | None, text: str, schema_signs: Sequence[bytes] = (), clue: str = "") -> None:
+        self._clue = Clue(clue) if clue else None
+        self.work = 0
         self._schema_signs = schema_signs
         self._key = key
         self._stored_key = bytearray()
@@ -45,26 +49,43 @@ class RecordFilter:
 
     def may_match(self, data: bytes) -> bool:
         """Returns False if no record that is encoded in `data` can match."""
-        return self._stored_key in data and (not self._text or self._has_text(data))
+        return self._stored_key in data and (not self._text or self._may_show_text([data]) or self._has_text(data))
 
     def matches(self, record: BatchRecord) -> bool:
         if self._key is not None and record.key != self._key:
             return False
-        return not self._text or self.finds_text(record.key, record.value, record.headers)
+        if not self._text:
+            return True
+        parts = _parts(record.key, record.value, record.headers)
+        return self._may_show_text(parts) or any(map(self._has_text, parts))
 
     def finds_text(self, key: bytes | None, value: bytes | None, headers: Headers) -> bool:
-        parts = (part for name, content in headers for part in (name_bytes(name), content))
-        return any(part and self._has_text(part) for part in (key, value, *parts))
+        """Returns whether these bytes themselves contain the text."""
+        return any(map(self._has_text, _parts(key, value, headers)))
+
+    def _may_show_text(self, parts: list[bytes]) -> bool:
+        for part in parts:
+            if any(map(part.__contains__, self._schema_signs)):
+                if self._clue is None:
+                    return True
+                self.work += CLUE_WORK * sum(map(len, parts))
+                return any(map(self._clue.is_in, parts))
+        return False
 
     def _has_text(self, data: bytes) -> bool:
-        if any(map(data.__contains__, self._schema_signs)):
-            return True
         lowered = data.lower()
         if len(self._spellings) > 1 and self._in_all_spellings not in lowered:
             return False
         if any(map(lowered.__contains__, self._spellings)):
             return True
         return not self._is_ascii and self._text in data.decode(errors="replace").casefold()
+
+
+def _parts(key: bytes | None, value: bytes | None, headers: Headers) -> list[bytes]:
+    parts = [key, value]
+    for name, content in headers:
+        parts += name_bytes(name), content
+    return [part for part in parts if part is not None]
 
 
 class Hit(NamedTuple):
@@ -141,8 +162,9 @@ class Scanner:
         if header is None or query is None:
             return self._decode_all(batch)
         payload = bytes(decompress(header.codec, batch[HEADER_SIZE:]))
-        self.work += len(payload)
-        return self._decode_some(header, payload, query.filter) if query.filter.may_match(payload) else ()
+        before, may_match = query.filter.work, query.filter.may_match(payload)
+        self.work += len(payload) + query.filter.work - before
+        return self._decode_some(header, payload, query.filter) if may_match else ()
 
     def _decode_all(self, batch: bytes) -> list[BatchRecord]:
         records, low, high = list(iterate_records(batch)), self.low, self.high

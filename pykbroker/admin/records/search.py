@@ -27,7 +27,7 @@ class NoSuchTopic(LookupError):
 
 
 class Search(NamedTuple):
-    """The arguments of one step. `at` has the arguments of position.parse(). For `schema_signs`, see RecordFilter."""
+    """The arguments of one step. `at` has the arguments of position.parse(). For the last two, see RecordFilter."""
 
     topic: str
     partition: int | None = None
@@ -41,6 +41,7 @@ class Search(NamedTuple):
     cut: int = UNCUT
     work: int = MAX_STEP_WORK
     schema_signs: tuple[bytes, ...] = ()
+    clue: str = ""
 
 
 class Bounds(NamedTuple):
@@ -226,7 +227,8 @@ class _Cursor:
 
 
 async def _merge_partitions(cursors: dict[int, _Cursor], search: Search, turn: Turn) -> list[Mark]:
-    sign, record_filter = 1 if search.oldest_first else -1, RecordFilter(search.key, search.text, search.schema_signs)
+    sign = 1 if search.oldest_first else -1
+    record_filter = RecordFilter(search.key, search.text, search.schema_signs, search.clue)
     queue: list[tuple[int, int]] = []
 
     async def enqueue(number: int) -> None:

@@ -1,6 +1,6 @@
 """The operations that write records: produce and fill."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING
@@ -12,6 +12,7 @@ from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records.sending import Appended as Appended
 from pykbroker.admin.records.sending import Batch, RecordRejected, Target, encode_batches, send, target_of
+from pykbroker.admin.records.types import encoded_as, topic_types
 from pykbroker.admin.schemas import encode_with, registry_of
 from pykbroker.admin.topics import PartitionChoices, ensure_topic, no_such_topic
 from pykbroker.controller_link.auto_topic_creation import topic_defaults
@@ -20,6 +21,7 @@ from pykbroker.pending import Turn, compute, in_thread
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.builder import decode_header_name
 from pykbroker.serde.batches import batch_of
+from pykbroker.serde.data_types import TopicTypes
 from pykbroker.serde.framing import framed, without_schema_header
 from pykbroker.serde.partitioners import CRC32, MURMUR2, choose_partition
 from pykbroker.serde.record import NewRecord, Record, SentBytes, name_bytes
@@ -54,15 +56,19 @@ async def produce(
     schema: str | None = None,
     key_schema: str | None = None,
     message: str | None = None,
+    raw: bool = False,
 ) -> Record:
     """Writes a record and returns it as it is stored.
 
     A key chooses the partition as in Java's client, or with `partitioner` "librdkafka" as in confluent-kafka.
 
     `schema` and `key_schema` name subjects, whose latest versions encode the value and the key. `message` selects the
-    value's Protobuf message (default: the first)."""
+    value's Protobuf message (default: the first). Without them, the project's `value_type` and `key_type` encode all
+    JSON except {"base64": "..."}, unless `raw` is true."""
     if partitioner not in _PARTITIONERS:
         raise ValueError(f"unknown partitioner {partitioner!r}: use {' or '.join(map(repr, _PARTITIONERS))}")
+    if not raw and any(types := _unless_named(await topic_types(cluster, topic), schema, key_schema)):
+        value, key, *_ = await in_thread(partial(_with_types, NewRecord(value, key), types))
     if schema is not None and value is not None:
         value = await encode_with(cluster, schema, _as_sent(value), topic, message)
         headers = without_schema_header(headers or ())
@@ -81,37 +87,55 @@ async def produce(
     return Record(topic, partition, appended.offset, key, value, stored, target.now if timestamp is None else timestamp)
 
 
+def _unless_named(types: TopicTypes, schema: str | None, key_schema: str | None = None) -> TopicTypes:
+    return TopicTypes(types.key if key_schema is None else None, types.value if schema is None else None)
+
+
+def _with_types(record: NewRecord, types: TopicTypes) -> NewRecord:
+    key, value = encoded_as(types.key, record.key, "key"), encoded_as(types.value, record.value, "value")
+    return record._replace(key=key, value=value)
+
+
 def _as_sent(data: bytes) -> object:
     return data.sent if isinstance(data, SentBytes) else data
 
 
 @operation
-async def fill(cluster: Cluster, topic: str, records: list[NewRecord], schema: str | None = None) -> int:
+async def fill(
+    cluster: Cluster, topic: str, records: list[NewRecord], schema: str | None = None, raw: bool = False
+) -> int:
     """Writes many records in order, and returns their number.
 
     With --brokers N, the order is kept only within each partition.
 
     `schema` names a subject, whose latest version encodes the values. If a value does not fit, nothing is written.
+    The project's types apply as in `produce`.
     """
+    if not raw and any(types := _unless_named(await topic_types(cluster, topic), schema)):
+        records = await in_thread(partial(_encoded, records, partial(_with_types, types=types)))
     if schema is not None:
         found = await (await registry_of(cluster)).by_subject(schema)
-        records = await in_thread(partial(_with_schema, records, found))
+        records = await in_thread(partial(_encoded, records, partial(_with_schema, found=found)))
     if any(record.partition is not None for record in records):
         cluster.part(PartitionChoices).named.add(topic)
     return await write_all(cluster, await target_or_create(cluster, topic), records, may_compress=False)
 
 
-def _with_schema(records: list[NewRecord], found: "Registered") -> list[NewRecord]:
-    def encode(number: int, record: NewRecord) -> NewRecord:
-        if record.value is None:
-            return record
-        try:
-            value = framed(found.id, found.schema.encode(_as_sent(record.value)))
-        except ValueError as error:
-            raise ValueError(f"record {number}: {error}") from None
-        return record._replace(value=value, headers=without_schema_header(record.headers or ()))
+def _with_schema(record: NewRecord, found: "Registered") -> NewRecord:
+    if record.value is None:
+        return record
+    value = framed(found.id, found.schema.encode(_as_sent(record.value)))
+    return record._replace(value=value, headers=without_schema_header(record.headers or ()))
 
-    return [encode(number, record) for number, record in enumerate(records, 1)]
+
+def _encoded(records: list[NewRecord], encode: Callable[[NewRecord], NewRecord]) -> list[NewRecord]:
+    result: list[NewRecord] = []
+    for record in records:
+        try:
+            result.append(encode(record))
+        except ValueError as error:
+            raise ValueError(f"record {len(result) + 1}: {error}") from None
+    return result
 
 
 async def write_all(cluster: Cluster, target: Target, records: list[NewRecord], *, may_compress: bool) -> int:

@@ -22,10 +22,11 @@ from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.records import bounds
-from pykbroker.cli.client.screen import UsageError, remark
+from pykbroker.cli.client.screen import UsageError, remark, warn
 from pykbroker.cli.client.template import Template
 from pykbroker.cli.output import goes_to_file
 from pykbroker.cli.progress import Progress
+from pykbroker.cli.schemas.types import types_of
 from pykbroker.client.offsets import END, list_offsets
 from pykbroker.serde.position import Position
 from pykbroker.serde.record import Record, exact_headers
@@ -36,6 +37,7 @@ from pykbroker.text.escaping import escape_json
 if TYPE_CHECKING:
     from pykbroker.cli.client.records.peek import Peek
     from pykbroker.cli.schemas.decoding import Decoder
+    from pykbroker.serde.data_types import TopicTypes
 
 _JSON_FIELDS = ("topic", "partition", "offset", "timestamp", "key", "value")
 
@@ -48,17 +50,34 @@ def run(kafka: Kafka, options: Namespace) -> None:
         peek = Peek(kafka, options.group)
         options.topic = options.topic or peek.topics()
     if options.decode is None:
-        options.decode = sys.stdout.isatty()
-    if not (options.decode or options.where):
+        has_type = any(text and text.lower() != "none" for text in (options.key_type, options.value_type))
+        options.decode = has_type or sys.stdout.isatty()
+    decodes, has_key = bool(options.decode or options.where), options.key is not None
+    types = types_of(kafka, options, options.topic, keys=decodes or has_key, values=decodes)
+    options.stored_keys = _stored_keys(options.key, types) if has_key and types else {}
+    if not decodes:
         _consume(kafka, options, None, peek)
         return
     from pykbroker.cli.schemas.decoding import Decoder
 
-    with closing(Decoder(kafka, options)) as decoder:
+    with closing(Decoder(kafka, options, types)) as decoder:
         try:
             _consume(kafka, options, decoder, peek)
         finally:  # also after Ctrl-C
             decoder.report_on_filter(is_final=True)
+            decoder.report_misfits()
+
+
+def _stored_keys(key: bytes, types: "dict[str, TopicTypes]") -> dict[str, bytes]:
+    """Returns the bytes of -k for each topic that has a key type."""
+    from pykbroker.serde.options import ReadOptions
+    from pykbroker.serde.schema_records import stored_key
+
+    reading = ReadOptions(warn, is_command=True)
+    try:
+        return {topic: stored_key(own.key, key, reading) for topic, own in types.items() if own.key}
+    except ValueError as error:
+        raise UsageError(f"{error}. `--key-type none` compares the stored bytes") from None
 
 
 def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None", peek: "Peek | None") -> None:
@@ -101,7 +120,8 @@ def _print_all(reader: Reader, options: Namespace, bar: Progress, decoder: "Deco
     while count < most and not reader.is_done:
         # A consumer in a group commits everything that it has polled, so it must not poll more than it prints.
         records = reader.poll(most - count) if reader.is_member else reader.poll()
-        records = [record for record in records if options.key in (None, record.key)]
+        if options.key is not None:
+            records = [record for record in records if record.key == options.stored_keys.get(record.topic, options.key)]
         records = list(islice(filter(decoder.matches, records) if decoder and options.where else records, most - count))
         count += reader.write_out(records, shown, sys.stdout.buffer)
         bar.add(reader.passed)

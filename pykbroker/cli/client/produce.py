@@ -11,6 +11,7 @@ from pykbroker.cli.client import source, topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, UsageError, remark
 from pykbroker.cli.client.writer import Writer, before_writing
+from pykbroker.cli.schemas.types import types_of
 from pykbroker.serde import file_records
 from pykbroker.serde.input_file import InputFormat, InputReader, with_common_fields
 from pykbroker.serde.options import ReadOptions
@@ -75,22 +76,24 @@ def _checked(options: Namespace, reader: InputReader) -> Iterator[Iterator[NewRe
 
 def _reader(kafka: Kafka, options: Namespace) -> InputReader:
     form = InputFormat(options.file, options.input, options.field, options.separator, options.tombstones)
-    reading = _read_options(options)
-    if not (options.schema or options.key_schema):
+    needs_key_type = not options.key_schema and (options.key is not None or bool(options.field or options.separator))
+    types = types_of(kafka, options, [options.topic], keys=needs_key_type, values=not options.schema).get(options.topic)
+    reading = _read_options(options, has_types=types is not None)
+    if not (options.schema or options.key_schema or types):
         return InputReader(form, reading)
     from pykbroker.cli.schemas.encoding import encoders
 
     try:
-        return InputReader(form, reading, *encoders(kafka, options))
+        return InputReader(form, reading, *encoders(kafka, options, types))
     except ValueError as error:
         raise Failure(str(error)) from None
 
 
-def _read_options(options: Namespace) -> ReadOptions:
+def _read_options(options: Namespace, *, has_types: bool) -> ReadOptions:
     def warn(message: str) -> None:
         remark(f"Warning: {source.name_of(options.file)}: {message}.")
 
     try:
-        return ReadOptions.of(options, warn)
+        return ReadOptions.of(options, warn, has_types=has_types)
     except ValueError as error:
         raise UsageError(str(error)) from None

@@ -9,6 +9,7 @@ sources       parsed schemas from that API, or from the topic _schemas
 saved         the registry of pykbroker save and load
 checking      checks whether the registry would accept schema files
 command       pykbroker schemas
+types         --key-type and --value-type, and the types of the broker's project
 encoding      pykbroker produce --schema
 spool         keeps the records that it has encoded while checking a file
 decoding      pykbroker consume --decode and --where

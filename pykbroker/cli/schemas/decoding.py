@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.schemas.base import Schema
+from pykbroker.serde.data_types import NO_TYPES, DataType, TopicTypes
 from pykbroker.serde.decoding import Decoded, decode
 from pykbroker.serde.field_filter import FieldFilter
 from pykbroker.serde.framing import AVRO_CONTAINER, SchemaKey, frame_of
@@ -19,14 +20,18 @@ if TYPE_CHECKING:
 MAX_WARNINGS = 5
 DOUBT_DELAY = 2.0  # seconds of reading before it is reported that no record has a field
 _MAX_RETRY_WAIT_SECONDS = 1.0  # no records are printed during the wait
+_MAX_COUNTED_MISFITS = 10_000
+_MAX_PROBED_IDS = 100  # for data of a declared type, whose first bytes may look like any number of schema ids
 RETRY_DELAY = 30.0  # seconds to wait before the next request, after the registry could not be read
 
 
 class Decoder:
     """Contacts the registry when the first record names a schema. The constructor raises UsageError."""
 
-    def __init__(self, kafka: Kafka, options: Namespace) -> None:
-        self._kafka, self._options = kafka, options
+    def __init__(self, kafka: Kafka, options: Namespace, types: dict[str, TopicTypes]) -> None:
+        self._kafka, self._options, self._types = kafka, options, types
+        self._probed: set[SchemaKey] = set()
+        self._misfits: set[object] = set()  # the places of the records, which --where and the output both decode
         self._filter = FieldFilter(*options.where or ())
         self._reported: set[str] = set()
         self._doubt_time: float | None = None
@@ -72,10 +77,20 @@ class Decoder:
                 self._reported.add(doubt or text)
                 remark(f"Warning about --where{', so far' if doubt and not is_final else ''}: {text}")
 
+    def report_misfits(self) -> None:
+        """Prints how many records did not fit their type, because the warnings name only the first of each kind."""
+        if (count := len(self._misfits)) > 1:
+            more = " or more" if count == _MAX_COUNTED_MISFITS else ""
+            remark(f"Warning: {count:,}{more} records did not fit the key or value type.")
+
     def decoded(self, record: Record, is_key: bool) -> tuple[str, SchemaKey | None] | None:
         """Returns the key or value as JSON with its schema id, or None if it has no schema or cannot be decoded."""
         data = record.key if is_key else record.value
-        if not (data and data.startswith(AVRO_CONTAINER)) and frame_of(data, record.headers, is_key=is_key) is None:
+        if not (
+            self._type_of(record, is_key)
+            or (data and data.startswith(AVRO_CONTAINER))
+            or frame_of(data, record.headers, is_key=is_key)
+        ):
             return None  # the data has no schema, so skip decode(), which would needlessly parse plain JSON
         decoded = self._decode(record, is_key, is_typed=False)
         self._warn_if_undecoded(record, is_key, "is not decoded", decoded)
@@ -100,8 +115,24 @@ class Decoder:
         return decoded
 
     def _decode(self, record: Record, is_key: bool, *, is_typed: bool) -> Decoded:
-        lookup = partial(self._schema, _subject(record, is_key))
-        return decode(record.key if is_key else record.value, record.headers, lookup, is_key=is_key, is_typed=is_typed)
+        data, declared = record.key if is_key else record.value, self._type_of(record, is_key)
+        lookup = partial(self._probe if declared else self._schema, _subject(record, is_key))
+        decoded = decode(data, record.headers, lookup, is_key=is_key, is_typed=is_typed, declared=declared)
+        if decoded.doubt:
+            self._warn(record, is_key, "may be misread", decoded.doubt)
+        if declared and decoded.problem and len(self._misfits) < _MAX_COUNTED_MISFITS:
+            self._misfits.add(record[:3])
+        return decoded
+
+    def _type_of(self, record: Record, is_key: bool) -> DataType | None:
+        return self._types.get(record.topic, NO_TYPES).of(is_key=is_key)
+
+    def _probe(self, subject: str, key: SchemaKey) -> Schema:
+        if len(self._probed) < _MAX_PROBED_IDS:
+            self._probed.add(key)
+        if key not in self._probed:
+            raise LookupError(key)
+        return self._schema(subject, key)
 
     def _warn_if_undecoded(self, record: Record, is_key: bool, consequence: str, decoded: Decoded) -> None:
         # A binary number, which is a common key, looks like data with the schema id 0.

@@ -1,7 +1,8 @@
 """Fetches the latest schemas of the subjects with which pykbroker produce encodes values and keys."""
 
 from argparse import Namespace
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, UsageError, missing
@@ -11,25 +12,43 @@ from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
 from pykbroker.registry.transfer.responses import expect_list, saved_schema
 from pykbroker.schemas.base import PROTOBUF, SchemaError
+from pykbroker.serde.data_types import NO_TYPES, TopicTypes
+from pykbroker.serde.saved_schema import SavedSchema
+from pykbroker.serde.schema_cache import SchemaTexts
 from pykbroker.serde.schema_records import Encoder
 from pykbroker.text import words
 
 
-def encoders(kafka: Kafka, options: Namespace) -> tuple[Encoder | None, Encoder | None]:
-    """Returns the encoders of --schema and --key-schema. Raises Failure."""
+def encoders(kafka: Kafka, options: Namespace, types: TopicTypes | None) -> tuple[Encoder | None, Encoder | None]:
+    """Returns the encoders of --schema and --key-schema, or else of the types. Raises Failure or SchemaError."""
+    key, value = (Encoder.of_type(declared) if declared else None for declared in types or NO_TYPES)
+    if not (options.schema or options.key_schema):
+        return value, key
     with closing(Source(kafka, options, RESPONSE_TIMEOUT)) as source:
-        value = _encoder(source, options.schema, options.message) if options.schema else None
-        return value, _encoder(source, options.key_schema, None) if options.key_schema else None
+        value = _encoder(source, options.schema, options.message) if options.schema else value
+        return value, _encoder(source, options.key_schema, None) if options.key_schema else key
 
 
-def _encoder(source: Source, subject: str, message: str | None) -> Encoder:
+def latest_texts(source: Source, subject: str) -> SchemaTexts:
+    """Returns the subject's latest schema, followed by its references. Raises Failure."""
+    with _latest(source, subject) as latest:
+        return source.texts((subject, latest.version), subject)
+
+
+@contextmanager
+def _latest(source: Source, subject: str) -> Iterator[SavedSchema]:
+    """Gives the subject's latest version, and turns the registry's errors into Failure."""
     try:
-        latest = saved_schema(source.get(path_of("subjects", subject, "versions", "latest")))
-        schema = source.schema((subject, latest.version), subject)
+        yield saved_schema(source.get(path_of("subjects", subject, "versions", "latest")))
     except (RegistryError, SchemaError) as error:
         if isinstance(error, RegistryError) and error.code == Code.SUBJECT_NOT_FOUND:
             raise missing("subject", subject, expect_list(source.get("/subjects"), str)) from None
         raise Failure(f"{words.name(subject)}: {error}") from None
+
+
+def _encoder(source: Source, subject: str, message: str | None) -> Encoder:
+    with _latest(source, subject) as latest:
+        schema = source.schema((subject, latest.version), subject)
     if message is not None and schema.TYPE != PROTOBUF:
         raise UsageError(f"--message is for Protobuf, and {words.name(subject)} is {schema.TYPE}")
     return Encoder(subject, latest.id, schema, message)

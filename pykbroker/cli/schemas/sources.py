@@ -22,7 +22,7 @@ from pykbroker.registry.errors import RegistryError
 from pykbroker.registry.rest import decide, path_of
 from pykbroker.registry.state import State
 from pykbroker.schemas.base import Schema
-from pykbroker.serde.schema_cache import Place, SchemaCache, StoredSchema
+from pykbroker.serde.schema_cache import MAX_REFERENCED_SCHEMAS, Place, SchemaCache, SchemaTexts, StoredSchema
 
 
 class Source:
@@ -81,6 +81,15 @@ class Source:
         if subject not in self._caches:
             self._caches[subject] = SchemaCache(partial(self._stored, subject))
         return self._caches[subject].schema(place)
+
+    def texts(self, place: Place, subject: str) -> SchemaTexts:
+        """Returns a schema, followed by its references. Raises RegistryError or SchemaError."""
+        stored, pending = dict[Place, StoredSchema](), [place]
+        while pending and len(stored) <= MAX_REFERENCED_SCHEMAS:  # the parser reports a missing reference
+            if (place := pending.pop()) not in stored:
+                stored[place] = self._stored(subject, place)
+                pending += [(reference.subject, reference.version) for reference in stored[place].references]
+        return SchemaTexts(tuple(stored.items()))
 
     def _stored(self, subject: str, place: Place) -> StoredSchema:
         response = self._response(subject, place)

@@ -24,8 +24,9 @@ from pykbroker.registry.transfer.folder import INDEX_NAME, read_index, stored_te
 from pykbroker.registry.transfer.references import in_order, parser_of
 from pykbroker.schemas.base import AVRO, JSON, MAX_REFERENCE_DEPTH, PROTOBUF, Schema
 from pykbroker.schemas.formats import TYPE_OF_SUFFIX, schema_class
+from pykbroker.serde.data_types import DataType
 from pykbroker.serde.saved_schema import SavedSchema
-from pykbroker.serde.schema_cache import Reference
+from pykbroker.serde.schema_cache import Reference, SchemaTexts, StoredSchema
 from pykbroker.serde.schema_file import NotASchema, SchemaFile, read_schema_path, type_of_name
 from pykbroker.serde.schema_type import guess_type
 from pykbroker.serde.text import whole_text
@@ -39,6 +40,10 @@ class FileError(Exception):
 
     def __init__(self, path: Path, problem: object) -> None:
         super().__init__(f"{path}: {problem}")
+
+
+class _MissingImport(FileError):
+    """No file of the folder has what a file imports."""
 
 
 class Entry(NamedTuple):
@@ -98,6 +103,29 @@ def read(paths: Iterable[Path], warn: Callable[[str], None], subject: str | None
             origin = str(entry.saved or entry.references)
             entries.setdefault((entry.subject, entry.content.body or entry.content.text, origin), entry)
     return list(entries.values())
+
+
+def read_type(declared: DataType, warn: Callable[[str], None]) -> tuple[DataType, list[Path]]:
+    """Adds the schemas to the type of a file. Also returns the files that were read. Raises FileError.
+
+    Protobuf's imports are relative to the nearest folder that has them all: the file's own, or one above it.
+    """
+    path, first = Path(os.path.abspath(declared.name)), None
+    with _blaming(path):
+        path.stat()
+    for root in path.parents if type_of_name(path.name) == PROTOBUF else [path.parent]:
+        try:
+            texts, paths = _Folder(root, warn, is_whole=False).texts_of(path)
+        except _MissingImport as error:
+            first = first or error
+            if os.access(root.parent, os.R_OK):
+                continue
+            break
+        with _blaming(path):
+            (declared := declared._replace(texts=texts)).codec()
+        return declared, paths
+    assert first is not None
+    raise first
 
 
 @contextmanager
@@ -161,6 +189,11 @@ class _Folder:
         self._targets: dict[str, dict[str, str]] = {}  # file → name of an import → the imported file
         self._schemas: dict[str, Schema | None] = {}  # by file name
         self._unreadable: list[FileError] = []
+        self._advice = (  # for a missing import
+            "Correct the name, or put the file that defines it into that folder"
+            if is_whole
+            else "If it is in a subfolder or a parent folder, give the folder that contains both files"
+        )
         with _blaming(root):
             self.paths = dict(sorted(self._walk()))
 
@@ -221,6 +254,24 @@ class _Folder:
         if problem := self._file(name).not_a_schema:
             raise FileError(path, problem)
         return self._entries(self._with_imports([name]), {} if subject is None else {name: subject})
+
+    def texts_of(self, path: Path) -> tuple[SchemaTexts, list[Path]]:
+        """Returns the schemas and the paths of a file and of its imports, the file first."""
+        own = _composed(path.relative_to(self._root).as_posix())
+        self.paths[own], self._advice = path, "Put the file that defines it there"
+        if type_of_name(own) == PROTOBUF:
+            self._advice += ", or at that path in a parent folder"
+        self._given.add(own)
+        names, schemas = list(reversed(self._with_imports([own]))), []
+        for name in names:
+            content = self._files[name].content
+            if content.references:
+                raise FileError(self.paths[name], "it is a REST body with references. Save it as a schema file")
+            for warning in self._warnings.pop(name, ()):
+                self._warn(warning)
+            references = tuple(Reference(imported, target, 1) for imported, target in self._targets[name].items())
+            schemas.append(((name, 1), StoredSchema(content.type, content.text, references)))
+        return SchemaTexts(tuple(schemas)), [self.paths[name] for name in names]
 
     def _with_imports(self, names: Iterable[str]) -> dict[str, None]:
         """Parses the files, and returns their names, each after those that it imports."""
@@ -328,12 +379,12 @@ class _Folder:
         if not declaring and file.type == JSON and (relative := _RELATIVE_FILE_URL.fullmatch(imported)):
             return self._resolve(file, relative[1])
         if not declaring:
-            advice = "Correct the name, or put the file that defines it into that folder"
+            advice = self._advice
             if self._unreadable:
                 advice = f"Perhaps it is in a file that cannot be read: {self._unreadable[0]}"
-            elif not self._is_whole:
-                advice = "If it is in a subfolder or a parent folder, give the folder that contains both files"
-            raise FileError(file.path, f"it uses {imported[:200]!r}, which is in no file of {self._root}. {advice}")
+            raise _MissingImport(
+                file.path, f"it uses {imported[:200]!r}, which is in no file of {self._root}. {advice}"
+            )
         return declaring[0].name
 
     def _exists(self, name: str) -> bool:

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from pykbroker.serde.framing import FRAME_BYTES, Frame, SchemaKey, frame_of, with_schema_key
+from pykbroker.serde.framing import FRAME_BYTES, MAX_LIKELY_ID, Frame, SchemaKey, frame_of, with_schema_key
 from pykbroker.serde.record import NewRecord, Record
 from pykbroker.serde.saved_schema import KEY, VALUE, Place, SavedSchema
 from pykbroker.text import words
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 _MAX_USES = 1000  # of each kind, because each costs a request
 _MAX_SAMPLES = 20
 _MAX_SAMPLE_BYTES = 20_000  # a use gets no further sample once it has this many bytes
-_MAX_LIKELY_ID = 2**24
 _LONG_BYTES = 8
 
 
@@ -36,7 +35,7 @@ def _frames(record: Record | NewRecord) -> list[tuple[Use, Frame]]:
     for role, data in (KEY, record.key), (VALUE, record.value):
         if (frame := frame_of(data, record.headers or (), is_key=role == KEY)) is not None:
             is_long_key = role == KEY and FRAME_BYTES + len(frame.payload) == _LONG_BYTES
-            is_likely = isinstance(frame.key, int) and 0 < frame.key < _MAX_LIKELY_ID and not is_long_key
+            is_likely = isinstance(frame.key, int) and 0 < frame.key < MAX_LIKELY_ID and not is_long_key
             frames.append((Use(role, frame.key, frame.is_in_header, is_likely or frame.is_in_header), frame))
     return frames
 

@@ -86,6 +86,13 @@ class AvroSchema(Schema):
     def decode_typed(self, data: bytes) -> Any:
         return self._read(TypedDecoder(data), data)
 
+    def encode_bare(self, value: Any, *, message: str | None = None) -> bytes:
+        """Encodes plain Avro. Unlike in Confluent's payload, a value of the schema "bytes" starts with its length."""
+        return encoder.encode(self.root, value, Form.VALUE)
+
+    def decode_bare(self, data: bytes, *, message: str | None = None, as_json: bool, is_typed: bool) -> Any:
+        return (TypedDecoder if is_typed else JsonDecoder if as_json else Decoder)(data).read_all(self.root)
+
     def _read(self, decoder: Decoder, data: bytes) -> Any:
         if not self._is_plain_bytes:
             try:

@@ -134,6 +134,20 @@ class ProtobufSchema(Schema):
         message, payload = self._catalog.read_indexes(memoryview(data))
         return TypedDecoder(self._catalog).message(message, [payload])
 
+    def encode_bare(self, value: Any, *, message: str | None = None) -> bytes:
+        return self._encoder.encode(self._catalog.select(message)[0], value)
+
+    def decode_bare(self, data: bytes, *, message: str | None = None, as_json: bool, is_typed: bool) -> Any:
+        indexed = self._catalog.select(message)[1] + data
+        return super().decode_bare(indexed, as_json=as_json, is_typed=is_typed)
+
+    def chosen_message(self, name: str | None) -> str:
+        """Returns the full name of the message `name`, or of the only one that is not nested. Raises DataError."""
+        if name is None and len(messages := self._catalog.root.messages) > 1:
+            names = ", ".join(f"#{message.name}" for message in messages[:10])
+            raise DataError(f"the schema has several messages, and the bytes do not say which: add one of {names}")
+        return self._catalog.select(name)[0].full_name
+
     def message_name(self, data: bytes) -> str:
         """Returns the full name of the message in `data`, which encode() needs to write the same one again."""
         return self._catalog.read_indexes(memoryview(data))[0].full_name

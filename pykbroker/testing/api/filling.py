@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pykbroker.admin.records import write
+from pykbroker.admin.records.types import topic_types, type_encoder
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import in_memory
@@ -59,7 +60,8 @@ class FileMethods(Face):
         `encoding` are guessed if they are None. An uncertain guess issues a UserWarning, and a lesser doubt is logged.
         `schema` names a subject, whose latest version encodes the values. CSV cells get the types of its fields.
         `message` selects a Protobuf message (default: the first). With `no_header`, the first CSV row is a record too,
-        and `column_names` names the columns (default: the schema's fields).
+        and `column_names` names the columns (default: the schema's fields). The project's `key_type` encodes the keys,
+        and its `value_type` encodes the values if there is no `schema`.
 
         A cell with two readings raises ValueError, which names the argument that chooses one: `decimal` ("." or ","),
         `date_order` ("dmy", "mdy" or "ymd"), `first_year` for two-digit years, `time_zone`, or `units`, such as
@@ -88,31 +90,36 @@ class FileMethods(Face):
             clock_change=clock_change,
             month_language=month_language,
         )
+        types = self._call(topic_types, topic)
         if schema is None:
-            options.reject_cell_options()
+            if not any(types):
+                options.reject_cell_options()
             if message is not None:
                 raise ValueError("`message` needs `schema`")
-        encoder = None if schema is None else encoder_of(self._call, schema, message)
+        values = type_encoder(types.value) if schema is None else encoder_of(self._call, schema, message)
+        keys = None if key is None else type_encoder(types.key)
         try:
-            records = _records(Path(file), key, options, encoder)
+            records = _records(Path(file), key, options, values, keys)
         finally:  # warn even after an error, which a wrong guess may have caused
             for kind, guess in options.reported.items():
                 if kind.partition(" of ")[0] in WARNING_KINDS:  # a cell's kind ends with its field
                     warnings.warn(f"{file}: {guess}", stacklevel=2)
                 else:
                     LOG.warning("%s: %s", file, guess)
-        return self._call(write.fill, topic, records)
+        return self._call(write.fill, topic, records, raw=True)
 
 
 class AsyncFileMethods(AsyncFace):
     fill = awaitable(FileMethods.fill)
 
 
-def _records(path: Path, key: str | None, options: ReadOptions, encoder: "Encoder | None") -> list[NewRecord]:
+def _records(
+    path: Path, key: str | None, options: ReadOptions, values: "Encoder | None", keys: "Encoder | None"
+) -> list[NewRecord]:
     from pykbroker.serde.input_file import KIT, InputFormat, InputReader
 
     file = in_memory(path.read_bytes())
     try:
-        return list(InputReader(InputFormat(str(path), key_field=key, rules=KIT), options, encoder).records(file))
+        return list(InputReader(InputFormat(str(path), key_field=key, rules=KIT), options, values, keys).records(file))
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None

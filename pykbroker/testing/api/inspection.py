@@ -12,11 +12,13 @@ from pykbroker.admin.acls import operations as acls
 from pykbroker.admin.local.options import as_texts
 from pykbroker.admin.notices.operations import notices
 from pykbroker.admin.records import read, transfer, write
+from pykbroker.admin.records.types import topic_types
 from pykbroker.admin.topics import Topic
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.validate import validate_topic_overrides
 from pykbroker.errors import KafkaError
 from pykbroker.serde import saved_topic
+from pykbroker.serde.data_types import DataType
 from pykbroker.serde.framing import without_schema_header
 from pykbroker.serde.record import Record, as_bytes, exact_headers
 from pykbroker.testing.aio import AsyncFace, awaitable
@@ -73,7 +75,8 @@ class TopicMethods(Face):
 
         `schema` and `key_schema` name subjects, whose latest versions encode the value and the key as Confluent's
         serializers do. `message` selects the value's Protobuf message (default: the first). A value that does not fit
-        raises ValueError with the path of the field.
+        raises ValueError with the path of the field. Without them, the project's `value_type` and `key_type` encode
+        everything except bytes.
         """
         pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
         raw = exact_headers((name, as_bytes(content)) for name, content in pairs)
@@ -81,8 +84,10 @@ class TopicMethods(Face):
             value, raw = encoder_of(self._call, schema, message).encode(value), without_schema_header(raw)
         if key_schema is not None and key is not None:
             key, raw = encoder_of(self._call, key_schema).encode(key), without_schema_header(raw, is_key=True)
-        arguments = topic, as_bytes(value), as_bytes(key), raw, partition, timestamp, partitioner
-        return with_schemas(self._call, [self._call(write.produce, *arguments)])[0]
+        types = self._call(topic_types, topic)
+        value, key = _as_stored(value, types.value, "value"), _as_stored(key, types.key, "key")
+        record = self._call(write.produce, topic, value, key, raw, partition, timestamp, partitioner, raw=True)
+        return with_schemas(self._call, [record], types)[0]
 
     def copy(self, source: str, target: str) -> int:
         """Copies the records of topic `source` to topic `target`, and returns their number.
@@ -164,6 +169,12 @@ class TopicMethods(Face):
         Keeps topics, connections, members and offsets.
         """
         self._call(transfer.clear)
+
+
+def _as_stored(value: Any, declared: DataType | None, role: str) -> bytes | None:
+    if declared is None or isinstance(value, bytes | bytearray | memoryview | None):
+        return as_bytes(value)
+    return declared.encode(value, role)
 
 
 def _rejection(settings: dict[str, str]) -> str | None:

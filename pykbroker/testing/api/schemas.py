@@ -8,11 +8,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pykbroker.admin import schemas
+from pykbroker.admin.records.types import topic_types
 from pykbroker.schemas.base import AVRO, JSON, SchemaError
 from pykbroker.schemas.formats import TYPE_OF_SUFFIX
+from pykbroker.serde.data_types import TopicTypes
 from pykbroker.serde.framing import schema_keys
 from pykbroker.serde.record import Record, RecordWithSchemas
-from pykbroker.serde.schema_cache import Reference
+from pykbroker.serde.schema_cache import Reference, SchemaTexts
 from pykbroker.testing import registry_url
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.link import Face
@@ -78,14 +80,23 @@ def encoder_of(call: Call, subject: str, message: str | None = None) -> "Encoder
     return Encoder(subject, number, texts.cache().schema(number), message)
 
 
-def with_schemas(call: Call, records: list[Record]) -> list[Record]:
-    """Attaches to each record the schemas that it names, so that `decoded` also works after clear() or close()."""
+def with_schemas(call: Call, records: list[Record], types: TopicTypes | None = None) -> list[Record]:
+    """Attaches to each record the schemas that it names, so that `decoded` also works after clear() or close().
+
+    It also attaches the topic's `types`, which are looked up if they are None.
+    """
+    if types is None and records:
+        types = call(topic_types, records[0].topic)
     named = {
         index: keys
         for index, (_, _, _, key, value, headers, _) in enumerate(records)
         if (headers or (value and value[0] < 2) or (key and key[0] < 2)) and (keys := schema_keys(key, value, headers))
     }
-    if named and (texts := call(schemas.schema_texts, records[0].topic, list(set().union(*named.values())))):
+    texts = call(schemas.schema_texts, records[0].topic, list(set().union(*named.values()))) if named else None
+    if types and any(types):
+        cache = (texts := texts or SchemaTexts()).cache()
+        return [RecordWithSchemas.of(record, texts, cache, types) for record in records]
+    if texts:
         cache = texts.cache()
         for index in named:
             records[index] = RecordWithSchemas.of(records[index], texts, cache)

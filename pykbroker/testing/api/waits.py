@@ -7,7 +7,7 @@ from pykbroker.admin import events, shaken_waits, waits
 from pykbroker.admin.records import read
 from pykbroker.admin.timing import timeouts
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.serde.record import Record, schemas_of
+from pykbroker.serde.record import Record, schemas_of, types_of
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.api.schemas import with_schemas
 from pykbroker.testing.link import Face, method
@@ -95,7 +95,9 @@ def _field_filter(text: str) -> tuple[Callable[[Record], object], Callable[[], l
 
     field_filter = FieldFilter(text)
     return (
-        lambda record: field_filter.matches(record.key, record.value, record.headers, schemas_of(record).schema),
+        lambda record: field_filter.matches(
+            record.key, record.value, record.headers, schemas_of(record).schema, types_of(record)
+        ),
         lambda: [notice.text for notice in field_filter.notices()],
     )
 

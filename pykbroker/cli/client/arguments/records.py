@@ -1,11 +1,12 @@
 """The arguments of `produce` and `consume`."""
 
 import os
-from argparse import SUPPRESS, BooleanOptionalAction
+from argparse import SUPPRESS, ArgumentTypeError, BooleanOptionalAction
 
 from pykbroker.cli.client import values
 from pykbroker.cli.client.arguments.common import CODECS, client_parser, run_command
 from pykbroker.cli.client.template import LETTERS, Template
+from pykbroker.cli.parser import Parser
 from pykbroker.serde.position import FORMS
 
 _PRODUCE = """\
@@ -23,6 +24,24 @@ _CONSUME = f"""\
 
 placeholders for --format:
 {LETTERS}"""
+
+
+def _data_type(text: str) -> str:
+    from pykbroker.serde.data_types import parse_type
+
+    try:
+        parse_type(text)
+    except ValueError as error:
+        raise ArgumentTypeError(str(error)) from None
+    return text
+
+
+def _add_types(parser: Parser, verb: str) -> None:
+    add = parser.add_argument_group("data without a schema id (default: as the broker's project declares)").add_argument
+    forms = "long, integer, FILE.avsc, FILE.proto[#MESSAGE], subject:NAME[#MESSAGE] or none"
+    add("--value-type", type=_data_type, metavar="TYPE", help=f"{verb} the values as {forms}")
+    add("--key-type", type=_data_type, metavar="TYPE", help=f"{verb} the keys in the same way")
+    parser.added_in("0.6", "--key-type", "--value-type")
 
 
 def produce(arguments: list[str]) -> int:
@@ -58,6 +77,7 @@ def produce(arguments: list[str]) -> int:
     add("--schema", type=values.name, metavar="SUBJECT", help="encode the values with the subject's latest schema")
     add("--key-schema", type=values.name, metavar="SUBJECT", help="encode the keys of -k, -K or --key in the same way")
     add("--message", metavar="NAME", help="encode the values as this Protobuf message (default: the first)")
+    _add_types(parser, "encode")
     add = parser.add_argument_group("input format (uncertain guesses are reported)").add_argument
     formats = ("lines", "jsonl", "json", "csv", "tsv")
     add("--input", type=str.lower, choices=formats, help="read this format (default: by the file's name)")
@@ -113,13 +133,19 @@ def produce(arguments: list[str]) -> int:
         parser.error("--delimiter and --header-row are for CSV; -K splits plain lines into key and value")
     if options.no_header and (options.separator or options.input == "lines"):
         parser.error("--no-header is for CSV; plain lines have no header")
-    if options.column and (options.separator or options.input == "lines" or not options.schema):
-        parser.error("--column is for a CSV file with --schema")
-    if options.key_schema and options.key is None and not (options.field or options.separator):
-        parser.error("--key-schema needs keys: give -k, -K or --key")
+    if options.column and (options.separator or options.input == "lines" or not (options.schema or options.value_type)):
+        parser.error("--column is for a CSV file with --schema or --value-type")
+    if (options.key_schema or options.key_type) and options.key is None and not (options.field or options.separator):
+        parser.error(f"--key-{'schema' if options.key_schema else 'type'} needs keys: give -k, -K or --key")
+    if options.schema and options.value_type:
+        parser.error("--schema writes a schema id, and --value-type writes none: give one of them")
+    if options.key_schema and options.key_type:
+        parser.error("--key-schema writes a schema id, and --key-type writes none: give one of them")
     if options.message is not None and not options.schema:
-        parser.error("--message needs --schema")
-    if options.registry is not None and not (options.schema or options.key_schema):
+        parser.error("--message needs --schema" + ("; write --value-type FILE#MESSAGE" if options.value_type else ""))
+    if options.registry is not None and not (
+        options.schema or options.key_schema or options.value_type or options.key_type
+    ):
         parser.error("--registry needs --schema or --key-schema")
     return run_command(parser, "produce:run", options)
 
@@ -161,7 +187,7 @@ def consume(arguments: list[str]) -> int:
     add(
         "--decode",
         action=BooleanOptionalAction,
-        help="print keys and values that have a schema as JSON (default: only on a terminal)",
+        help="print keys and values that have a schema as JSON (default: on a terminal, or with a type option)",
     )
     add("-p", "--partition", type=values.numbers, action="extend", metavar="N,N", help="read only these partitions")
     add("-g", "--group", type=values.name, help="read as a member of this group, and commit offsets")
@@ -174,6 +200,7 @@ def consume(arguments: list[str]) -> int:
         choices=levels,
         help="choose whether to hide aborted and open transactions (default: read_committed)",
     )
+    _add_types(parser, "decode")
     add("-C", "-t", action="store_true", help=SUPPRESS)
     options = parser.parse_in_any_order(arguments)
     if options.peek and not options.group:

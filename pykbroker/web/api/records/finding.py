@@ -15,12 +15,14 @@ from pykbroker.admin.records.decoded import MAX_DECODED_BYTES, Given, filtered_s
 from pykbroker.admin.records.found import Content, FoundRecord
 from pykbroker.admin.records.reader import COMMITTED
 from pykbroker.admin.records.search import MAX_STEP_WORK, NoSuchTopic, Search, Step, step
+from pykbroker.admin.records.types import topic_types
 from pykbroker.admin.schemas import has_registry
 from pykbroker.pending import in_thread
 from pykbroker.serde import saved_topic
 from pykbroker.serde.filtering.notice import Notice
+from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.position import OffsetChanges
-from pykbroker.serde.record import NewRecord
+from pykbroker.serde.record import NewRecord, SentBytes
 from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.serde.schema_file import parse_given, read_schema_file
 from pykbroker.web.api.endpoint import endpoint, with_warnings
@@ -59,7 +61,7 @@ async def find_records(
     cluster: Cluster,
     topic: str,
     partition: int | None = None,
-    key: bytes | None = None,
+    key: SentBytes | bytes | None = None,
     text: str = "",
     at: str = "",
     utc_offset: int = 0,
@@ -76,7 +78,8 @@ async def find_records(
 ) -> Step:
     """Runs one step of a search for records, newest first. It changes nothing.
 
-    `key` must be the whole key. `text` may appear in the key, the value or a header, in upper or lower case.
+    `key` must be the whole key. The project's `key_type` encodes it, unless it is base64.
+    `text` may appear in the key, the value or a header, in upper or lower case.
     It is also found in the JSON of a key or value that has a schema.
     `where` filters by the fields of the decoded value, as in `customer.id = 7 and price > 10`.
     The search covers each partition from `low` to before `high`. Without `low` it starts `at` an offset, -10, 5m,
@@ -90,7 +93,7 @@ async def find_records(
     """
     if not (1 <= limit <= _MAX_RECORDS and 0 <= cut <= MAX_DECODED_BYTES):
         raise ValueError(f"limit must be from 1 to {_MAX_RECORDS}, and cut from 0 to {MAX_DECODED_BYTES}")
-    position = _position(at, utc_offset, utc_offset_changes)
+    position, key = _position(at, utc_offset, utc_offset_changes), await _stored_key(cluster, topic, key)
     search = Search(topic, partition, key, text, position, low, high, oldest_first, limit, cut)
     search, given = (
         search._replace(work=_QUICK_STEP_WORK if quick else MAX_STEP_WORK),
@@ -115,7 +118,7 @@ async def save_records(
     cluster: Cluster,
     topic: str,
     partition: int | None = None,
-    key: bytes | None = None,
+    key: SentBytes | bytes | None = None,
     text: str = "",
     at: str = "",
     utc_offset: int = 0,
@@ -127,6 +130,7 @@ async def save_records(
     key_schema: str = "",
 ) -> SavedPart:
     """Returns a part of a file for `pykbroker load`, with the committed records that /api/records/find would find."""
+    key = await _stored_key(cluster, topic, key)
     search = Search(topic, partition, key, text, _position(at, utc_offset, utc_offset_changes), low, high)
     given = await Given.of(key_schema, schema)
     result = await filtered_step(cluster, search._replace(oldest_first=True, limit=_MAX_RECORDS), where, given)
@@ -156,6 +160,22 @@ async def check_schema(_: Cluster, content: bytes, details: bool = False) -> Res
 
     text = await in_thread(check)
     return with_warnings(CheckedSchema(text, warnings) if details else text, warnings)
+
+
+async def _stored_key(cluster: Cluster, topic: str, key: bytes | None) -> bytes | None:
+    if not isinstance(key, SentBytes) or key.is_base64 or not (declared := (await topic_types(cluster, topic)).key):
+        return key
+
+    def encode() -> bytes:
+        from pykbroker.serde.schema_records import stored_key
+
+        return stored_key(declared, key, ReadOptions(_reject))
+
+    return await in_thread(encode)
+
+
+def _reject(doubt: str) -> None:
+    raise ValueError(doubt)
 
 
 def _position(at: str, utc_offset: int, changes: OffsetChanges) -> tuple[str, float, int, OffsetChanges] | None:

@@ -8,13 +8,15 @@ from typing import NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.records.search import NoSuchTopic
 from pykbroker.admin.records.sending import Batch, Target, encode_batches, send, target_of
+from pykbroker.admin.records.types import topic_types
 from pykbroker.admin.schemas import encode_with
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import in_thread
 from pykbroker.schemas.base import DataError
+from pykbroker.serde.data_types import DataType
 from pykbroker.serde.decoding import parse_json
 from pykbroker.serde.framing import without_schema_header
-from pykbroker.serde.record import NewRecord
+from pykbroker.serde.record import NewRecord, SentBytes
 from pykbroker.web.api.endpoint import endpoint
 
 
@@ -27,21 +29,31 @@ class Written(NamedTuple):
 async def produce_record(
     cluster: Cluster,
     topic: str,
-    value: bytes | None,
-    key: bytes | None = None,
+    value: SentBytes | bytes | None,
+    key: SentBytes | bytes | None = None,
     headers: list[tuple[str, bytes | None]] | None = None,
     partition: int | None = None,
     schema: str | int | None = None,
     key_schema: str | int | None = None,
     message: str | None = None,
     key_message: str | None = None,
+    raw: bool = False,
+    key_raw: bool = False,
 ) -> Written:
     """Writes a record with acks=all. A null value is a tombstone. A key chooses the partition as in Java's client.
 
     `schema` is a subject or a schema id. With it, `value` is JSON text, which that schema encodes. `message` selects
     a Protobuf message. `key_schema` and `key_message` do the same for the key.
+
+    Without a schema, the project's `value_type` and `key_type` encode JSON text in the same way, except base64.
+    `raw` and `key_raw` turn that off.
     """
     target = await existing_target(cluster, topic)
+    types = await topic_types(cluster, topic)
+    if types.value and schema is None and not raw:
+        value = await in_thread(partial(_as_type, types.value, value, "value"))
+    if types.key and key_schema is None and not key_raw:
+        key = await in_thread(partial(_as_type, types.key, key, "key"))
     record = NewRecord(value, key, headers, partition)
     if schema is not None and value is not None:
         value = await encode_with(cluster, schema, await in_thread(partial(parse_json, value)), topic, message)
@@ -54,6 +66,16 @@ async def produce_record(
         record = record._replace(key=key, headers=without_schema_header(record.headers or (), is_key=True))
     [batch] = await in_thread(lambda: checked_batches(target, [record]))
     return Written(batch.partition, (await send(cluster, target, batch)).offset)
+
+
+def _as_type(declared: DataType, text: bytes | None, role: str) -> bytes | None:
+    if not isinstance(text, SentBytes) or text.is_base64:
+        return text
+    try:
+        value = parse_json(text)
+    except DataError as error:
+        raise DataError(f"The {role} needs JSON for the type {declared.text}: {error}") from None
+    return declared.encode(value, role)
 
 
 async def existing_target(cluster: Cluster, topic: str) -> Target:

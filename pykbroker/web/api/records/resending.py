@@ -14,8 +14,10 @@ from pykbroker.admin.records.decoded import Given, registered_schemas
 from pykbroker.admin.records.found import Content
 from pykbroker.admin.records.search import Search, step
 from pykbroker.admin.records.sending import Target, send, target_of
+from pykbroker.admin.records.types import topic_types
 from pykbroker.pending import in_thread
 from pykbroker.schemas.base import AVRO, JSON, Schema
+from pykbroker.serde.data_types import DataType
 from pykbroker.serde.decoding import BINARY, Decoded, Lookup, decode, encode_like, parse_json
 from pykbroker.serde.framing import FRAME_BYTES, schema_id, schema_keys
 from pykbroker.serde.record import NewRecord
@@ -149,7 +151,16 @@ async def _editable(cluster: Cluster, topic: str, record: NewRecord, schema: str
         raise ValueError(_TOO_LARGE)
     known = await registered_schemas(cluster, topic, schema_keys(None, data, record.headers or ()))
     given = await Given.of("", schema)
+    if declared := (await topic_types(cluster, topic)).value:
+        return await in_thread(lambda: _by_type(data, record, known.schema, declared))
     return await in_thread(lambda: _as_text(data, record, known.schema, given.value))
+
+
+def _by_type(data: bytes, record: NewRecord, lookup: Lookup, declared: DataType) -> _Editable:
+    decoded = decode(data, record.headers or (), lookup, declared=declared)
+    if decoded.problem:
+        raise ValueError(f"The value cannot be edited here. {decoded.problem}")
+    return _with_schema(_text_of(decoded), decoded.format, lambda value: declared.encode(value, "value"))
 
 
 def _as_text(data: bytes, record: NewRecord, lookup: Lookup, given: Schema | None) -> _Editable:

@@ -13,12 +13,14 @@ from pykbroker.admin.records import saved_schemas
 from pykbroker.admin.records.decoded import registered_schemas
 from pykbroker.admin.records.loading import limits_of
 from pykbroker.admin.records.sending import send
+from pykbroker.admin.records.types import topic_types, type_encoder
 from pykbroker.admin.schemas import registry_of
 from pykbroker.errors import KafkaError
 from pykbroker.loading.load import Load
 from pykbroker.loading.options import PAGE, LoadOptions
 from pykbroker.pending import in_thread
 from pykbroker.serde import input_file, saved_topic
+from pykbroker.serde.data_types import DataType
 from pykbroker.serde.dumps.reader import tool_of
 from pykbroker.serde.framing import frame_of
 from pykbroker.serde.options import ReadOptions
@@ -85,6 +87,8 @@ async def produce_file(
     no_schemas: bool = False,
     keep_ids: bool = False,
     by_key: bool = False,
+    raw: bool = False,
+    key_raw: bool = False,
 ) -> Response:
     """Writes the records of a file, and returns their number. At most 10 MB and 200,000 records.
 
@@ -97,8 +101,9 @@ async def produce_file(
     wrong are listed in the response header Pykbroker-Warnings, as JSON. With `details`, the body has them too.
     With `no_header`, the first CSV row is a record too, and `column_names` or the schema's fields name the columns.
 
-    `schema`, `key_schema`, `message` and `key_message` are as in /api/records/produce. A saved topic is not encoded
-    again. With a schema, these options choose among the readings of a cell: `decimal` is . or , and `date_order` is
+    `schema`, `key_schema`, `message`, `key_message`, `raw` and `key_raw` are as in /api/records/produce. A saved topic
+    is not encoded again.
+    With a schema, these options choose among the readings of a cell: `decimal` is . or , and `date_order` is
     dmy, mdy or ymd. `first_year` is the earliest year that two digits can mean. `time_zone` is for times without an
     offset. `units` has entries such as seconds or COLUMN=seconds. `columns` has entries COLUMN=FIELD, or COLUMN= to
     leave a column out. `decimal` may also be a list with entries COLUMN=MARK. `nulls` lists the words that mean no
@@ -128,13 +133,15 @@ async def produce_file(
             month_language=month_language,
         )
     )
-    if schema is None and key_schema is None:
+    types = await topic_types(cluster, topic)
+    value_type, key_type = None if raw else types.value, None if key_raw or not key.strip() else types.key
+    if schema is None and key_schema is None and not (value_type or key_type):
         options.reject_cell_options()
     if key_schema is not None and not key.strip():
         raise ValueError("`key_schema` needs `key`: name the field or column that has the key")
     target = await existing_target(cluster, topic)
-    values = await _encoder(cluster, topic, schema, message)
-    keys = await _encoder(cluster, topic, key_schema, key_message)
+    values = await _encoder(cluster, topic, schema, message, value_type)
+    keys = await _encoder(cluster, topic, key_schema, key_message, key_type)
     upload = _Upload(name, content, key if key.strip() else None, options, values, keys)
     saved, records = await in_thread(lambda: _read(topic, upload, load_dump=load_dump))
     if saved is not None:
@@ -154,10 +161,12 @@ async def produce_file(
     return with_warnings(Produced(written, warnings) if details else written, warnings)
 
 
-async def _encoder(cluster: Cluster, topic: str, schema: str | int | None, message: str | None) -> "Encoder | None":
-    """Finds a subject's latest schema, or the schema with an id. Raises ValueError."""
+async def _encoder(
+    cluster: Cluster, topic: str, schema: str | int | None, message: str | None, declared: DataType | None
+) -> "Encoder | None":
+    """Finds a subject's latest schema, or the schema with an id, or else uses the type. Raises ValueError."""
     if schema is None:
-        return None
+        return await in_thread(lambda: type_encoder(declared))
     if isinstance(schema, str):
         found = await (await registry_of(cluster)).by_subject(schema)
     else:
@@ -187,6 +196,7 @@ def _read(topic: str, upload: _Upload, *, load_dump: bool) -> tuple[SavedTopic |
     if (
         is_saved
         and values
+        and not values.codec
         and not all(record.value is None or frame_of(record.value, record.headers or ()) for record in records)
     ):
         options.warn("saved topic", "a saved topic is written as it is, and this one has values without a schema")

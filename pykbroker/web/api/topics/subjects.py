@@ -12,10 +12,12 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.records.decoded import Given, with_decoded
 from pykbroker.admin.records.found import Content
 from pykbroker.admin.records.search import Search, step
+from pykbroker.admin.records.types import topic_types
 from pykbroker.admin.schemas import has_registry, registry_of
 from pykbroker.pending import in_thread
-from pykbroker.schemas.base import PROTOBUF
+from pykbroker.schemas.base import PROTOBUF, SchemaError
 from pykbroker.schemas.example import example_of
+from pykbroker.serde.data_types import DataType
 from pykbroker.web.api.endpoint import endpoint
 
 if TYPE_CHECKING:
@@ -47,11 +49,21 @@ class SchemaChoice(NamedTuple):
     example: str | None
 
 
+class TypeChoice(NamedTuple):
+    """A type that the project declares. `format` and `example` are null if its subject cannot be read."""
+
+    type: str
+    format: str | None
+    example: str | None
+
+
 class SchemaChoices(NamedTuple):
-    """The schemas for a topic's keys and values, the likeliest first."""
+    """The schemas for a topic's keys and values, the likeliest first. A declared type comes before them."""
 
     key: list[SchemaChoice]
     value: list[SchemaChoice]
+    key_type: TypeChoice | None
+    value_type: TypeChoice | None
 
 
 @endpoint("GET", "/api/topics/subjects")
@@ -89,10 +101,20 @@ async def schema_choices(cluster: Cluster, topic: str) -> SchemaChoices:
         schemas = await registry.read(lambda state: [state.by_id(*place) for place in first])
         return await in_thread(lambda: _choices(schemas, [content.message for content in used]))
 
+    types = await topic_types(cluster, topic)
     return SchemaChoices(
         await choices(_KEY, [record.key for record in records]),
         await choices(_VALUE, [record.value for record in records]),
+        *await in_thread(lambda: [declared and _type_choice(declared) for declared in types]),
     )
+
+
+def _type_choice(declared: DataType) -> TypeChoice:
+    try:
+        codec = declared.codec()
+    except SchemaError:  # writing reports the reason
+        return TypeChoice(declared.text, None, None)
+    return TypeChoice(declared.text, codec.format, example_of(codec.schema, codec.message))
 
 
 def topic_of(state: "State", version: "Version") -> str | None:

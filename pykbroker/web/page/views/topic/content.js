@@ -16,10 +16,11 @@ export const isCut = ({ data, size }) => bytesOf(data).length < size;
 
 // Without a `format`, it is detected from the content.
 export function content(field, format, isOpen) {
+  // An empty Protobuf message has fields too.
+  if (field?.avro && format !== "hex" && format !== "text") return json(field.avro, isOpen);
   if (!field?.size) return h("i.dim", field ? "empty" : "null");
   const bytes = bytesOf(field.data);
   const text = field.data.base64 ? new TextDecoder().decode(bytes) : field.data;
-  if (field.avro && format !== "hex" && format !== "text") return json(field.avro, isOpen);
   if (format === "hex" || (format !== "text" && isBinary(field))) {
     return isOpen ? dump(bytes) : hex(bytes.slice(0, PREVIEW / 3));
   }
@@ -38,6 +39,7 @@ export async function wholeText(field, format, load) {
 
 // Names the way in which a key or a value is encoded.
 export function formatOf(field) {
+  if (field?.type) return field.avro ? schemaFormat(field.format) : isCut(field) ? "–" : "unreadable";
   if (!field?.size) return "–";
   const id = field.schema_id == null ? "" : `, id ${field.schema_id}`;
   if (field.format || id) return `${field.format ? schemaFormat(field.format) : "unreadable"}${id}`;

@@ -14,13 +14,14 @@ const guessed = { placeholder: "Guessed" };
 // Returns null after a double click. If the registry fails, writing without a schema stays possible.
 async function schemasOf(view) {
   const schemas = await view.get("topics/schemas", { topic: view.query.name }).catch(({ message }) =>
-    ({ key: [], value: [], problem: warning(`The topic's schemas are unknown, so none is applied. ${message}`) }));
+    ({ key: [], value: [], problem: warning(`The topic's schemas are unknown, so none is applied, except a type of the project. ${message}`) }));
+  for (const role of ["key", "value"]) schemas[role] = [schemas[`${role}_type`] ?? [], schemas[role]].flat();
   return view.signal.aborted || document.querySelector("dialog") ? null : schemas;
 }
 
 // Selects the schema of the keys or the values, and calls `onchoice` with it, or with undefined for no schema.
 function chooser(role, choices, onchoice) {
-  const label = ({ subject, version, format, id, message }) =>
+  const label = ({ type, subject, version, format, id, message }) => type ? `${type} (the project's type, no schema id)` :
     `${subject}, version ${version} (${schemaFormat(format)}, id ${id}${message ? `, message ${message}` : ""})`;
   const status = h("div", { role: "status" });
   const select = h("select", { name: `${role}_schema`, onchange },
@@ -35,7 +36,9 @@ function chooser(role, choices, onchoice) {
   const prefix = role === "key" ? "key_" : "";
   return {
     element: choices.length > 0 && [field(`Schema of the ${role}`, select), status],
-    parameters: () => chosen() && { [`${prefix}schema`]: chosen().id, [`${prefix}message`]: chosen().message },
+    parameters: () => chosen()
+      ? { [`${prefix}schema`]: chosen().id, [`${prefix}message`]: chosen().message }
+      : choices[0]?.type && { [`${prefix}raw`]: true },
   };
 }
 
@@ -45,7 +48,8 @@ function editor(role, choices, title, control, layOut, plainHint) {
   let example = "";
   const { element, parameters } = chooser(role, choices, (choice) => {
     if (control.value === example) control.value = example = choice?.example ? layOut(choice.example) : "";
-    const encoded = choice && `JSON, which is encoded with the schema (${schemaFormat(choice.format)}).`;
+    const encoded = choice && (choice.type ? `JSON, which is encoded as ${choice.type}.`
+      : `JSON, which is encoded with the schema (${schemaFormat(choice.format)}).`);
     show(hint, encoded ?? plainHint, choice && !choice.example && " No example could be made for it.");
   });
   return { element: [element, field(title, control, hint)], parameters };

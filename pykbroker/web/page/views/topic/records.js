@@ -16,7 +16,7 @@ const TOMBSTONE = "a tombstone, which tells readers to forget the key";
 const MAX_CUT = 1_000_000;
 const tag = (word) => [h("b.records-tag.amber", word), " "];
 // Marks a key or a value that was not decoded, unless it is only too large for the list.
-const mismatch = (field) =>
+const mismatch = (field) => field?.warning ? tag("perhaps misread") :
   field && !field.avro && (field.problem ? !isCut(field) && tag("not decoded") : tag("no schema"));
 const idOf = (record) => record && `${record.partition} ${record.offset}`;
 
@@ -86,7 +86,7 @@ function list(view, topic, finder, subjects) {
     "aria-label": `Offset ${number(record.offset)} of partition ${record.partition}`,
   });
   const expects = (role) => subjects.some((subject) => subject.role === role) ||
-    finder.page.rows.some((row) => row[role]?.avro && row[role].subject);
+    finder.page.rows.some((row) => row[role]?.type || (row[role]?.avro && row[role].subject));
   const [hasKeySchema, hasValueSchema] = [expects("key"), expects("value")];
   const value = ({ value, transaction }) => [
     TAGS[transaction] && tag(TAGS[transaction]),
@@ -106,6 +106,7 @@ function list(view, topic, finder, subjects) {
 }
 
 function schemaLink(role, field) {
+  if (field?.type) return `${role} type ${field.type}`;
   return field?.subject && [
     `${role} schema `, subjectLink(field.subject, field.version), `, id ${field.schema_id}`,
     field.message && `, message ${field.message}`];
@@ -148,5 +149,7 @@ function detail(view, { name: topic, loss_warning }, finder, { transaction }) {
       value && button("Copy value", copyValue, { key: "copy" }),
       value && button("Download value", saveValue),
       problem && [button("Give an Avro schema", () => askForSchemas(finder)), h("span.dim", problem)]),
+    value?.warning && h("p.amber", value.warning),
+    key?.warning && h("p.amber", `Key: ${key.warning}`),
     key?.problem && h("p.dim", `Key: ${key.problem}`)];
 }

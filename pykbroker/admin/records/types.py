@@ -1,0 +1,64 @@
+"""The types that a project declares for the keys and values of its topics."""
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable
+from pykbroker.admin.operation import operation
+from pykbroker.admin.schemas import latest_schema
+from pykbroker.schemas.base import DataError
+from pykbroker.serde.data_types import NO_TYPES, DataType, TopicTypes
+from pykbroker.serde.record import SentBytes
+from pykbroker.serde.schema_cache import SchemaTexts
+
+if TYPE_CHECKING:
+    from pykbroker.serde.schema_records import Encoder
+
+
+class DeclaredTypes:
+    """The types by topic. They belong to the name, so they outlive the deletion of a topic, and clear()."""
+
+    def __init__(self, _: Cluster) -> None:
+        self.topics: Mapping[str, TopicTypes] = {}
+
+
+@operation(public=False)
+async def topic_types(cluster: Cluster, topic: str) -> TopicTypes:
+    """Returns the topic's types with their schemas. If a subject cannot be read, using its type fails."""
+    key, value = cluster.part(DeclaredTypes).topics.get(topic, NO_TYPES)
+    return TopicTypes(await _with_latest(cluster, key), await _with_latest(cluster, value))
+
+
+async def _with_latest(cluster: Cluster, declared: DataType | None) -> DataType | None:
+    if declared is None or declared.kind != "subject":
+        return declared
+    try:
+        return declared._replace(texts=(await latest_schema(cluster, declared.name)).texts)
+    except (ValueError, BrokerUnavailable) as error:
+        return declared._replace(texts=SchemaTexts(problem=str(error)))
+
+
+def type_encoder(declared: DataType | None) -> "Encoder | None":
+    """Returns the encoder for the rows of a file. It imports modules, so call it in a thread. Raises SchemaError."""
+    if declared is None:
+        return None
+    from pykbroker.serde.schema_records import Encoder
+
+    return Encoder.of_type(declared)
+
+
+def encoded_as(declared: DataType | None, data: bytes | None, role: str) -> bytes | None:
+    """Encodes the JSON that an HTTP client has sent. Base64 and other bytes stay unchanged. Raises ValueError."""
+    if declared is None or not isinstance(data, SentBytes) or data.is_base64:
+        return data
+    from pykbroker.serde.decoding import parse_json
+
+    try:
+        return declared.encode(data.sent, role)
+    except DataError as misfit:
+        try:  # the packages for Go and Node send every value as its JSON text
+            parsed = parse_json(data)
+        except DataError:
+            raise misfit from None
+    return declared.encode(parsed, role)

@@ -1,0 +1,97 @@
+"""Finds the key and value types for produce and consume: in the options, or else in the broker's project.
+
+The project file of the working directory is never used, because --bootstrap may name any cluster.
+"""
+
+from argparse import Namespace
+from collections.abc import Collection
+from contextlib import closing
+from functools import cache
+from typing import TYPE_CHECKING, Any
+
+from pykbroker.cli.client.client_config import addresses
+from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.screen import Failure, UsageError, warn
+from pykbroker.discovery.declared_types import running_types
+
+if TYPE_CHECKING:
+    from pykbroker.serde.data_types import DataType, TopicTypes
+
+
+def types_of(
+    kafka: Kafka, options: Namespace, topics: Collection[str], *, keys: bool, values: bool
+) -> "dict[str, TopicTypes]":
+    """Returns the types of the topics that have any. `keys` and `values` say which are needed. Raises Failure.
+
+    If the subject of a project's type cannot be read, only using that type fails.
+    """
+    declared = (
+        _declared(kafka, options, topics)
+        if (keys and not options.key_type) or (values and not options.value_type)
+        else {}
+    )
+    if not (declared or options.key_type or options.value_type):
+        return {}
+    from pykbroker.admin.json_values import shape_of
+    from pykbroker.serde.data_types import NO_TYPES, TopicTypes
+
+    complete = cache(lambda own: _with_subject(kafka, options, own))
+    given = cache(lambda text: _given(kafka, options, text))
+
+    def chosen(text: str | None, own: "DataType | None") -> "DataType | None":
+        return given(text) if text else own and complete(own)
+
+    types = {}
+    for topic in topics:
+        key, value = shape_of(TopicTypes).read(declared[topic], "types") if topic in declared else NO_TYPES
+        types[topic] = TopicTypes(
+            chosen(options.key_type, key) if keys else None, chosen(options.value_type, value) if values else None
+        )
+    return {topic: own for topic, own in types.items() if any(own)}
+
+
+def _declared(kafka: Kafka, options: Namespace, topics: Collection[str]) -> dict[str, Any]:
+    try:
+        candidates = [published for published in running_types() if not published.topics.keys().isdisjoint(topics)]
+    except OSError:  # no broker can publish types in that folder either, and it has warned of that
+        return {}
+    if not candidates:
+        return {}
+    cluster_id = kafka.metadata([]).cluster_id
+    ports = {port for _, port in kafka.listed.values()}
+    ports.update(int(address.rpartition(":")[2]) for address in addresses(options.bootstrap, kafka.config))
+    for published in candidates:
+        if published.cluster_id == cluster_id and not ports.isdisjoint(published.ports):
+            return published.topics
+    return {}
+
+
+def _given(kafka: Kafka, options: Namespace, text: str) -> "DataType | None":
+    from pykbroker.registry.transfer.files import FileError, read_type
+    from pykbroker.serde.data_types import parse_type
+
+    if (declared := parse_type(text)) is None:
+        return None
+    try:
+        declared = read_type(declared, warn)[0] if declared.kind == "file" else _with_subject(kafka, options, declared)
+        declared.codec()
+    except FileError as error:
+        raise UsageError(str(error)) from None
+    except ValueError as error:
+        raise Failure(str(error)) from None
+    return declared
+
+
+def _with_subject(kafka: Kafka, options: Namespace, declared: "DataType") -> "DataType":
+    if declared.kind != "subject":
+        return declared
+    from pykbroker.cli.schemas.encoding import latest_texts
+    from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT
+    from pykbroker.cli.schemas.sources import Source
+    from pykbroker.serde.schema_cache import SchemaTexts
+
+    with closing(Source(kafka, options, RESPONSE_TIMEOUT)) as source:
+        try:
+            return declared._replace(texts=latest_texts(source, declared.name))
+        except Failure as failure:
+            return declared._replace(texts=SchemaTexts(problem=str(failure)))

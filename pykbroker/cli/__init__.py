@@ -12,6 +12,7 @@ run_supervisor, run_spawned  the supervisor of --brokers N; a broker that it has
 cluster                      `pykbroker cluster`, the client of that supervisor
 why                          why, watch and open
 help, markdown               the manual in a terminal
+background/                  up, down, reset, status, logs and env, and a project's folder .pykbroker
 client/                      topics, groups, produce, consume, save, load and completion
 offline/                     the commands that need no broker: format, dump-log, check-dir and wire
 run/                         `pykbroker run`, which runs a test command against a temporary broker

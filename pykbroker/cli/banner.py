@@ -16,6 +16,8 @@ from pykbroker.web.port import Page
 if TYPE_CHECKING:
     from pykbroker.protocol.releases.release import Release
 
+_TEMPORARY = "a temporary directory, deleted on exit (--ephemeral)"
+
 
 def kafka_name(release: "Release | None") -> str:
     return "Kafka 4.4" if release is None or release.also else f"Kafka {release}"
@@ -34,6 +36,13 @@ def log_build() -> None:
         logging.getLogger("pykbroker.broker").info("pykbroker %s, %s", __version__, _build())
 
 
+def log_directories_in_use(directories: Sequence[str] | None) -> None:
+    """Logs where the data is, unless the supervisor does so. `directories` is None with --ephemeral."""
+    if SETTINGS_REPORTED_VARIABLE not in os.environ:
+        places = _TEMPORARY if directories is None else ", ".join(map(os.path.abspath, directories))
+        logging.getLogger("pykbroker.broker").info("Data in %s", places)
+
+
 def _build() -> str:
     build = current_build()
     return f'build "{build}": {DESCRIPTIONS[build]}'
@@ -50,7 +59,7 @@ def greet(
     """Prints the banner. `directories` is None with --ephemeral. `for_clients` has extra lines about TLS and SASL."""
     stop = f"Ctrl-C stops {'them' if ',' in addresses else 'it'}"
     if directories is None:
-        data = "data in a temporary directory, deleted on exit (--ephemeral)"
+        data = f"data in {_TEMPORARY}"
     else:
         data = f"data in {', '.join(map(shown, directories))}"
         stop += _and_then(directories)

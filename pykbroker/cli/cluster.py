@@ -6,7 +6,7 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 from typing import Any
 
-from pykbroker.cli.directories import default_directory, expand_home
+from pykbroker.cli.directories import expand_home, shared_directory
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.system.exit_codes import BROKEN, MISUSED
@@ -23,7 +23,7 @@ stop, kill and start wait until the action is complete."""
 
 def default_cluster_directory() -> str:
     """Returns the default data directory of a cluster, which is next to that of a single broker."""
-    return default_directory("pykbroker-cluster")
+    return shared_directory(is_cluster=True)
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -39,7 +39,6 @@ def _parser() -> ArgumentParser:
         "--data-dir",
         metavar="DIR",
         type=expand_home,
-        default=default_cluster_directory(),
         help="select the cluster that stores its data in DIR (default: the same as for serve --brokers)",
     )
     parser.add_argument("--json", action="store_true", help="print the supervisor's response as JSON")
@@ -51,6 +50,10 @@ def _run(options: Namespace) -> int:
         wants = "no number" if options.broker is not None else "the number of a broker"
         print(f"pykbroker cluster: {options.command} takes {wants}", file=sys.stderr)
         return MISUSED
+    if options.data_dir is None:
+        from pykbroker.cli.background.finding import cluster_directory
+
+        options.data_dir = cluster_directory() or default_cluster_directory()
     try:
         answer = ask(options.data_dir, options.command, options.broker)
     except (FileNotFoundError, ConnectionRefusedError):

@@ -11,10 +11,11 @@ USAGE = """\
 usage: pykbroker [serve] [options], pykbroker COMMAND, or pykbroker --version
 Brokers:
   serve                      run a broker (the default)
+  up, down, reset            start in the background; stop; delete all changes
+  status, logs, env          show that broker's state, log, or client variables
   demo                       run an online shop to play with
   cluster                    show, stop and start brokers of serve --brokers N
-  run                        run a test command against a temporary broker
-  kits                       serve test kits to the Java, Go and Node packages
+  run, kits                  run tests on a temporary broker; serve test kits
 Topics and records:
   topics, groups, schemas    show, change and delete them
   produce, consume           write records from lines, JSON or CSV; print them
@@ -28,11 +29,16 @@ Data directories:
   dump-log, check-dir        show their files; check them for corruption
   format, info, random-uuid  set up a node's directories, as kafka-storage does
 Help:
-  help                       list the pages of the manual; help PAGE shows one
-  completion                 set up tab completion for bash, zsh or fish
+  help, completion           list or show manual pages; set up tab completion
 For a command's options, add --help. For the broker's: pykbroker serve --help"""
 COMMANDS = {
     "serve": "cli.serve:main",
+    "up": "cli.background.commands:up",
+    "down": "cli.background.commands:down",
+    "reset": "cli.background.commands:reset",
+    "status": "cli.background.commands:status",
+    "logs": "cli.background.commands:logs",
+    "env": "cli.background.commands:env",
     "demo": "demo.main:main",
     "run": "cli.run.main:main",
     "kits": "cli.run.serve_kits:main",

@@ -2,7 +2,7 @@
 
 import os
 import re
-from argparse import ArgumentTypeError
+from argparse import ArgumentTypeError, Namespace
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
@@ -13,20 +13,74 @@ from pykbroker.system.paths import native, plain
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.project.model import Project
 
 _SETTINGS = ("log.dir", "log.dirs", "metadata.log.dir")
 # `_OWN` matches the names that pykbroker creates in a data directory. A folder that matches a key of `_FOLDERS` counts
 # as pykbroker's only if it contains one of the files listed for that key.
 _OWN = (
-    r"\.lock|\.kafka_cleanshutdown|meta\.properties|console\.sock|[a-z.-]+checkpoint(\.tmp)?"
+    r"\.kafka_cleanshutdown|meta\.properties|console\.sock|\.pykbroker-projects"
+    r"|([a-z-]+-offset-|(closed|lost)-logs-|bootstrap\.)checkpoint(\.tmp)?"
     r"|.+-\d+\.[0-9a-f]{32}-(delete|stray|future)"
 )
-_FOLDERS = {r".+-\d+": ("partition.metadata", "quorum-state"), r"broker-\d+|controller": ("meta.properties",)}
+NODE_FOLDER = r"broker-\d+|controller"
+_FOLDERS = {
+    r".+-\d+": ("partition.metadata", "quorum-state", "leader-epoch-checkpoint", f"{0:020}.log"),
+    NODE_FOLDER: ("meta.properties",),
+}
+PROJECT_FOLDER = ".pykbroker"
 
 
 def default_directory(name: str) -> str:
     """Returns `name` under the user's data directory. The path begins with ~ if the home directory is unknown."""
     return expand_home(os.path.join(terminal.data_home(), name))
+
+
+def project_folder(project_file: "str | os.PathLike[str]") -> str:
+    return os.path.join(os.path.realpath(os.path.dirname(project_file)), PROJECT_FOLDER)
+
+
+def own_directory(project_file: "str | os.PathLike[str] | None", *, is_cluster: bool) -> str | None:
+    """Returns the data directory in the project's folder .pykbroker, or None if there is no such folder."""
+    if project_file is None:
+        return None
+    folder = project_folder(project_file)
+    return os.path.join(folder, "cluster" if is_cluster else "data") if os.path.isdir(folder) else None
+
+
+def shared_directory(*, is_cluster: bool) -> str:
+    """Returns the default data directory, which all projects without a folder of their own share."""
+    return default_directory("pykbroker-cluster" if is_cluster else "pykbroker")
+
+
+def own_for_start(options: Namespace, project: "Project | None") -> str | None:
+    """Returns own_directory() in the form that the broker is given.
+
+    For `up` it is relative, so that the project can be moved while the broker runs.
+    """
+    if project is None or (own := own_directory(project.path, is_cluster=options.brokers is not None)) is None:
+        return None
+    root = os.path.join(os.path.dirname(os.path.dirname(own)), "")
+    if (options.remembered is not None or "," in own) and os.path.join(os.getcwd(), "").startswith(root):
+        return os.path.relpath(own)
+    return own
+
+
+def without_comma(path: str) -> str:
+    """Returns `path`. Raises ConfigError if log.dirs would take it for two directories."""
+    if "," in path:
+        raise ConfigError(f"the data directory {path} has a comma in its path: start in the project's folder")
+    return path
+
+
+def cluster_directory(options: Namespace, project: "Project | None") -> str:
+    """Returns the directory of --brokers N. Raises ConfigError."""
+    if options.data_dir is None and (own := own_for_start(options, project)):
+        return without_comma(own)
+    chosen = shared_directory(is_cluster=True) if options.data_dir is None else expand_home(options.data_dir)
+    if "," in chosen:
+        raise ConfigError(f"--data-dir {chosen}: a cluster has one directory, and its name may have no comma")
+    return os.path.abspath(need_home(chosen))
 
 
 def expand_home(path: str) -> str:
@@ -96,15 +150,16 @@ def wipe_command(paths: Iterable[str]) -> str | None:
 
 
 def _is_ours(path: str, name: str) -> bool:
-    from pykbroker.log.directory.log_dir import FOR_CLIENTS
+    from pykbroker.log.directory.log_dir import FOR_CLIENTS, LOCK, MADE_BY_UP
 
-    return (
-        name in FOR_CLIENTS
-        or bool(re.fullmatch(_OWN, name))
-        or any(
-            re.fullmatch(pattern, name) and any(os.path.exists(os.path.join(path, name, mark)) for mark in marks)
-            for pattern, marks in _FOLDERS.items()
-        )
+    return name in (*FOR_CLIENTS, LOCK, MADE_BY_UP) or is_broker_data(path, name)
+
+
+def is_broker_data(path: str, name: str) -> bool:
+    """Returns whether the entry `name` of a data directory has a broker's records, metadata or checkpoints."""
+    return bool(re.fullmatch(_OWN, name)) or any(
+        re.fullmatch(pattern, name) and any(os.path.exists(native(os.path.join(path, name, mark))) for mark in marks)
+        for pattern, marks in _FOLDERS.items()
     )
 
 

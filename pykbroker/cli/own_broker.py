@@ -12,8 +12,12 @@ from typing import TYPE_CHECKING, Protocol, cast
 import trio
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.errors import KafkaError
+from pykbroker.metadata.features import default_levels
 from pykbroker.node.broker import Broker
 from pykbroker.node.shared_server import StartError
+from pykbroker.protocol.feature_levels import METADATA_VERSIONS
+from pykbroker.raft.opening import first_metadata_version
 from pykbroker.supervisor.lines import HAS_SUPERVISOR, IS_LOADING
 
 if TYPE_CHECKING:
@@ -24,6 +28,8 @@ if TYPE_CHECKING:
     from pykbroker.admin.local.node import Node
     from pykbroker.admin.project import StartState
     from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.controller.controller import Controller
+    from pykbroker.controller_link.local import LocalControllerLink
     from pykbroker.diagnostics.event import Event
     from pykbroker.node.loop_clock import LoopClock
     from pykbroker.node.secured import Secured
@@ -68,6 +74,41 @@ async def _apply(state: "StartState", cluster: "Cluster", *, is_shared: bool = F
     await cluster.brokers.call_all(admit_clients)
 
 
+def _old_levels(controller: "Controller") -> dict[str, int]:
+    """Returns a new cluster's level of each feature that is lower in this one."""
+    wanted = default_levels(first_metadata_version(controller.config))
+    return {name: level for name, level in wanted.items() if controller.image.features.level(name) < level}
+
+
+def _warn_of_old_levels(controller: "Controller") -> None:
+    """Warns if the data is of an earlier release. A feature that is only switched off gets no warning."""
+    stored = controller.image.features.metadata_version
+    if stored < first_metadata_version(controller.config):
+        logging.getLogger("pykbroker.config").warning(
+            "The data has the feature levels of Kafka %s, as after a start with that kafka_version, so later "
+            "features are off (%s). Start once with --upgrade-features to raise them",
+            METADATA_VERSIONS[stored].short,
+            ", ".join(_old_levels(controller)),
+        )
+
+
+async def _upgrade_features(controller: "Controller") -> None:
+    """Raises the feature levels to those of a new cluster, as `kafka-features upgrade` does. Raises StartError."""
+    from pykbroker.controller.feature_control import FeatureControl, Update
+    from pykbroker.protocol.enums import UpgradeType
+
+    if not (levels := _old_levels(controller)):
+        return
+    updates = {name: Update(level, UpgradeType.UPGRADE) for name, level in levels.items()}
+    own = controller.config, controller.node_id, controller.kraft_version
+    try:
+        await controller.execute(lambda image: FeatureControl(image, *own).update(updates))
+    except KafkaError as error:
+        raise StartError(f"--upgrade-features: {error.message}") from error
+    raised = ", ".join(f"{name}={level}" for name, level in levels.items())
+    logging.getLogger("pykbroker.config").info("Raised the feature levels to %s", raised)
+
+
 class Stoppable(Protocol):
     @property
     def is_stopping(self) -> bool: ...
@@ -81,19 +122,31 @@ class BeforeReady:
     A StartError of the step stops the brokers, and is kept in `error`.
     """
 
-    def __init__(self, step: "Callable[[Cluster], Awaitable[None]] | None") -> None:
+    def __init__(self, step: "Callable[[Cluster], Awaitable[None]] | None", *, upgrades_features: bool = False) -> None:
         self._step = step
+        self._upgrades_features = upgrades_features
         self.has_step = step is not None
         self.error: StartError | None = None
 
     def start(
-        self, owner: Stoppable, nursery: trio.Nursery, cluster: "Callable[[], Cluster]", announce: Callable[[], None]
+        self,
+        owner: Stoppable,
+        nursery: trio.Nursery,
+        cluster: "Callable[[], Cluster]",
+        announce: Callable[[], None],
+        controller: "Controller | None" = None,
     ) -> None:
-        """Calls `announce` after the step unless `owner` is stopping by then, or immediately if there is no step."""
+        """Calls `announce` after the step unless `owner` is stopping by then, or immediately if there is no step.
 
-        async def run(step: "Callable[[Cluster], Awaitable[None]]") -> None:
+        `controller` is the controller in this process, whose feature levels are checked or raised first.
+        """
+
+        async def run() -> None:
             try:
-                await step(cluster())
+                if controller is not None and self._upgrades_features:
+                    await _upgrade_features(controller)
+                if self._step is not None:
+                    await self._step(cluster())
             except StartError as error:
                 if not owner.is_stopping:  # an error during shutdown is caused by the shutdown, and is ignored
                     self.error = error
@@ -101,10 +154,12 @@ class BeforeReady:
             if not owner.is_stopping:
                 announce()
 
-        if self._step is None:
+        if controller is not None and not self._upgrades_features:
+            _warn_of_old_levels(controller)
+        if self._step is None and not self._upgrades_features:
             announce()
         else:
-            nursery.start_soon(run, self._step, name="before ready")
+            nursery.start_soon(run, name="before ready")
 
 
 class OwnBroker:
@@ -166,7 +221,9 @@ class OwnBroker:
 
         def ready(host: str, port: int) -> None:
             self._address = host, port
-            self._before_ready.start(self, self._nursery, self.cluster, announce)
+            has_controller = "controller" in self._config.process_roles
+            controller = cast("LocalControllerLink", self._first.controller).controller if has_controller else None
+            self._before_ready.start(self, self._nursery, self.cluster, announce, controller)
 
         def announce() -> None:
             on_ready(*self._address)

@@ -4,7 +4,7 @@ import gc
 import logging
 import os
 import sys
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING
 import trio
 
 from pykbroker import system
+from pykbroker.cli.directories import shared_directory, temporary_directory
 from pykbroker.log.descriptors import raise_limit
+from pykbroker.log.directory.log_dir import PROJECTS
 from pykbroker.node.loop_clock import LoopClock
 from pykbroker.node.shared_server import BrokerFailure, StartError
 from pykbroker.node.stop_signals import stop_signals
@@ -25,10 +27,12 @@ from pykbroker.web.diagnostics.private_port import open_private_port
 if TYPE_CHECKING:
     from argparse import Namespace
 
+    from pykbroker.cli.background.holding import Publish
     from pykbroker.cli.own_broker import OwnBroker
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.node.controller_node import ControllerNode
     from pykbroker.node.secured import Secured
+    from pykbroker.project.model import Project
 
 LOG = logging.getLogger("pykbroker.broker")
 STOPPED = 0
@@ -83,6 +87,26 @@ def run(
     return STOPPED
 
 
+@contextmanager
+def occupied(options: "Namespace", project: "Project | None", directories: Sequence[str]) -> "Iterator[Publish]":
+    """Registers this process as the project's broker. Raises StartError.
+
+    Yields a function that publishes the brokers' addresses, the page and the registry's URL when they are ready.
+    """
+    is_shared = any(
+        path == shared_directory(is_cluster=options.brokers is not None)
+        and os.path.exists(os.path.join(path, PROJECTS))
+        for path in directories
+    )
+    if project is None and options.remembered is None and not is_shared:
+        yield lambda *_: None
+        return
+    from pykbroker.cli.background.holding import holding
+
+    with holding(options, None if project is None else str(project.path), directories) as publish:
+        yield publish
+
+
 def format_fresh_for(config: "BrokerConfig", cluster_id: str) -> None:
     """Formats empty directories with `cluster_id`. Raises StartError if one belongs to another cluster."""
     from pykbroker.cli.offline.storage import format_fresh
@@ -101,8 +125,6 @@ def _storage(config: "BrokerConfig", ephemeral: bool) -> "Iterator[BrokerConfig]
     if not ephemeral:
         yield config
         return
-    from pykbroker.cli.directories import temporary_directory
-
     with temporary_directory() as folder:
         yield config.with_overrides({"log.dirs": folder, "metadata.log.dir": folder})
 

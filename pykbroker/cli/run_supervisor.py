@@ -12,12 +12,18 @@ from typing import TYPE_CHECKING
 import trio
 
 from pykbroker.cli.banner import greet, kafka_name, log_build, log_release
-from pykbroker.cli.cluster import default_cluster_directory
-from pykbroker.cli.directories import expand_home, need_home, remove_client_files, shown, temporary_directory
+from pykbroker.cli.directories import cluster_directory, remove_client_files, shown, temporary_directory
 from pykbroker.cli.http_port import open_port
 from pykbroker.cli.main import main
 from pykbroker.cli.own_broker import BeforeReady, start_step
-from pykbroker.cli.run_broker import STOP_LINE, format_fresh_for, freeze_startup_objects, read_input, secured_by
+from pykbroker.cli.run_broker import (
+    STOP_LINE,
+    format_fresh_for,
+    freeze_startup_objects,
+    occupied,
+    read_input,
+    secured_by,
+)
 from pykbroker.config.directories import log_directories
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given, load
@@ -38,6 +44,7 @@ from pykbroker.web.diagnostics.private_port import open_private_port
 from pykbroker.web.port import HttpPort, Page
 
 if TYPE_CHECKING:
+    from pykbroker.cli.background.holding import Publish
     from pykbroker.node.secured import Secured
     from pykbroker.project.model import Project
     from pykbroker.protocol.releases.release import Release
@@ -49,9 +56,12 @@ Companion = Callable[[SupervisorLoop], Awaitable[None]]
 
 def run(options: Namespace, default_port: int, project: "Project | None" = None) -> int:
     """Runs the cluster and returns the exit code. Raises ConfigError or StartError."""
-    with _directory(options) as directory:
+    with (
+        _directory(options, project) as directory,
+        occupied(options, project, [] if options.ephemeral else [directory]) as publish,
+    ):
         port = default_port if options.port is None else options.port
-        plan = Plan(directory, options.brokers, options.host or "localhost", port)
+        plan = Plan(directory, options.brokers, options.host or "localhost", port, kept_ports=options.kept_ports)
         settings = (*_project_settings(project, options), *options.settings)
         command_line = CommandLine(options.config, settings, options.log_level, options.log_format)
         _check(plan, command_line)
@@ -61,7 +71,8 @@ def run(options: Namespace, default_port: int, project: "Project | None" = None)
         step = start_step(options, project, partial(load, options.config, quiet, command_line.controller(plan)))
         if secured is not None:
             plan = _secure(plan, command_line, secured)
-        return _run(plan, command_line, options, secured, BeforeReady(step))
+        before_ready = BeforeReady(step, upgrades_features=options.upgrade_features)
+        return _run(plan, command_line, options, secured, before_ready, publish)
 
 
 def _project_settings(project: "Project | None", options: Namespace) -> list[str]:
@@ -87,13 +98,10 @@ def _secure(plan: Plan, command_line: CommandLine, secured: "Secured") -> Plan:
 
 
 @contextmanager
-def _directory(options: Namespace) -> Iterator[str]:
+def _directory(options: Namespace, project: "Project | None") -> Iterator[str]:
     """Yields the cluster's data directory, a temporary one with --ephemeral. Raises ConfigError."""
     if not options.ephemeral:
-        chosen = expand_home(options.data_dir) if options.data_dir is not None else default_cluster_directory()
-        if "," in chosen:
-            raise ConfigError(f"--data-dir {chosen}: a cluster has one directory, and its name may have no comma")
-        yield os.path.abspath(need_home(chosen))
+        yield cluster_directory(options, project)
         return
     with temporary_directory() as folder:
         yield folder
@@ -131,7 +139,12 @@ def _check_ports(plan: Plan) -> None:
 
 
 def _run(
-    plan: Plan, command_line: CommandLine, options: Namespace, secured: "Secured | None", before_ready: BeforeReady
+    plan: Plan,
+    command_line: CommandLine,
+    options: Namespace,
+    secured: "Secured | None",
+    before_ready: BeforeReady,
+    publish: "Publish",
 ) -> int:
     """Runs the supervisor and returns the exit code. Raises ConfigError or StartError."""
     chosen = set(given(command_line.config, os.environ, command_line.settings))
@@ -167,11 +180,12 @@ def _run(
                 companions.append(partial(_serve_http, port, get_cluster, announced))
                 page = port.page
                 on_ready = partial(on_ready, registry_url=port.registry_url)
-            on_ready = partial(on_ready, page=page, release=config.release)
+            on_ready = partial(on_ready, page=page, release=config.release, publish=publish)
             unblock()
 
             def ready(addresses: tuple[str, ...]) -> None:
-                before_ready.start(supervisor, supervisor.nursery, get_cluster, partial(announce, addresses))
+                done = partial(announce, addresses)
+                before_ready.start(supervisor, supervisor.nursery, get_cluster, done, supervisor.controller)
 
             def announce(addresses: tuple[str, ...]) -> None:
                 supervisor.is_loading = False
@@ -231,6 +245,7 @@ def _announce(
     command: str,
     *,
     is_ephemeral: bool,
+    publish: "Publish" = lambda *_: None,
     secured: "Secured | None" = None,
     page: Page | None = None,
     registry_url: str | None = None,
@@ -245,8 +260,9 @@ def _announce(
         from pykbroker.node.client_files import write_client_files
 
         for_clients = write_client_files(secured, joined)
+    publish(addresses, page, registry_url)
     say(f"pykbroker ready: {joined}", sys.stdout)
-    LOG.info("Data in %s; `%s status` shows the brokers", plan.directory, command)
+    LOG.info("Data in %s; `%s status` shows the brokers", os.path.abspath(plan.directory), command)
     if sys.stderr.isatty():
         title = f"{plan.brokers} {kafka_name(release)} compatible brokers"
         greet(title, joined, None if is_ephemeral else [plan.directory], for_clients, page, registry_url)

@@ -6,19 +6,22 @@ import re
 import stat
 import sys
 from argparse import ArgumentTypeError, Namespace
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
 from pykbroker import __version__
 from pykbroker.cli.directories import (
+    cluster_directory,
     data_dir,
-    default_directory,
     expand_home,
     need_home,
+    own_for_start,
     remove_client_files,
+    shared_directory,
     shown,
     with_home,
+    without_comma,
 )
 from pykbroker.cli.parser import Parser
 from pykbroker.config.directories import all_directories, log_directories
@@ -38,7 +41,9 @@ DEFAULT_PORT = 9092
 # A start creates some 60,000 objects and hardly any garbage. Collecting meanwhile would take a tenth of its time.
 STARTUP_GC_THRESHOLDS = (100_000, 4, 100)
 
-DESCRIPTION = """Runs a Kafka broker. Without options: localhost:9092, data in the user's data directory."""
+DESCRIPTION = """\
+Runs a Kafka broker. Without options: localhost:9092, data in the user's data directory,
+or in the project's folder .pykbroker once `pykbroker up` has created that."""
 EPILOG = """\
 examples:
   pykbroker                               serve localhost:9092 and keep the data
@@ -59,6 +64,14 @@ advertised.listeners is set, the broker advertises the address that the client c
 
 def parser() -> Parser:
     result = Parser("pykbroker serve", DESCRIPTION, EPILOG)
+    add_options(result)
+    return result
+
+
+def add_options(result: Parser, *, has_stdin: bool = True) -> None:
+    """Adds the options that `serve` and `up` share."""
+    # `up` sets these: what it remembers about this start, and the ports that --brokers N --port 0 got before.
+    result.set_defaults(remembered=None, kept_ports=())
     result.add_argument(
         "--port", type=parse_port, help=f"listen on this port, 0 for a free one (default: {DEFAULT_PORT})"
     )
@@ -83,6 +96,12 @@ def parser() -> Parser:
     )
     add_set_option(result)
     add_kafka_options(result)
+    result.add_argument(
+        "--upgrade-features",
+        action="store_true",
+        help="raise the feature levels that an earlier --kafka-version has left in the data; cannot be undone",
+    )
+    result.added_in("0.6", "--upgrade-features")
     result.add_argument(
         "--tls", action="store_true", help="enable TLS, with a certificate generated in the data directory"
     )
@@ -126,7 +145,8 @@ def parser() -> Parser:
         metavar="TOKEN",
         help="require this token for HTTP; @FILE reads it from a file (default: $PYKBROKER_HTTP_TOKEN)",
     )
-    result.add_argument("--stop-with-stdin", action="store_true", help="stop when standard input ends")
+    if has_stdin:
+        result.add_argument("--stop-with-stdin", action="store_true", help="stop when standard input ends")
     add_log_level_option(result, "info")
     result.add_argument(
         "--log-format",
@@ -136,7 +156,6 @@ def parser() -> Parser:
         help="write the log to standard error as text or json (default: text)",
     )
     result.add_argument("--version", action="version", version=f"pykbroker {__version__}")
-    return result
 
 
 def add_set_option(command: Parser) -> None:
@@ -163,14 +182,14 @@ def add_kafka_options(command: Parser) -> None:
     command.added_in("0.5", "--kafka-version", "--kafka-timing")
 
 
-def add_project_options(command: Parser) -> None:
+def add_project_options(command: Parser, purpose: str = "start from") -> None:
     choice = command.add_mutually_exclusive_group()
     choice.add_argument(
         "--project",
         metavar="FILE",
         type=expand_home,
         default=True,
-        help="start from this project (default: the pykbroker.toml here or above, in this repository)",
+        help=f"{purpose} this project (default: the pykbroker.toml here or above, in this repository)",
     )
     choice.add_argument("--no-project", action="store_false", dest="project", help="ignore pykbroker.toml")
     command.added_in("0.5", "--project", "--no-project")
@@ -209,7 +228,11 @@ def add_log_level_option(command: Parser, default: str) -> None:
 
 def main(arguments: list[str]) -> int:
     """Runs the command and returns the exit code: 0 graceful shutdown, 1 failure, 2 could not start."""
-    options = parser().parse_args(arguments)
+    return start(parser().parse_args(arguments))
+
+
+def start(options: Namespace) -> int:
+    """Runs the broker with the parsed options, and returns the exit code."""
     options.settings = [*_kafka_settings(options), *options.settings]
     gc.set_threshold(*STARTUP_GC_THRESHOLDS)
     from pykbroker.config.errors import ConfigError
@@ -221,7 +244,9 @@ def main(arguments: list[str]) -> int:
     try:
         return _run(options) if options.brokers is None else _run_cluster(options)
     except (ConfigError, StartError) as error:
-        say(f"pykbroker: {error}", sys.stderr)
+        from pykbroker.discovery.projects import with_port_holder
+
+        say(f"pykbroker: {with_port_holder(str(error))}", sys.stderr)
         return MISUSED
 
 
@@ -249,12 +274,11 @@ def _kafka_settings(options: Namespace) -> list[str]:
 
 def _run(options: Namespace) -> int:
     """Runs a single node and returns the exit code. Raises ConfigError or StartError."""
-    from pykbroker.cli.run_broker import run, secured_by
+    from pykbroker.cli.run_broker import occupied, run, secured_by
     from pykbroker.config.sources.environment import cluster_id
 
     project, secured = _read_project(options), secured_by(options)
-    protocol = "PLAINTEXT" if secured is None else secured.protocol
-    config = load_config(options, os.environ, protocol, () if project is None else project.as_settings())
+    config = _project_config(options, project, "PLAINTEXT" if secured is None else secured.protocol)
     _refuse_cluster(config)
     before_ready = _before_ready(options, project, config)
     if config.release is not None:
@@ -263,26 +287,51 @@ def _run(options: Namespace) -> int:
         log_release(config.release)
     if options.stop_with_stdin:
         _prepare_stdin()
-    return run(
-        config,
-        ephemeral=options.ephemeral,
-        cluster_id=cluster_id(os.environ, () if options.ephemeral else log_directories(config)),
-        stop_with_stdin=options.stop_with_stdin,
-        prepare=None if secured is None else secured.prepare,
-        make_node=lambda stored: _with_http(options, stored, secured, before_ready),
-        on_ready=partial(_announce, config, is_ephemeral=options.ephemeral, secured=secured),
-    )
+    with occupied(options, project, [] if options.ephemeral else all_directories(config)) as publish:
+
+        def on_ready(host: str, port: int, page: "Page | None" = None, registry_url: str | None = None) -> None:
+            announce = partial(_announce, config, host, port, page=page, registry_url=registry_url)
+            finish = partial(publish, [host_and_port(host, port)], page, registry_url)
+            announce(is_ephemeral=options.ephemeral, secured=secured, publish=finish)
+
+        return run(
+            config,
+            ephemeral=options.ephemeral,
+            cluster_id=cluster_id(os.environ, () if options.ephemeral else log_directories(config)),
+            stop_with_stdin=options.stop_with_stdin,
+            prepare=None if secured is None else secured.prepare,
+            make_node=lambda stored: _with_http(options, stored, secured, before_ready),
+            on_ready=on_ready,
+        )
+
+
+def data_directories(options: Namespace, project: "Project | None") -> list[str]:
+    """Returns the directories that a start would use, which are none with --ephemeral. Raises ConfigError."""
+    if options.ephemeral:
+        return []
+    if options.brokers is not None:
+        return [cluster_directory(options, project)]
+    options = Namespace(**{**vars(options), "settings": [*_kafka_settings(options), *options.settings]})
+    return all_directories(_project_config(options, project))
+
+
+def _project_config(options: Namespace, project: "Project | None", protocol: str = "PLAINTEXT") -> "BrokerConfig":
+    settings = () if project is None else project.as_settings()
+    return load_config(options, os.environ, protocol, settings, own_for_start(options, project))
 
 
 def _before_ready(options: Namespace, project: "Project | None", config: "BrokerConfig") -> "BeforeReady | None":
     """Checks the first topics, schemas and records. A controller takes only a project's settings."""
     from pykbroker.config.errors import ConfigError
 
+    is_shared = any(name.startswith("controller.quorum.") for name in config.texts)
+    if options.upgrade_features and set(config.process_roles) != {"broker", "controller"}:
+        raise ConfigError("--upgrade-features needs a node that is both broker and controller, or --brokers N")
     if "broker" in config.process_roles:
         from pykbroker.cli.own_broker import BeforeReady, start_step
 
-        is_shared = any(name.startswith("controller.quorum.") for name in config.texts)
-        return BeforeReady(start_step(options, project, lambda: config, is_shared=is_shared))
+        step = start_step(options, project, lambda: config, is_shared=is_shared)
+        return BeforeReady(step, upgrades_features=options.upgrade_features)
     for flag, value in (("--schemas", options.schemas), ("--topic", options.topics)):
         if value:
             raise ConfigError(f"{flag} needs a broker, and process.roles makes this node a controller only")
@@ -352,15 +401,22 @@ def _run_cluster(options: Namespace) -> int:
 
 
 def load_config(
-    options: Namespace, environ: Mapping[str, str], protocol: str = "PLAINTEXT", project: "Sequence[Setting]" = ()
+    options: Namespace,
+    environ: Mapping[str, str],
+    protocol: str = "PLAINTEXT",
+    project: "Sequence[Setting]" = (),
+    own: str | None = None,
 ) -> "BrokerConfig":
-    """Loads the config from all sources. `protocol` is for the listener of --host and --port. Raises ConfigError."""
+    """Loads the config from all sources. Raises ConfigError.
+
+    `protocol` is for the listener of --host and --port. `own` replaces the default data directory.
+    """
     from pykbroker.config.parse import load
 
     overrides = [*_listener(options, environ, protocol, project), *_overrides(options)]
     config = with_home(load(options.config, environ, overrides, project=project))
     if not options.ephemeral and "log.dirs" not in config.texts and "log.dir" not in config.texts:
-        return config.with_overrides({"log.dirs": need_home(default_data_directory())})
+        return config.with_overrides({"log.dirs": need_home(without_comma(own) if own else default_data_directory())})
     return config
 
 
@@ -424,7 +480,7 @@ def _written(
 
 
 def default_data_directory() -> str:
-    return default_directory("pykbroker")
+    return shared_directory(is_cluster=False)
 
 
 def _announce(
@@ -436,6 +492,7 @@ def _announce(
     secured: "Secured | None" = None,
     page: "Page | None" = None,
     registry_url: str | None = None,
+    publish: Callable[[], None] = lambda: None,
 ) -> None:
     from pykbroker.observability.line_writer import say
 
@@ -447,15 +504,17 @@ def _announce(
         for_clients = write_client_files(secured, address)
     if secured is None and not is_ephemeral:
         remove_client_files(log_directories(config)[0])
+    publish()  # after the client files, because `up` then returns
     say(f"pykbroker ready: {address}", sys.stdout)
-    from pykbroker.cli.banner import greet, kafka_name, log_build
+    from pykbroker.cli.banner import greet, kafka_name, log_build, log_directories_in_use
 
+    directories = None if is_ephemeral else all_directories(config)
     if sys.stderr.isatty():
-        directories = None if is_ephemeral else all_directories(config)
         title = f"{kafka_name(config.release)} compatible broker"
         greet(title, address, directories, for_clients, page, registry_url)
     else:
         log_build()
+        log_directories_in_use(directories)
 
 
 def _host(text: str, prefix: str = "--") -> str:

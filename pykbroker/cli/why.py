@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any
 from urllib.parse import quote
 
+from pykbroker.cli.background.finding import BrokerIsDown, note_other_project, own_addresses
 from pykbroker.cli.http_port import read_token
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
@@ -28,7 +29,8 @@ _ELSEWHERE = "a broker of another user, container or machine needs --url with it
 _STARTING = "A node does not respond while its start waits for the controllers; its log then names the missing ones"
 _NOT_FOUND = f"Controller-only nodes are not found. {_STARTING}"
 _FINDING = """\
-By default, queries your pykbroker on this machine, or the one on port 9092 if several run.
+By default, queries the broker of `pykbroker up`, or else your pykbroker on this machine,
+which is the one on port 9092 if several run.
 For a broker elsewhere, such as in a container, give its --http-port with --url."""
 
 
@@ -54,7 +56,7 @@ def watch_main(arguments: list[str]) -> int:
 
 
 def open_main(arguments: list[str]) -> int:
-    epilog = "Prints the URL, and the token if there is one. If several brokers run, the default is port 9092."
+    epilog = "Prints the URL, and the token if there is one. Prefers the broker of `up`, and then port 9092."
     parser = Parser("pykbroker open", "Opens the page of a running pykbroker in a browser.", epilog)
     parser.add_argument(
         "--bootstrap",
@@ -123,10 +125,24 @@ def parse_address(text: str) -> tuple[str, int]:
 def find_broker(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> RunningBroker:
     """Returns the local broker at the address `wanted`. Raises RequestFailed.
 
-    If `wanted` is None, returns the broker of `pykbroker run`, the only running broker, or the broker on port 9092.
+    If `wanted` is None, returns the first of these: the broker of `pykbroker run`, the project's own broker, the only
+    running broker, and the broker on port 9092.
     """
     if (enclosing := run_broker()) and wanted in (None, *map(parse_address, enclosing.addresses)):
         return enclosing
+    if wanted is not None:
+        return _find_running(wanted, elsewhere)
+    try:
+        if own := own_addresses():
+            return _find_running(parse_address(own[0]), elsewhere)
+    except BrokerIsDown as error:
+        raise RequestFailed(str(error)) from None
+    broker = _find_running(None, elsewhere)
+    note_other_project(broker.addresses)
+    return broker
+
+
+def _find_running(wanted: tuple[str, int] | None, elsewhere: str) -> RunningBroker:
     try:
         brokers = running()
     except OSError as error:

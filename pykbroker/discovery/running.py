@@ -9,13 +9,17 @@ runs without that port.
 import json
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from pykbroker import system
 from pykbroker.system.processes import create_private
 from pykbroker.system.runtime import runtime_folder
+
+T = TypeVar("T")
+# Earlier releases skip a file of this kind if it has a field that they do not know. New fields need another kind.
+_CARD = ".card"
 
 
 class RunningBroker(NamedTuple):
@@ -31,32 +35,44 @@ class RunningBroker(NamedTuple):
 @contextmanager
 def published(broker: RunningBroker) -> Iterator[None]:
     """Publishes the discovery file for the duration of the block. Raises OSError."""
-    running()
-    stem = os.path.join(runtime_folder(), os.urandom(8).hex())
-    held = create_private(f"{stem}.lock")
-    try:
-        system.lock(held)
-        with open(create_private(f"{stem}.card"), "wb") as file:
-            file.write(json.dumps(broker._asdict()).encode())
+    with publish(broker._asdict(), _CARD):
         yield
-    finally:
-        os.close(held)
-        _remove(stem)
 
 
 def running() -> list[RunningBroker]:
     """Returns the running brokers, and deletes stale files, whose ports may be reused. Raises OSError."""
-    folder, brokers = runtime_folder(), []
+    return read_published(RunningBroker, _CARD)
+
+
+@contextmanager
+def publish(fields: Mapping[str, object], suffix: str) -> Iterator[None]:
+    """Publishes a file of the kind `suffix` for the duration of the block. Raises OSError."""
+    read_published(dict, suffix)
+    stem = os.path.join(runtime_folder(), os.urandom(8).hex())
+    held = create_private(f"{stem}.lock")
+    try:
+        system.lock(held)
+        with open(create_private(stem + suffix), "wb") as file:
+            file.write(json.dumps(fields).encode())
+        yield
+    finally:
+        os.close(held)
+        _remove(stem, suffix)
+
+
+def read_published(build: Callable[..., T], suffix: str) -> list[T]:
+    """Calls `build` with the fields of each file of the kind `suffix`, and deletes stale files. Raises OSError."""
+    folder, results = runtime_folder(), []
     for name in os.listdir(folder):
-        if re.fullmatch(r"[0-9a-f]{16}\.card", name):
-            stem = os.path.join(folder, name.removesuffix(".card"))
+        if re.fullmatch(r"[0-9a-f]{16}" + re.escape(suffix), name):
+            stem = os.path.join(folder, name.removesuffix(suffix))
             if not _is_held(f"{stem}.lock"):
-                _remove(stem)
+                _remove(stem, suffix)
                 continue
             # The file may just be being written or removed.
-            with suppress(OSError, ValueError, TypeError), open(f"{stem}.card", "rb") as file:
-                brokers.append(RunningBroker(**json.load(file)))
-    return brokers
+            with suppress(OSError, ValueError, TypeError), open(stem + suffix, "rb") as file:
+                results.append(build(**json.load(file)))
+    return results
 
 
 def _is_held(path: str) -> bool:
@@ -68,7 +84,7 @@ def _is_held(path: str) -> bool:
     return False
 
 
-def _remove(stem: str) -> None:
-    for ending in (".lock", ".card"):
+def _remove(stem: str, suffix: str) -> None:
+    for ending in (".lock", suffix):
         with suppress(OSError):  # another process has removed the file, or will
             os.unlink(stem + ending)

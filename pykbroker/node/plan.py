@@ -47,7 +47,8 @@ class Plan(NamedTuple):
     """A cluster on this machine.
 
     `port` is that of broker 1, or 0 for free ports. `protocol` applies to all listeners, and is also the client
-    listener's name. `security` has the settings for that protocol.
+    listener's name. `security` has the settings for that protocol. `kept_ports` are the free ports that the first
+    brokers got at an earlier start.
     """
 
     directory: str
@@ -56,6 +57,7 @@ class Plan(NamedTuple):
     port: int
     protocol: str = "PLAINTEXT"
     security: Mapping[str, str] = MappingProxyType({})
+    kept_ports: tuple[int, ...] = ()
 
     def folder(self, name: str) -> str:
         return os.path.join(self.directory, name)
@@ -104,4 +106,6 @@ class Plan(NamedTuple):
         }
 
     def first_port(self, number: int) -> int:
+        if number <= len(self.kept_ports):
+            return self.kept_ports[number - 1]
         return self.port and self.port + number - 1

@@ -4,6 +4,7 @@ unix            Linux and macOS: mostly aliases of Python's own functions
 windows         the same functions for Windows
 windows_files   renaming open files, and sparse files, on Windows
 alarm           interrupts the main thread after a time limit
+background      starts a process that outlives its terminal, and stops the holder of a lock
 batch_files     the command line of a .cmd or .bat file
 browser         opens a web page
 build           which modules were compiled during the install

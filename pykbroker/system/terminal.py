@@ -11,6 +11,8 @@ from collections.abc import Sequence
 from functools import cache
 from typing import TextIO
 
+USUAL_SHELL = "powershell" if sys.platform == "win32" else "sh"
+
 if sys.platform == "win32":
     import ctypes
     import msvcrt

@@ -8,7 +8,7 @@ import os
 import re
 from typing import TYPE_CHECKING
 
-from pykbroker.cli.client.screen import UsageError, remark
+from pykbroker.cli.client.screen import Failure, UsageError, remark
 from pykbroker.client import security
 from pykbroker.client.errors import InvalidSettings
 
@@ -221,17 +221,24 @@ def _address(text: str) -> str:
 
 
 def _running_here() -> list[str]:
+    from pykbroker.cli.background.finding import BrokerIsDown, note_other_project, own_addresses
     from pykbroker.discovery import running as discovery
     from pykbroker.discovery.enclosing_run import run_broker
 
     if enclosing := run_broker():
         return enclosing.addresses
+    try:
+        if own := own_addresses():
+            return own
+    except BrokerIsDown as error:
+        raise Failure(str(error)) from None
     running = [process.addresses for process in discovery.running() if process.addresses]
     usual = [cluster for cluster in running if any(address.endswith(f":{_USUAL_PORT}") for address in cluster)]
     candidates = usual or running or [[f"localhost:{_USUAL_PORT}"]]
     if len(candidates) > 1:
         choice = ", ".join(sorted(cluster[0] for cluster in candidates))
         raise UsageError(f"several brokers are running on this machine: choose one of {choice} with --bootstrap")
+    note_other_project(candidates[0])
     return candidates[0]
 
 

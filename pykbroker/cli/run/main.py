@@ -40,15 +40,7 @@ def parser() -> Parser:
     result.usage = "%(prog)s [options] -- COMMAND [ARGUMENT ...]"
     add = result.add_argument
     add("command", nargs=REMAINDER, metavar="COMMAND", help="run this program with these arguments, without a shell")
-    add(
-        "--env",
-        metavar="NAME[=TEXT]",
-        action="append_by_name",
-        default=[],
-        type=variables.parse,
-        help="also set NAME to the bootstrap servers, or to TEXT with {bootstrap}, {host}, {port}, {registry} and "
-        "{http} replaced; may be repeated",
-    )
+    variables.add_option(result)
     serve.add_project_options(result)
     serve.add_topic_option(result)
     serve.add_schemas_option(result)

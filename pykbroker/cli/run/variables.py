@@ -2,7 +2,7 @@
 
 import os
 import re
-from argparse import ArgumentTypeError
+from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Mapping
 from typing import NamedTuple
 
@@ -27,6 +27,18 @@ class Addresses(NamedTuple):
     port: str
     registry: str
     http: str
+
+
+def add_option(command: ArgumentParser) -> None:
+    command.add_argument(
+        "--env",
+        metavar="NAME[=TEXT]",
+        action="append_by_name",
+        default=[],
+        type=parse,
+        help="also set NAME to the bootstrap servers, or to TEXT with {bootstrap}, {host}, {port}, {registry} and "
+        "{http} replaced; may be repeated",
+    )
 
 
 def parse(text: str) -> tuple[str, str]:

@@ -38,6 +38,10 @@ FOR_CLIENTS = frozenset(
         "server.pem",
     }
 )
+# This file lists the project files that have started from a default directory.
+PROJECTS = ".pykbroker-projects"
+# This empty file shows that `pykbroker up` has formatted the directory, so that `pykbroker reset` may delete its data.
+MADE_BY_UP = ".pykbroker-up"
 LOCK = ".lock"
 EPHEMERAL_PREFIX = "pykbroker-tmp-"
 DELETE_SUFFIX = "-delete"

@@ -29,6 +29,8 @@ _ROOT_FILES = {
     closed_logs.FILE_NAME,
     checkpoints.LOST_LOGS,
     "bootstrap.checkpoint",
+    log_dir.PROJECTS,
+    log_dir.MADE_BY_UP,
     *log_dir.FOR_CLIENTS,
 }
 

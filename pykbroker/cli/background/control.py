@@ -1,0 +1,170 @@
+"""Starts and stops the process of the background broker.
+
+That process is `pykbroker up` with BROKER_VARIABLE set. It reads its options from standard input, because other users
+can read a process's arguments.
+"""
+
+import json
+import os
+import re
+import sys
+import time
+from argparse import Namespace
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+
+from pykbroker.cli import serve
+from pykbroker.cli.background import log_file
+from pykbroker.cli.background.folder import POLL_INTERVAL, Folder, State
+from pykbroker.cli.background.remembered import Remembered, describe
+from pykbroker.cli.client.screen import Failure, remark
+from pykbroker.cli.directories import shown
+from pykbroker.system import background
+
+BROKER_VARIABLE = "PYKBROKER_IS_BACKGROUND_BROKER"
+# Seconds for a graceful shutdown, after which the broker is killed.
+STOP_TIMEOUT = 30.0
+# Seconds after which a command says what it is waiting for.
+_NOTICE_DELAY = 5.0
+
+
+class StartFailed(Failure):
+    """The broker's process has exited before it was ready."""
+
+
+def when_slow(action: Callable[[], object]) -> Callable[[], None]:
+    """Returns a function to call while waiting. It runs `action` once, when the wait has become long."""
+    deadline = time.monotonic() + _NOTICE_DELAY
+
+    def check() -> None:
+        nonlocal deadline
+        if time.monotonic() > deadline:
+            deadline = float("inf")
+            action()
+
+    return check
+
+
+@contextmanager
+def exclusively(folder: Folder) -> Iterator[Callable[[], None]]:
+    """Keeps other commands waiting. Yields a function that lets them in early. Raises OSError."""
+    with ExitStack() as held:
+        held.enter_context(folder.exclusively(when_slow(lambda: remark("Waiting for another pykbroker command."))))
+        yield held.close
+
+
+def working_directory(folder: Folder, remembered: Remembered) -> str:
+    """Returns the directory in which the remembered options have their meaning. Raises Failure."""
+    if remembered.directory is None:
+        return folder.parent
+    if not os.path.isdir(remembered.directory):
+        raise Failure(
+            f"the remembered options ({describe(remembered.options)}) are relative to {shown(remembered.directory)}, "
+            "which no longer exists: give them again with `pykbroker up --forget`"
+        )
+    return remembered.directory
+
+
+def start(folder: Folder, remembered: Remembered, once: Sequence[str], let_others_in: Callable[[], None]) -> State:
+    """Starts the broker, prints its warnings, and returns when it is ready. Raises Failure or OSError.
+
+    `once` has options that are not remembered. A slow start calls `let_others_in`, so that `down` can end it.
+    """
+    directory = working_directory(folder, remembered)
+    project = "--no-project" if folder.project is None else f"--project={folder.project}"
+    log = log_file.open_for_broker(folder.log)
+    try:
+        position = os.lseek(log, 0, os.SEEK_CUR)
+        process = background.start_python(
+            ["-m", "pykbroker", "up"], os.environ | {BROKER_VARIABLE: "1"}, directory, log
+        )
+    finally:
+        os.close(log)
+
+    def report_slow_start() -> None:
+        remark("The broker is still starting. `pykbroker logs -f` shows its log, and Ctrl-C stops it.")
+        let_others_in()
+
+    check_time = when_slow(report_slow_start)
+    try:
+        assert process.stdin is not None
+        with suppress(OSError), process.stdin:  # if the process has already exited, its log has the reason
+            process.stdin.write(json.dumps([remembered, [project, *once]]).encode())
+        while process.poll() is None:
+            if (state := folder.state()) is not None and state.pid == process.pid and state.addresses:
+                for line in log_file.problems(folder.log, position):
+                    remark(line)
+                return state
+            check_time()
+            time.sleep(POLL_INTERVAL)
+    except KeyboardInterrupt:
+        process.terminate()
+        process.wait()
+        raise
+    raise StartFailed(_reason(log_file.problems(folder.log, position), process.returncode, remembered))
+
+
+def _reason(lines: list[str], code: int, remembered: Remembered) -> str:
+    """Prints the problems of a failed start, except for the last one, which it returns."""
+    has_reason = bool(lines) and lines[-1].startswith("pykbroker: ")
+    for line in lines[:-1] if has_reason else lines:
+        remark(line)
+    if not has_reason:
+        return f"the broker has exited with code {code} before it was ready"
+    reason = lines[-1].removeprefix("pykbroker: ")
+    if (taken := re.match(r"(\S+:(\d+) is in use by .*); ", reason)) and int(taken[2]) in remembered.ports:
+        return f"{taken[1]}; this broker had that port before: free it, or run `pykbroker up --new-ports`"
+    return f"{reason} (options: {describe(remembered.options)})" if remembered.options else reason
+
+
+def be_broker() -> int:
+    """Runs the broker in the process that start() has created, and returns its exit code."""
+    fields, once = json.load(sys.stdin)
+    remembered = Remembered(*fields)
+    options = serve.parser().parse_args([*remembered.options, *once])
+    options.remembered = remembered
+    _use_kept_ports(options, remembered)
+    return serve.start(options)
+
+
+def _use_kept_ports(options: Namespace, remembered: Remembered) -> None:
+    if options.http_port in (None, 0):
+        options.http_port = remembered.http_port or (0 if options.port == 0 else options.http_port)
+    if options.registry_port == 0:
+        options.registry_port = remembered.registry_port or 0
+    if options.port == 0 and remembered.kafka_ports:
+        if options.brokers is None:
+            options.port = remembered.kafka_ports[0]
+        else:
+            options.kept_ports = tuple(remembered.kafka_ports)
+
+
+def wait_until_ready(folder: Folder) -> State | None:
+    """Returns the state of a broker that another command has started, or None once that broker has exited."""
+    check_time = when_slow(lambda: remark("The broker is still starting. `pykbroker logs -f` shows its log."))
+    while (state := folder.state()) is not None and not state.addresses:
+        check_time()
+        time.sleep(POLL_INTERVAL)
+    return state
+
+
+def stop(folder: Folder) -> None:
+    """Stops the broker gracefully, or kills it after STOP_TIMEOUT. Raises Failure or OSError."""
+    background.stop_holder(folder.broker_lock)
+    if not _has_exited(folder):
+        remark(
+            f"The broker has not stopped within {STOP_TIMEOUT:g} s, and is killed. Its next start recovers the logs."
+        )
+        background.kill_holder(folder.broker_lock, lambda: (folder.state() or State()).pid)
+        if not _has_exited(folder):
+            raise Failure(f"{folder.broker_name} cannot be stopped")
+    folder.withdraw()
+
+
+def _has_exited(folder: Folder) -> bool:
+    deadline = time.monotonic() + STOP_TIMEOUT
+    while folder.is_running():
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(POLL_INTERVAL)
+    return True

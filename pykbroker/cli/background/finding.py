@@ -1,0 +1,73 @@
+"""Finds the project's own broker for the commands that are given no address."""
+
+import sys
+from collections.abc import Sequence
+from functools import cache
+
+from pykbroker.cli.background.folder import Folder
+from pykbroker.cli.directories import own_directory, shown
+from pykbroker.config.errors import ConfigError
+from pykbroker.discovery.projects import project_brokers
+from pykbroker.project.location import find_project
+from pykbroker.text.escaping import one_line
+
+
+class BrokerIsDown(Exception):
+    """The project has its own broker, which cannot be used now. The message is meant for the user."""
+
+
+def own_addresses() -> list[str] | None:
+    """Returns the addresses of this project's broker, or None if any local broker may be used. Raises BrokerIsDown."""
+    folder = _folder()
+    if not folder.exists:
+        return None
+    try:
+        state = folder.state()
+    except OSError as error:
+        raise BrokerIsDown(f"{error.filename}: {error.strerror}; give an address with --bootstrap") from None
+    if state is not None and state.addresses:
+        return list(state.addresses)
+    if folder.project is None:
+        return None
+    if state is not None:
+        raise BrokerIsDown(f"{folder.broker_name} is still starting: `pykbroker up` waits until it is ready")
+    # `pykbroker --ephemeral` and `pykbroker --data-dir` serve the project without its folder.
+    others = [broker for broker in project_brokers() if broker.folder == folder.parent and not broker.is_owned]
+    if len(others) == 1:
+        return others[0].addresses
+    choice = ", ".join(sorted(broker.addresses[0] for broker in others))
+    raise BrokerIsDown(
+        f"{folder.broker_name} is not running: `pykbroker up` starts it. "
+        f"To use another one, give {f'one of {choice}' if choice else 'its address'} with --bootstrap"
+    )
+
+
+def note_other_project(addresses: Sequence[str]) -> None:
+    """Prints a notice if a command in a project has found only the broker that another project owns."""
+    for broker in project_brokers():
+        if broker.is_owned and broker.addresses == list(addresses) and _folder().project is not None:
+            _note(f"Using {addresses[0]}, the broker of {shown(broker.folder)}. `pykbroker up` starts this project's.")
+
+
+def cluster_directory() -> str | None:
+    """Returns the data directory of this project's --brokers N, or None if the default one applies."""
+    folder = _folder()
+    try:
+        state = folder.state()
+    except OSError:  # the supervisor's own socket reports the problem
+        state = None
+    if state is not None and state.is_cluster and state.directories:
+        return folder.absolute(state.directories[0])
+    return own_directory(folder.project, is_cluster=True)
+
+
+@cache  # a command can look for its broker more than once
+def _note(text: str) -> None:
+    print(one_line(text), file=sys.stderr)
+
+
+def _folder() -> Folder:
+    try:
+        return Folder(find_project(notify=lambda _: None))
+    except ConfigError:  # PYKBROKER_PROJECT names a missing file, which matters only to a start
+        return Folder(None)

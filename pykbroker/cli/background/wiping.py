@@ -1,0 +1,99 @@
+"""Deletes a broker's data for `pykbroker reset`. Certificates, client files and all unknown files stay."""
+
+import os
+import re
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
+from shutil import rmtree
+
+from pykbroker import system
+from pykbroker.cli.background.folder import POLL_INTERVAL, Folder
+from pykbroker.cli.client.screen import Failure
+from pykbroker.cli.directories import NODE_FOLDER, is_broker_data, own_directory, shared_directory, shown
+from pykbroker.log.directory import log_dir
+from pykbroker.system.paths import native
+
+# Seconds to wait for a directory's lock. The brokers of a killed supervisor hold theirs for a moment.
+_LOCK_TIMEOUT = 5.0
+_METADATA = "__cluster_metadata-0"
+
+
+def check(folder: Folder, directories: Sequence[str]) -> None:
+    """Raises Failure if `reset` must not delete the data in one of the directories, or OSError."""
+    usual = [own_directory(folder.project, is_cluster=is_cluster) for is_cluster in (False, True)]
+    if folder.project is None:
+        usual = [os.path.abspath(shared_directory(is_cluster=is_cluster)) for is_cluster in (False, True)]
+    for directory in filter(os.path.lexists, directories):
+        entries = [path for node in _nodes(directory) for path in (node, *_data(node))]
+        for path in (*_parents(directory, folder.parent), *entries):
+            if _is_link(path):
+                raise Failure(f"{shown(path)} is a link, and reset deletes nothing through one. Nothing was changed.")
+        is_marked = os.path.exists(os.path.join(directory, log_dir.MADE_BY_UP))
+        if len(entries) > 1 and not is_marked and directory not in usual:
+            raise Failure(
+                f"`pykbroker up` has not created the data in {shown(directory)}, so reset does not delete it: "
+                "run `pykbroker down`, and delete it yourself. Nothing was changed."
+            )
+
+
+def wipe(directories: Sequence[str]) -> None:
+    """Deletes the data of a stopped broker. Raises Failure if another broker uses it, or OSError."""
+    nodes = [node for directory in filter(os.path.isdir, directories) for node in _nodes(directory)]
+    with ExitStack() as held:
+        for node in nodes:
+            held.callback(_lock(node).release)
+        # The metadata goes first, so that a start rejects the rest of an interrupted reset instead of serving it.
+        for path in sorted((path for node in nodes for path in _data(node)), key=lambda path: _METADATA not in path):
+            _delete(path)
+    for node in nodes:
+        if node not in directories and os.listdir(node) == [log_dir.LOCK]:
+            rmtree(native(node))
+
+
+def _nodes(directory: str) -> list[str]:
+    """Returns the directory, followed by the folders of its nodes if it is that of --brokers N."""
+    return [directory, *(os.path.join(directory, name) for name in os.listdir(directory) if _is_node(directory, name))]
+
+
+def _is_node(directory: str, name: str) -> bool:
+    # The lock file tells a node's folder from a partition of the topic "broker".
+    return bool(re.fullmatch(NODE_FOLDER, name)) and os.path.exists(os.path.join(directory, name, log_dir.LOCK))
+
+
+def _data(directory: str) -> list[str]:
+    names = (name for name in os.listdir(directory) if is_broker_data(directory, name))
+    return [os.path.join(directory, name) for name in names if not _is_node(directory, name)]
+
+
+def _parents(path: str, root: str) -> Iterator[str]:
+    """Yields the folders between the project's folder `root` and `path`."""
+    while (path := os.path.dirname(path)).startswith(os.path.join(root, "")) and path != root:
+        yield path
+
+
+def _is_link(path: str) -> bool:
+    """Returns whether `path` is a symbolic link or, on Windows, a junction."""
+    return os.path.islink(native(path)) or bool(getattr(os.lstat(native(path)), "st_reparse_tag", 0) == 0xA0000003)
+
+
+def _lock(directory: str) -> log_dir.DirectoryLock:
+    deadline = time.monotonic() + _LOCK_TIMEOUT
+    while True:
+        try:
+            return log_dir.DirectoryLock(directory)
+        except log_dir.LogDirError as error:
+            if time.monotonic() > deadline:
+                raise Failure(f"{str(error).partition(': stop it')[0]}. Nothing was deleted.") from None
+        time.sleep(POLL_INTERVAL)
+
+
+def _delete(path: str) -> None:
+    if not os.path.isdir(native(path)):
+        system.delete(path)
+        return
+    parent, name = os.path.split(path)
+    if partition := log_dir.parse_partition_directory(name):
+        # A half-deleted folder with this name is still recognized, by the next reset and by the broker.
+        os.rename(native(path), native(path := os.path.join(parent, log_dir.deleted_name(partition))))
+    rmtree(native(path))

@@ -1,0 +1,177 @@
+"""up, down, reset, status, logs and env, with real brokers. Each start costs half a second, so tests share them."""
+
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+
+import pytest
+
+from pykbroker.cli.background import control
+from pykbroker.cli.background.folder import Folder
+from pykbroker.text.addresses import port_of
+from tests.support.waiting import eventually
+
+pytestmark = pytest.mark.slow
+COMMAND = [sys.executable, "-m", "pykbroker"]
+PLACES = ("bootstrap_servers", "page_url", "registry_url")
+
+
+def places(facts):
+    return [facts[name] for name in PLACES]
+
+
+def test_a_days_work_in_one_project(cli, make_project):
+    shop = make_project()
+    assert "is not running" in cli(shop, "status", 1)
+    assert "is not running" in cli(shop, "down")
+    assert "has not been used here" in cli(shop, "reset --yes", 1)
+    assert not (shop / ".pykbroker").exists()
+
+    (shop / "src" / "own.properties").write_text("num.partitions=2\n")
+    first = cli.json(shop / "src", "up --port 0 --conf own.properties --http-token sesame")
+    assert first["options"] == ["--port=0", "--config=own.properties", "--http-token=[hidden]"]
+    assert first["data_directories"] == [str(shop / ".pykbroker" / "data")]
+    assert (shop / ".pykbroker" / ".gitignore").read_text() == "*\n"
+    with_secret = [file for file in (shop / ".pykbroker").glob("*.*") if b"sesame" in file.read_bytes()]
+    assert [file.stat().st_mode & 0o077 for file in with_secret] == [0]
+    assert os.getsid(first["pid"]) == first["pid"], "closing the terminal would signal the broker"
+
+    assert cli.json(shop, "up") == cli.json(shop, "up --port 0") == cli.json(shop, "status") == first
+    assert "Not applied: --user=ann:[hidden]." in cli(shop, "up --user ann:secret", 1)
+    assert "Not applied: --forget." in cli(shop, "up --forget", 1)
+    variables = cli.json(shop, "env --env URL=kafka://{host}:{port}")
+    assert variables.pop("PYKBROKER_RUN_ID")
+    assert list(variables) == ["KAFKA_BOOTSTRAP_SERVERS", "SCHEMA_REGISTRY_URL", "PYKBROKER_HTTP_URL", "URL"]
+    assert f"export KAFKA_BOOTSTRAP_SERVERS={first['bootstrap_servers']}\n" in cli(shop, "env")
+
+    cli(shop, "topics create extra")
+    cli(shop, "produce orders orders.csv")
+    assert "Add --yes" in cli(shop, "reset", 2)
+    (shop / "pykbroker.toml").write_text(text := (shop / "pykbroker.toml").read_text() + "[topics.bills]\n")
+    assert "pykbroker.toml has changed" in cli(shop, "up")
+    (shop / "pykbroker.toml").write_text("topics = 7")
+    cli(shop, "reset --yes", 1)
+    assert "extra" in cli(shop, "topics"), "a project that cannot start must not cost the data"
+    (shop / "pykbroker.toml").write_text(text)
+    assert places(cli.json(shop, "reset --yes")) == places(first)
+    assert [line.split("\t")[0] for line in cli(shop, "topics").splitlines()] == ["_schemas", "bills", "orders"]
+    assert cli(shop, "consume orders -e").count("shop") == 1
+    assert "notes-value" in cli(shop, "schemas")
+    assert (shop / ".pykbroker" / "data" / "bills-1").exists(), "the remembered --config applies"
+
+    assert cli.json(shop, "down") == {"stopped": True}
+    assert "killed" not in cli(shop, "status", 1)
+    assert cli(shop, "logs").count("pykbroker ready") == 2
+    assert len(cli(shop, "logs -n 1").splitlines()) == 1
+
+
+def test_worktrees_run_side_by_side_and_never_use_each_others_broker(cli, make_project, tmp_path):
+    one, two = make_project("one"), make_project("two", schema='"long"')
+    first = cli.json(one, "up --port 0")
+    assert f"the broker of {one}." in cli(two, "topics"), "a project without the folder gets a notice"
+
+    failure = cli(two, f"up --port {port_of(first['bootstrap_servers'])}", 1)
+    assert f"for the project in {one}" in failure
+    assert not (two / ".pykbroker").exists()
+
+    # The copy of a running broker's folder is not running, and does not get its ports.
+    shutil.copytree(one, copy := tmp_path / "copy")
+    assert cli.json(copy, "down") == {"stopped": False}
+    for line, code in (("topics", 1), ("schemas", 1), ("why", 2), ("open", 2)):
+        assert f"the broker of {copy} is not running" in cli(copy / "src", line, code)
+    (copy / "orders.csv").write_text("id,shop\n1,copy\n")
+    cli(copy, "reset --yes")
+    second = cli.json(copy, "up")
+    assert set(places(first)).isdisjoint(places(second))
+    for folder, facts in ((one, first), (copy, second)):
+        assert json.loads(cli(folder / "src", "consume orders -e"))["shop"] == folder.name
+        assert cli(folder, "open").strip() == facts["page_url"]
+
+
+def test_it_survives_a_move_and_a_kill(cli, make_project, tmp_path):
+    first = cli.json(shop := make_project(text=""), "up --port 0")
+    moved = shop.rename(tmp_path / "moved, again")
+    cli(moved, "produce later orders.csv")
+    assert not shop.exists()
+    os.kill(first["pid"], signal.SIGKILL)
+    eventually(lambda: not Folder(str(moved / "pykbroker.toml")).is_running())
+    assert "It was killed" in cli(moved, "status", 1)
+
+    # Another process now has the broker's pid.
+    with subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) as other:
+        state = moved / ".pykbroker" / "broker.json"
+        state.write_text(json.dumps(json.loads(state.read_text()) | {"pid": other.pid}))
+        assert cli.json(moved, "down") == {"stopped": False}
+        other.communicate(b"\n")
+    assert other.returncode == 0
+
+    with socket.create_server(("127.0.0.1", port_of(first["page_url"]))):
+        assert "--new-ports" in cli(moved, "up", 1)
+    assert places(cli.json(moved, "up")) == places(first)
+    assert "shop" in cli(moved, "consume later -e")
+
+
+def test_simultaneous_calls_start_one_broker_and_a_stuck_one_is_killed(cli, make_project, monkeypatch):
+    shop = make_project(text="")
+    calls = [subprocess.Popen([*COMMAND, "up", "--port=0", "--json"], cwd=shop, stdout=subprocess.PIPE) for _ in "ab"]
+    first, second = (json.loads(call.communicate()[0]) for call in calls)
+    assert first == second
+    assert cli(shop, "logs").count("Using the project") == 1
+    with subprocess.Popen([*COMMAND, "logs", "-f", "-n0"], cwd=shop, stdout=subprocess.PIPE) as follower:
+        try:
+            os.set_blocking(follower.stdout.fileno(), False)
+            with (shop / ".pykbroker" / "broker.log").open("ab", buffering=0) as log:
+                assert b"news" in eventually(lambda: log.write(b"news\n") and follower.stdout.read())
+        finally:
+            follower.kill()
+    os.kill(first["pid"], signal.SIGSTOP)
+    waits = iter([lambda _: False, control._has_exited])
+    monkeypatch.setattr(control, "_has_exited", lambda folder: next(waits)(folder))
+    assert "is killed" in cli(shop, "down")
+
+
+def test_a_cluster_keeps_its_ports(cli, make_project):
+    first = cli.json(shop := make_project(text="[topics.orders]"), "up --port 0 --brokers 2")
+    cli(shop, "topics create extra")
+    assert places(cli.json(shop, "reset --yes")) == places(first)
+    assert "extra" not in cli(shop, "topics")
+    assert len(cli.json(shop / "src", "cluster")["brokers"]) == 2
+
+
+def test_without_a_project_the_default_directory_is_used(cli, tmp_path):
+    (plain := tmp_path / "plain").mkdir()
+    assert cli.json(plain, "up --port 0")["data_directories"] == [str(tmp_path / "home" / "pykbroker")]
+    assert not list(plain.iterdir())
+    assert "unknown setting" in (cli(plain, "down") and cli(plain, "up --set log.segment.bites=1", 1))
+    assert cli.json(plain, "status", 1)["options"] == ["--port=0"], "the options of a failed start are not remembered"
+
+
+def test_plain_serve_shares_its_directory_until_the_project_has_a_folder(cli, make_project, serve_once, tmp_path):
+    old, new = make_project("old", 'kafka_version = "3.9"'), make_project("new", "")
+    log = serve_once(old).stderr
+    assert f"Data in {tmp_path / 'home' / 'pykbroker'}\n" in log
+    assert "Another project" not in log
+    assert "feature levels" not in log
+
+    log = serve_once(new).stderr
+    assert f"{old / 'pykbroker.toml'}. `pykbroker up` gives this project its own data" in log
+    assert "the feature levels of Kafka 3.9" in log
+    assert "group.version=1" in serve_once(new, "--upgrade-features").stderr
+    assert "feature levels" not in serve_once(new).stderr
+
+    (new / ".pykbroker").mkdir()
+    with subprocess.Popen([*COMMAND, "--port=0"], cwd=new / "src", stdout=subprocess.PIPE, text=True) as process:
+        try:
+            address = process.stdout.readline().split()[-1]
+            facts = cli.json(new, "up")
+            assert (facts["bootstrap_servers"], facts["pid"]) == (address, process.pid)
+            assert facts["data_directories"] == [str(new / ".pykbroker" / "data")]
+            assert "runs in the foreground" in cli(new, "reset --yes", 1)
+            cli(new, "down")
+            assert process.wait() == 0
+        finally:
+            process.kill()

@@ -1,0 +1,66 @@
+"""What `reset` deletes, and what it leaves alone."""
+
+import os
+
+import pytest
+
+from pykbroker.cli.background import remembered
+from pykbroker.cli.background.folder import Folder
+from pykbroker.cli.background.holding import _mark_new
+from pykbroker.cli.background.remembered import Remembered
+
+DATA = ["meta.properties", "recovery-point-offset-checkpoint", "orders-0/partition.metadata", "broker-1/quorum-state"]
+OTHERS = ["notes.txt", "model.checkpoint", "backup-2024/photo.jpg", "ca.pem", "controller/main.py"]
+
+
+def create(folder, names):
+    for name in names:
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).touch()
+
+
+def files(folder):
+    return {path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()}
+
+
+@pytest.fixture
+def shop(cli, make_project):
+    (project := make_project(text="")).joinpath(".pykbroker").mkdir()
+    return project
+
+
+def remember(shop, *options):
+    remembered.save(Folder(str(shop / "pykbroker.toml")), Remembered(options))
+
+
+@pytest.mark.parametrize("node", ["", "broker-2/"])
+def test_only_the_brokers_files_are_deleted(cli, shop, tmp_path, node):
+    create(data := tmp_path / "data", [node + name for name in OTHERS])
+    _mark_new([str(data)])
+    create(data, [node + name for name in (*DATA, ".lock")])
+    remember(shop, f"--data-dir={data}", *["--brokers=2"] * bool(node))
+    cli(shop, "reset --yes")
+    assert {name for name in files(data) if "/." not in f"/{name}"} == {node + name for name in OTHERS}
+
+
+def test_data_that_was_there_before_up_is_not_deleted(cli, shop, tmp_path):
+    create(data := tmp_path / "kafka", DATA)
+    _mark_new([str(data)])
+    remember(shop, f"--set=log.dirs={data}")
+    assert "has not created the data" in cli(shop, "reset --yes", 1)
+    assert files(data) == set(DATA)
+
+
+@pytest.mark.parametrize("link", [".pykbroker", ".pykbroker/data", ".pykbroker/data/orders-0"])
+def test_nothing_is_deleted_through_a_link(cli, shop, tmp_path, link):
+    create(data := shop / ".pykbroker" / "data", DATA)
+    os.symlink((shop / link).rename(tmp_path / "elsewhere"), shop / link)
+    assert "is a link" in cli(shop, "reset --yes", 1)
+    assert all((data / name).exists() for name in DATA)
+
+
+def test_a_project_never_resets_the_default_directory(cli, shop, tmp_path):
+    create(shared := tmp_path / "home" / "pykbroker", DATA)
+    create(own := shop / ".pykbroker" / "data", DATA)
+    cli(shop, "reset --yes")
+    assert (files(shared), files(own)) == (set(DATA), {".lock"})

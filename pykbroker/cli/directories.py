@@ -163,6 +163,17 @@ def is_broker_data(path: str, name: str) -> bool:
     )
 
 
+def projects_of(directory: str) -> list[str]:
+    """Returns the project files that have started from a default directory. Raises OSError."""
+    from pykbroker.log.directory.log_dir import PROJECTS
+
+    try:
+        with open(os.path.join(directory, PROJECTS), "rb") as file:
+            return [os.fsdecode(line) for line in file.read().splitlines()]
+    except (FileNotFoundError, NotADirectoryError):
+        return []
+
+
 def remove_client_files(directory: str) -> None:
     """Removes the client configuration files that an earlier start with --tls or --user wrote."""
     from pykbroker.log.directory.log_dir import CLIENT_FILES

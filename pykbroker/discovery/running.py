@@ -11,7 +11,7 @@ import os
 import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from pykbroker import system
 from pykbroker.system.processes import create_private
@@ -41,27 +41,27 @@ def published(broker: RunningBroker) -> Iterator[None]:
 
 def running() -> list[RunningBroker]:
     """Returns the running brokers, and deletes stale files, whose ports may be reused. Raises OSError."""
-    return read_published(RunningBroker, _CARD)
+    return read_published(lambda _, fields: RunningBroker(**fields), _CARD)
 
 
 @contextmanager
-def publish(fields: Mapping[str, object], suffix: str) -> Iterator[None]:
-    """Publishes a file of the kind `suffix` for the duration of the block. Raises OSError."""
-    read_published(dict, suffix)
+def publish(fields: Mapping[str, object], suffix: str) -> Iterator[str]:
+    """Publishes a file of the kind `suffix` for the duration of the block, and yields its lock. Raises OSError."""
+    read_published(lambda *_: None, suffix)
     stem = os.path.join(runtime_folder(), os.urandom(8).hex())
     held = create_private(f"{stem}.lock")
     try:
         system.lock(held)
         with open(create_private(stem + suffix), "wb") as file:
             file.write(json.dumps(fields).encode())
-        yield
+        yield f"{stem}.lock"
     finally:
         os.close(held)
         _remove(stem, suffix)
 
 
-def read_published(build: Callable[..., T], suffix: str) -> list[T]:
-    """Calls `build` with the fields of each file of the kind `suffix`, and deletes stale files. Raises OSError."""
+def read_published(build: Callable[[str, dict[str, Any]], T], suffix: str) -> list[T]:
+    """Calls `build` with the lock and fields of each file of this kind, and deletes stale files. Raises OSError."""
     folder, results = runtime_folder(), []
     for name in os.listdir(folder):
         if re.fullmatch(r"[0-9a-f]{16}" + re.escape(suffix), name):
@@ -71,7 +71,7 @@ def read_published(build: Callable[..., T], suffix: str) -> list[T]:
                 continue
             # The file may just be being written or removed.
             with suppress(OSError, ValueError, TypeError), open(stem + suffix, "rb") as file:
-                results.append(build(**json.load(file)))
+                results.append(build(f"{stem}.lock", json.load(file)))
     return results
 
 

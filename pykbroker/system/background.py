@@ -90,7 +90,8 @@ else:
         _signal_holder(lock, signal.SIGKILL)
 
     def _signal_holder(lock: str, number: int) -> None:
-        with open(lock, "rb") as file:
+        pid = None
+        with suppress(FileNotFoundError), open(lock, "rb") as file:  # a holder may delete the file when it exits
             pid = _holder(file.fileno())
         if pid is None:
             return

@@ -14,12 +14,13 @@ from pykbroker.cli.background.folder import Folder, State, hash_of
 from pykbroker.cli.background.remembered import Remembered, describe
 from pykbroker.cli.client.run import run_function
 from pykbroker.cli.client.screen import Failure, UsageError, confirm, remark, result
-from pykbroker.cli.directories import need_home, own_directory, shown
+from pykbroker.cli.directories import need_home, own_directory, projects_of, shown
 from pykbroker.cli.output import as_json
 from pykbroker.cli.parser import Parser
 from pykbroker.cli.run import variables
 from pykbroker.config.errors import ConfigError
 from pykbroker.discovery.enclosing_run import RUN_VARIABLE
+from pykbroker.discovery.projects import project_brokers
 from pykbroker.project.location import find_project
 from pykbroker.system import terminal
 from pykbroker.system.exit_codes import BROKEN
@@ -135,6 +136,8 @@ def _run(parser: Parser, arguments: list[str], command: Callable[[Folder, Namesp
 
 
 def _up(folder: Folder, options: Namespace, given: list[str]) -> None:
+    if control.stop_orphan(folder):
+        remark("Stopped the earlier broker, whose folder .pykbroker has been deleted.")
     while True:
         control.wait_until_ready(folder)
         with control.exclusively(folder) as let_others_in:
@@ -194,12 +197,13 @@ def _check_unchanged(
 
 
 def _down(folder: Folder, options: Namespace) -> None:
-    was_running = False
+    was_running = control.stop_orphan(folder)
     if folder.exists:
         with control.exclusively(folder):
-            if was_running := folder.is_running():
+            if folder.is_running():
                 control.stop(folder)
-    text = f"Stopped {folder.broker_name}." if was_running else _sentence(folder, "is not running.")
+                was_running = True
+    text = f"Stopped {folder.broker_name}." if was_running else _sentence(folder, f"is not running.{_others(folder)}")
     result(options, text, stopped=was_running)
 
 
@@ -216,11 +220,15 @@ def _reset(folder: Folder, options: Namespace) -> None:
     with control.exclusively(folder) as let_others_in:
         if _directories(folder) != directories:
             raise Failure("another command has given the broker other data meanwhile. Nothing was changed.")
-        if was_running := folder.is_running():
-            control.stop(folder)
         wiping.check(folder, directories)
+        if (state := folder.state()) is not None and state.addresses and state.directories:
+            # A graceful shutdown would only flush the data that is deleted next.
+            locks = wiping.node_locks(folder.absolute(state.directories[0])) if state.is_cluster else []
+            control.kill(folder, locks)
+        elif state is not None:
+            control.stop(folder)
         wiping.wipe(directories)
-        if was_running:
+        if state is not None:
             state = control.start(folder, remembered.load(folder)[0], (), let_others_in)
             _show(folder, options, state, "is back at the declared state")
         else:
@@ -255,8 +263,6 @@ def _directories(folder: Folder) -> list[str]:
 
 
 def _question(folder: Folder, directories: Sequence[str]) -> str:
-    from pykbroker.cli.background.holding import projects_of
-
     where = f"in {words.listed([shown(path) for path in directories])}" if directories else f"of {folder.broker_name}"
     projects = [shown(project) for directory in directories for project in projects_of(directory)]
     shared = f", including those of {words.listed(projects)}" if projects else ""
@@ -271,8 +277,14 @@ def _status(folder: Folder, options: Namespace) -> int:
     ended = " It was killed or has failed: see `pykbroker logs`." if folder.has_ended_unexpectedly() else ""
     known = describe(remembered.load(folder)[0].options)
     advice = f"`pykbroker up` starts it with {known}" if known else "`pykbroker up` starts it."
-    _show_stopped(folder, options, _sentence(folder, f"is not running.{ended} {advice}"))
+    _show_stopped(folder, options, _sentence(folder, f"is not running.{ended}{_others(folder)} {advice}"))
     return BROKEN
+
+
+def _others(folder: Folder) -> str:
+    """Returns a sentence about the project's brokers that do not use its folder, or an empty text."""
+    others = [f"{one.addresses[0]} (pid {one.pid})" for one in project_brokers() if one.serves(folder.parent)]
+    return f" The project is served with other data at {words.listed(others)}." if others else ""
 
 
 def _logs(folder: Folder, options: Namespace) -> None:

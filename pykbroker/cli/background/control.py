@@ -12,13 +12,15 @@ import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 
 from pykbroker.cli import serve
 from pykbroker.cli.background import log_file
-from pykbroker.cli.background.folder import POLL_INTERVAL, Folder, State
+from pykbroker.cli.background.folder import POLL_INTERVAL, Folder, State, is_locked
 from pykbroker.cli.background.remembered import Remembered, describe
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.directories import shown
+from pykbroker.discovery.projects import ProjectBroker, project_brokers
 from pykbroker.system import background
 
 BROKER_VARIABLE = "PYKBROKER_IS_BACKGROUND_BROKER"
@@ -150,20 +152,48 @@ def wait_until_ready(folder: Folder) -> State | None:
 
 def stop(folder: Folder) -> None:
     """Stops the broker gracefully, or kills it after STOP_TIMEOUT. Raises Failure or OSError."""
-    background.stop_holder(folder.broker_lock)
-    if not _has_exited(folder):
-        remark(
-            f"The broker has not stopped within {STOP_TIMEOUT:g} s, and is killed. Its next start recovers the logs."
-        )
-        background.kill_holder(folder.broker_lock, lambda: (folder.state() or State()).pid)
-        if not _has_exited(folder):
-            raise Failure(f"{folder.broker_name} cannot be stopped")
+    _stop(folder.broker_lock, lambda: (folder.state() or State()).pid)
     folder.withdraw()
 
 
-def _has_exited(folder: Folder) -> bool:
+def stop_orphan(folder: Folder) -> bool:
+    """Stops a broker whose folder was deleted while it ran, as by `git clean`. Returns whether there was one."""
+    for broker in project_brokers():
+        if broker.is_owned and broker.serves(folder.parent) and not folder.is_running() and is_locked(broker.lock):
+            _stop(broker.lock, partial(_pid_while_locked, broker))
+            return True
+    return False
+
+
+def _pid_while_locked(broker: ProjectBroker) -> int | None:
+    return broker.pid if is_locked(broker.lock) else None
+
+
+def kill(folder: Folder, node_locks: Sequence[str]) -> None:
+    """Kills a broker whose data will be deleted. `node_locks` are the locks of its data. Raises Failure or OSError."""
+    _kill(folder.broker_lock, lambda: (folder.state() or State()).pid)
+    # A killed supervisor's brokers also exit by themselves, but that takes more than a second.
+    for lock in node_locks:
+        background.kill_holder(lock, lambda: None)
+    folder.withdraw()
+
+
+def _stop(lock: str, holder_pid: Callable[[], int | None]) -> None:
+    background.stop_holder(lock)
+    if not _is_released(lock):
+        remark(f"The broker has not stopped within {STOP_TIMEOUT:g} s, and is killed. A start recovers the logs.")
+        _kill(lock, holder_pid)
+
+
+def _kill(lock: str, holder_pid: Callable[[], int | None]) -> None:
+    background.kill_holder(lock, holder_pid)
+    if not _is_released(lock):
+        raise Failure(f"the broker's process cannot be stopped, and still locks {shown(lock)}")
+
+
+def _is_released(lock: str) -> bool:
     deadline = time.monotonic() + STOP_TIMEOUT
-    while folder.is_running():
+    while is_locked(lock):
         if time.monotonic() > deadline:
             return False
         time.sleep(POLL_INTERVAL)

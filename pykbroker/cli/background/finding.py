@@ -32,7 +32,7 @@ def own_addresses() -> list[str] | None:
     if state is not None:
         raise BrokerIsDown(f"{folder.broker_name} is still starting: `pykbroker up` waits until it is ready")
     # `pykbroker --ephemeral` and `pykbroker --data-dir` serve the project without its folder.
-    others = [broker for broker in project_brokers() if broker.folder == folder.parent and not broker.is_owned]
+    others = [broker for broker in project_brokers() if broker.serves(folder.parent)]
     if len(others) == 1:
         return others[0].addresses
     choice = ", ".join(sorted(broker.addresses[0] for broker in others))
@@ -45,7 +45,9 @@ def own_addresses() -> list[str] | None:
 def note_other_project(addresses: Sequence[str]) -> None:
     """Prints a notice if a command in a project has found only the broker that another project owns."""
     for broker in project_brokers():
-        if broker.is_owned and broker.addresses == list(addresses) and _folder().project is not None:
+        if not (broker.is_owned and broker.addresses == list(addresses)):
+            continue
+        if (folder := _folder()).project is not None and not broker.serves(folder.parent):
             _note(f"Using {addresses[0]}, the broker of {shown(broker.folder)}. `pykbroker up` starts this project's.")
 
 

@@ -98,14 +98,7 @@ class Folder:
 
     def is_running(self) -> bool:
         """Returns whether a broker holds the lock. That broker must not call this, or it would lose the lock."""
-        try:
-            fd = system.open_file(self.broker_lock, os.O_RDONLY)
-        except (FileNotFoundError, NotADirectoryError):
-            return False
-        try:
-            return not _try_lock(fd, is_shared=True)
-        finally:
-            os.close(fd)
+        return is_locked(self.broker_lock)
 
     def state(self) -> State | None:
         """Returns the state of the running broker, or None if none runs."""
@@ -143,11 +136,14 @@ class Folder:
             on_wait()
             time.sleep(POLL_INTERVAL)
         try:
-            with suppress(FileExistsError), open(self.file(_IGNORE), "xb") as file:
-                file.write(b"*\n")
+            self.ignore_in_git()
             yield
         finally:
             os.close(fd)
+
+    def ignore_in_git(self) -> None:
+        with suppress(FileExistsError), open(self.file(_IGNORE), "xb") as file:
+            file.write(b"*\n")
 
     def _lock_for_command(self) -> int | None:
         self._has_created |= not self.exists
@@ -177,6 +173,18 @@ class Folder:
                 os.unlink(entry.path)
         with suppress(OSError):  # a waiting command has already created its lock
             os.rmdir(self.path)
+
+
+def is_locked(path: str) -> bool:
+    """Returns whether another process holds an exclusive lock on the file. Raises OSError."""
+    try:
+        fd = system.open_file(path, os.O_RDONLY)
+    except (FileNotFoundError, NotADirectoryError):
+        return False
+    try:
+        return not _try_lock(fd, is_shared=True)
+    finally:
+        os.close(fd)
 
 
 def _try_lock(fd: int, *, is_shared: bool = False) -> bool:

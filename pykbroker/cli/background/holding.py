@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING
 
 from pykbroker.cli.background import remembered
 from pykbroker.cli.background.folder import Folder, State, hash_of
-from pykbroker.cli.directories import is_broker_data, own_directory, shared_directory, shown
+from pykbroker.cli.directories import is_broker_data, own_directory, projects_of, shared_directory, shown
 from pykbroker.cli.http_port import USUAL_PORT
-from pykbroker.discovery.projects import ProjectBroker, published_project
+from pykbroker.discovery.projects import ProjectBroker, identity_of, published_project
 from pykbroker.log.directory import log_dir
 from pykbroker.node.shared_server import StartError
+from pykbroker.system.background import accept_stop_requests
 from pykbroker.text import words
 from pykbroker.text.addresses import port_of
 
@@ -28,6 +29,7 @@ Publish = Callable[[Sequence[str], "Page | None", str | None], None]
 def holding(options: Namespace, project: str | None, directories: Sequence[str]) -> Iterator[Publish]:
     """Implements run_broker.occupied()."""
     folder, is_cluster = Folder(project), options.brokers is not None
+    identity = identity_of(folder.parent)
     paths = [os.path.abspath(path) for path in directories]
     shared = os.path.abspath(shared_directory(is_cluster=is_cluster))
     if shared in paths:
@@ -44,11 +46,11 @@ def holding(options: Namespace, project: str | None, directories: Sequence[str])
             url = None if page is None else page.url
             if project is not None:
                 ports = [port_of(address) for address in (*addresses, url, registry) if address]
-                broker = ProjectBroker(folder.parent, list(addresses), ports, state is not None)
+                broker = ProjectBroker(folder.parent, identity, os.getpid(), list(addresses), ports, state is not None)
                 try:
                     if shared in paths:
                         _add_project(shared, project)
-                    held.enter_context(published_project(broker))
+                    accept_stop_requests(held.enter_context(published_project(broker)))
                 except OSError as error:
                     LOG.info("Other commands will not know this broker's project: %s", error)
             if options.remembered is not None:
@@ -64,8 +66,6 @@ def holding(options: Namespace, project: str | None, directories: Sequence[str])
 @contextmanager
 def _claimed(folder: Folder, options: Namespace, directories: Sequence[str]) -> Iterator[State]:
     """Holds the broker's lock, and yields the state of a broker that is not ready. Raises StartError or OSError."""
-    from pykbroker.system.background import accept_stop_requests
-
     if (lock := folder.lock_for_broker()) is None:
         raise StartError(
             f"{folder.broker_name} is already running: `pykbroker status` shows it, and `pykbroker down` stops it"
@@ -81,6 +81,7 @@ def _claimed(folder: Folder, options: Namespace, directories: Sequence[str]) -> 
             directories=tuple(map(folder.relative, directories)),
             is_cluster=options.brokers is not None,
         )
+        folder.ignore_in_git()
         folder.publish(state)
         if options.remembered is not None:
             _mark_new(directories)
@@ -121,15 +122,6 @@ def _with_ports(
         http_port=http_port,
         registry_port=port_of(registry) if registry and is_any("--registry-port") else None,
     )
-
-
-def projects_of(directory: str) -> list[str]:
-    """Returns the project files that have started from a default directory. Raises OSError."""
-    try:
-        with open(os.path.join(directory, log_dir.PROJECTS), "rb") as file:
-            return [os.fsdecode(line) for line in file.read().splitlines()]
-    except (FileNotFoundError, NotADirectoryError):
-        return []
 
 
 def _add_project(directory: str, project: str) -> None:

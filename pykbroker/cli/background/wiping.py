@@ -15,7 +15,7 @@ from pykbroker.log.directory import log_dir
 from pykbroker.system.paths import native
 
 # Seconds to wait for a directory's lock. The brokers of a killed supervisor hold theirs for a moment.
-_LOCK_TIMEOUT = 5.0
+_LOCK_TIMEOUT = 15.0
 _METADATA = "__cluster_metadata-0"
 
 
@@ -35,6 +35,11 @@ def check(folder: Folder, directories: Sequence[str]) -> None:
                 f"`pykbroker up` has not created the data in {shown(directory)}, so reset does not delete it: "
                 "run `pykbroker down`, and delete it yourself. Nothing was changed."
             )
+
+
+def node_locks(directory: str) -> list[str]:
+    """Returns the lock files of the nodes in the directory of --brokers N. Raises OSError."""
+    return [os.path.join(node, log_dir.LOCK) for node in _nodes(directory)[1:]]
 
 
 def wipe(directories: Sequence[str]) -> None:

@@ -12,6 +12,7 @@ import pytest
 
 from pykbroker.cli.background import control
 from pykbroker.cli.background.folder import Folder
+from pykbroker.discovery.projects import project_brokers
 from pykbroker.text.addresses import port_of
 from tests.support.waiting import eventually
 
@@ -59,7 +60,7 @@ def test_a_days_work_in_one_project(cli, make_project):
     (shop / "pykbroker.toml").write_text(text)
     assert places(cli.json(shop, "reset --yes")) == places(first)
     assert [line.split("\t")[0] for line in cli(shop, "topics").splitlines()] == ["_schemas", "bills", "orders"]
-    assert cli(shop, "consume orders -e").count("shop") == 1
+    assert cli(shop, "consume orders -e").count("\n") == 1
     assert "notes-value" in cli(shop, "schemas")
     assert (shop / ".pykbroker" / "data" / "bills-1").exists(), "the remembered --config applies"
 
@@ -114,6 +115,10 @@ def test_it_survives_a_move_and_a_kill(cli, make_project, tmp_path):
     assert places(cli.json(moved, "up")) == places(first)
     assert "shop" in cli(moved, "consume later -e")
 
+    shutil.rmtree(moved / ".pykbroker")  # as `git clean -x` does
+    assert cli.json(moved, "down") == {"stopped": True}
+    assert not project_brokers()
+
 
 def test_simultaneous_calls_start_one_broker_and_a_stuck_one_is_killed(cli, make_project, monkeypatch):
     shop = make_project(text="")
@@ -129,8 +134,8 @@ def test_simultaneous_calls_start_one_broker_and_a_stuck_one_is_killed(cli, make
         finally:
             follower.kill()
     os.kill(first["pid"], signal.SIGSTOP)
-    waits = iter([lambda _: False, control._has_exited])
-    monkeypatch.setattr(control, "_has_exited", lambda folder: next(waits)(folder))
+    waits = iter([lambda _: False, control._is_released])
+    monkeypatch.setattr(control, "_is_released", lambda lock: next(waits)(lock))
     assert "is killed" in cli(shop, "down")
 
 

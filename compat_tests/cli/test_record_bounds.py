@@ -48,6 +48,7 @@ def test_the_last_records_are_counted_without_markers_or_hidden_records(cli, tra
     wanted = {"-0": "", "-1": "f", "-3": "def", "-6": "abcdef", "-99": "abcdef", "-4 --until -1": "cde"}
     wanted |= {"-3 --isolation-level read_uncommitted": "ZfO", "-6 --isolation-level read_uncommitted": "eXYZfO"}
     assert {options: cli(f"consume t -e -f %v -o {options}") for options in wanted} == wanted
+    assert cli.json("save t saved -o -3")["records"] == 3
 
 
 def test_the_last_records_are_counted_in_each_partition_across_compaction_gaps(cli, kit):

@@ -65,7 +65,7 @@ def test_a_page_is_found_by_the_beginning_of_its_name(wanted: str, name: str | N
         ("rebalance", "no page 'rebalance', but the word is in: clients"),
         (
             "stop",
-            "no page 'stop': Ctrl-C stops a broker in its terminal, `kill PID` elsewhere; `pykbroker cluster stop N` "
+            "no page 'stop': Ctrl-C stops a broker, `pykbroker down` one in the background, `pykbroker cluster stop N` "
             "one of several",
         ),
         ("xyzzy", "no page 'xyzzy'; there are clients, cluster, data, settings-list"),

@@ -15,6 +15,6 @@ why_loop         the background task, which also writes the log lines
 
 Shared by several rules: positions and fetch_positions (fetch offsets, and the consumer's group), fetch_outcomes (what a
 consumer got), batches and sender (what a producer sent), error_rows (the errors in a response), refusal_rule (rejected
-connections), topic_typos (misspelt topic names), quorum_texts (missing controllers). In a cluster, coordinators_loop
-queries other brokers for the group of a consumer (starts).
+connections), topic_typos (misspelt topic names), quorum_texts (missing controllers), resets (commands that move an
+offset). In a cluster, remote/ queries other brokers, such as for the group of a consumer (starts).
 """

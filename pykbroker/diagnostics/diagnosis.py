@@ -5,11 +5,14 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
 from importlib import import_module
+from itertools import chain
 from pkgutil import walk_packages
 
 from pykbroker.diagnostics import rules
 from pykbroker.diagnostics.episodes import Episodes
 from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.remote.facts import CheckResults, Facts
+from pykbroker.diagnostics.remote.strangers import Strangers
 from pykbroker.diagnostics.requests import Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Findings, Rule
 from pykbroker.diagnostics.view import SampledFetch, View
@@ -51,6 +54,8 @@ class Diagnosis:
         )  # the subscribed rules, by API key or event type
         self._failed: set[Rule] = set()
         self._latest_fetches: Recent[Peer, SampledFetch] = Recent(_MAX_LATEST_FETCHES)
+        self.facts = Facts()
+        self._strangers = Strangers()
         for rule in self._rules:
             for kind in (*rule.APIS, *rule.EVENTS):
                 self._subscribers[kind].append(rule)
@@ -58,7 +63,8 @@ class Diagnosis:
     def play(self, events: Iterable[tuple[float, object]], view: View) -> Iterator[None]:
         """Passes the events to the rules, then runs each rule's sweep. Yields often so that other tasks can run."""
         now, view.latest_fetches = view.now, self._latest_fetches
-        for view.now, event in events:
+        view.facts, view.strangers = self.facts, self._strangers
+        for view.now, event in chain(events, self._remote_events(now)):
             for rule in self._subscribers[
                 event.key if isinstance(event, (SampledRequest, SampledResponse)) else type(event)
             ]:
@@ -68,6 +74,11 @@ class Diagnosis:
         for rule in self._rules:
             self._run(rule, rule.sweep, view, is_state=True)
             yield
+
+    def _remote_events(self, now: float) -> Iterator[tuple[float, object]]:
+        for identified in self._strangers.identify(self.facts):
+            yield now, identified
+        yield now, CheckResults()
 
     def _run(self, rule: Rule, step: Callable[[View], Findings], view: View, *, is_state: bool) -> None:
         try:

@@ -3,26 +3,32 @@
 A Fetch request has no group id. A new consumer sends OffsetFetch, then ListOffsets if nothing is committed, and then
 fetches from the returned offset. Only a broker that is both the group's coordinator and the partition's leader sees
 all three requests. Any other leader must query the coordinators for the group; such a consumer is called a stranger.
+Its fetches are kept until remote/strangers.py has found the group, and are then passed to the rule with their times.
 """
 
 from collections.abc import Iterator
 from itertools import islice
+from math import inf
 from typing import ClassVar, NamedTuple
 
 from pykbroker.diagnostics.fetch_outcomes import outcomes
 from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, requested_offsets
 from pykbroker.diagnostics.recent import Recent, RecentByClient
+from pykbroker.diagnostics.remote.facts import Committed, Result
+from pykbroker.diagnostics.remote.strangers import MAX_STRANGERS
 from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Findings, Rule
-from pykbroker.diagnostics.starts import Identified, Start
+from pykbroker.diagnostics.starts import MAX_START_SECONDS, Identified, Start
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
+from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.protocol.apis import ApiKey
+from pykbroker.state.groups import is_coordinator
 
 LATEST, EARLIEST = -1, -2  # special timestamps in a ListOffsets request
 _MAX_ENTRIES = 1000
 _MAX_FETCHED = 5000  # partitions of all connections
-_MAX_START_SECONDS = 10.0  # seconds from OffsetFetch to the first Fetch
+_MAX_DELAYED = 16  # fetch results that are kept for a stranger
 
 
 class Fetched(NamedTuple):
@@ -45,17 +51,16 @@ class PositionRule(Rule):
     """The base of rules that need to know a group's position in a partition."""
 
     APIS: ClassVar[tuple[int, ...]] = (ApiKey.OFFSET_FETCH, ApiKey.LIST_OFFSETS, ApiKey.FETCH)
-    EVENTS = (Closed, Identified)
-    INCLUDES_UNKNOWN_GROUPS: ClassVar[bool] = (
-        False  # if true, started() and fetched() also get consumers whose group is unknown
-    )
+    EVENTS: ClassVar[tuple[type, ...]] = (Closed, Identified)
 
     def __init__(self) -> None:
         self._lookups: Recent[tuple[str, str, TopicPartition], _Lookup] = Recent(_MAX_ENTRIES)
         self._listed: Recent[tuple[Peer, TopicPartition], dict[int, int]] = Recent(_MAX_ENTRIES)
         self._fetching: RecentByClient[Peer, TopicPartition, Start | None] = RecentByClient(_MAX_FETCHED)
         self._connected: Recent[Peer, None] = Recent(_MAX_ENTRIES)
-        self._suspects: Recent[Start, None] = Recent(_MAX_ENTRIES)
+        self._closed_at: Recent[Peer, float] = Recent(_MAX_ENTRIES)
+        # For each stranger, the times of its start (None) and of its fetch results.
+        self._delayed: Recent[Start, list[tuple[float, Fetched | None]]] = Recent(MAX_STRANGERS)
 
     def started(self, start: Start, view: View) -> None:
         """Handles a consumer's first Fetch of a partition. Subclasses override it."""
@@ -67,36 +72,43 @@ class PositionRule(Rule):
         """
         return ()
 
-    def look_up_group(self, unidentified: Start, view: View) -> None:
-        """Queries the coordinators for the consumer's group. If it is found, a later sweep calls identified()."""
-        self._suspects[unidentified] = None
-        view.suspects.append(unidentified)
-
-    def identified(self, start: Start, committed: dict[int, int], view: View) -> Findings:
-        """Handles a result of look_up_group(). `start.group` is now set. Subclasses override it."""
-        return ()
-
-    def is_connected(self, peer: Peer) -> bool:
-        return peer in self._connected
+    def is_connected(self, peer: Peer, view: View) -> bool:
+        """Returns whether the connection is open at `view.now`, which is in the past for a stranger's fetches."""
+        return peer in self._connected or self._closed_at.get(peer, -inf) > view.now
 
     def on_event(self, event: object, view: View) -> Findings:
-        if isinstance(event, Closed):
-            self._connected.pop(event.peer, None)
-        elif isinstance(event, Identified) and (start := event.start) in self._suspects:
-            del self._suspects[start]
-            # Skip a group that this broker coordinates. The broker has seen all of the consumer's requests, and they
-            # did not match that group.
-            if view.group(event.group) is None and not self._has_same_client_id(start):
-                return self.identified(start._replace(group=event.group), event.committed, view)
+        if isinstance(event, Closed) and event.peer in self._connected:
+            del self._connected[event.peer]
+            self._closed_at[event.peer] = view.now
+        elif isinstance(event, Identified) and event.stranger in self._delayed:
+            return self._catch_up(event, view)
         return ()
 
-    def _has_same_client_id(self, start: Start) -> bool:
-        """Returns whether another connection with the same client.id and host fetches the partition."""
-        own = start.peer
-        others = (
-            other for other in self._connected if (other.client, other.host) == (own.client, own.host) and other != own
-        )
-        return any(start.partition in self._fetching.of(other) for other in others)
+    def _catch_up(self, identified: Identified, view: View) -> Findings:
+        (stranger, start), now = identified, view.now
+        delayed = self._delayed.pop(stranger)
+        # Skip a group that this broker coordinates. The broker has seen all of the consumer's requests, and they did
+        # not match that group.
+        if start is not None and is_coordinator(view.broker, start.group):
+            start = None
+        self._fetching.update(stranger.peer, [(stranger.partition, start)])
+        if start is None:
+            return
+        try:
+            for view.now, fetched in delayed:
+                if fetched is None:
+                    self.started(start, view)
+                else:
+                    yield from self.fetched(start, fetched, view)
+        finally:
+            view.now = now
+
+    def _add_strangers(self, peer: Peer, strangers: list[Start], view: View) -> None:
+        others = (other for other in self._connected if other.client == peer.client and other.host == peer.host)
+        namesakes = [self._fetching.of(other) for other in others if other != peer]
+        for start in strangers:
+            self._delayed[start] = [(view.now, None)]
+            view.strangers.add(start, view.now, has_namesake=any(start.partition in each for each in namesakes))
 
     def on_request(self, sampled: SampledRequest, view: View) -> Findings:
         if sampled.key != ApiKey.FETCH:
@@ -107,7 +119,10 @@ class PositionRule(Rule):
         starts = {tp: self._start(peer, tp, offset, view) for tp, offset in moved.items() if tp not in known}
         self._fetching.update(peer, starts.items())
         for start in filter(None, starts.values()):
-            self.started(start, view)
+            if start.group:
+                self.started(start, view)
+        if strangers := [start for start in starts.values() if start and not start.group]:
+            self._add_strangers(peer, strangers, view)
         return ()
 
     def on_response(self, sampled: SampledResponse, view: View) -> Findings:
@@ -117,7 +132,10 @@ class PositionRule(Rule):
             self._note_listed(sampled)
         elif sampled.key == ApiKey.FETCH:
             for start, fetched in self._results(sampled, view):
-                yield from self.fetched(start, fetched, view)
+                if start.group:
+                    yield from self.fetched(start, fetched, view)
+                elif (delayed := self._delayed.get(start)) and len(delayed) <= _MAX_DELAYED:
+                    delayed.append((view.now, fetched))
 
     def _note_lookups(self, sampled: SampledResponse, view: View) -> None:
         peer = sampled.sampled_request.peer
@@ -129,8 +147,8 @@ class PositionRule(Rule):
             self._lookups[key] = _Lookup(None if is_unclear else group, committed, peer, view.now)
 
     def _is_current(self, lookup: _Lookup, view: View) -> bool:
-        is_fresh = max(view.now - _MAX_START_SECONDS, view.incomplete_at) < lookup.at
-        return is_fresh and self.is_connected(lookup.peer)
+        is_fresh = max(view.now - MAX_START_SECONDS, view.incomplete_at) < lookup.at
+        return is_fresh and self.is_connected(lookup.peer, view)
 
     def _note_listed(self, sampled: SampledResponse) -> None:
         request, response = sampled.sampled_request.request, sampled.response
@@ -160,8 +178,8 @@ class PositionRule(Rule):
         # is assumed to seek manually.
         reset = next(iter(listed)) if list(listed.values()) == [offset] else None
         if lookup is None or lookup.group is None or not self._is_current(lookup, view):
-            is_observable = self.INCLUDES_UNKNOWN_GROUPS and len(view.broker.image.brokers) > 1
-            return Start("", peer, partition, topic.id, offset, reset) if is_observable else None
+            is_stranger = view.is_cluster and GROUP_METADATA_TOPIC in view.broker.image.topics
+            return Start("", peer, partition, topic.id, offset, reset) if is_stranger else None
         del self._lookups[peer.client, peer.host, partition]
         if offset == lookup.committed:
             return Start(lookup.group, peer, partition, topic.id, offset, None)
@@ -208,9 +226,17 @@ def committed_offsets(sampled: SampledResponse, view: View) -> Iterator[tuple[st
 
 
 def committed_now(start: Start, view: View) -> int:
-    """Returns the group's committed offset in the partition, or -1."""
+    """Returns the group's committed offset in the partition, or -1. Another coordinator's offset is not known."""
     service = view.broker.groups
     if not service.runtime.is_active(number := service.partition_for(start.group)):
         return -1
     committed = service.runtime.shard(number).offsets.offsets.get(start.group, start.partition)
     return -1 if committed is None else committed.offset
+
+
+def group_offsets(group: str, since: float, view: View) -> Result[dict[TopicPartition, int]] | None:
+    """Returns a group's offsets at some time from `since` on, or None until its coordinator has responded."""
+    if not is_coordinator(view.broker, group):
+        return view.facts.get(Committed(group), since)
+    own = view.group(group)
+    return Result(view.now, {} if own is None else own.committed)

@@ -5,11 +5,14 @@ from typing import NamedTuple
 from pykbroker.diagnostics.requests import Peer
 from pykbroker.ids import TopicPartition, Uuid
 
+MAX_START_SECONDS = 10.0  # seconds from the assignment or OffsetFetch to the first Fetch
+
 
 class Start(NamedTuple):
     """A consumer's first Fetch of a partition. `group` is empty if it is unknown.
 
-    `reset` is LATEST or EARLIEST, or None if the consumer started at a committed offset.
+    `reset` is LATEST or EARLIEST, or None if the consumer started at a committed offset. `member` and `committed` are
+    set only if another broker coordinates the group: the member id, and the group's offset soon after the start.
     """
 
     group: str
@@ -18,11 +21,12 @@ class Start(NamedTuple):
     topic_id: Uuid
     offset: int
     reset: int | None
+    member: str = ""
+    committed: int = -1
 
 
 class Identified(NamedTuple):
-    """A consumer's group, as found on its coordinator. `committed` has the group's offsets in the topic."""
+    """The lookup of a stranger's group has ended. `start` has the group, or is None if none was found."""
 
-    start: Start
-    group: str
-    committed: dict[int, int]
+    stranger: Start
+    start: Start | None

@@ -4,12 +4,13 @@ from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.remote.facts import Facts
+from pykbroker.diagnostics.remote.strangers import Strangers
 from pykbroker.diagnostics.requests import Peer
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.state.groups import GroupView, coordinated_groups, find_group
 
 if TYPE_CHECKING:
-    from pykbroker.diagnostics.starts import Start
     from pykbroker.log.directory.saved_copies import SavedCopy
     from pykbroker.log.inspection.copy_content import Extent
     from pykbroker.protocol.fast_fetch_request import Row
@@ -34,8 +35,10 @@ class View:
         self.now = now
         self.started_at = started_at
         self.incomplete_at = incomplete_at
-        self.suspects: list[Start] = []  # consumers whose group is looked up after this sweep
-        self.latest_fetches: Recent[Peer, SampledFetch] = Recent()  # Diagnosis keeps these between sweeps.
+        # Diagnosis keeps these three between sweeps.
+        self.latest_fetches: Recent[Peer, SampledFetch] = Recent()
+        self.facts = Facts()
+        self.strangers = Strangers()
         self.session_offsets: dict[object, dict[TopicPartition, int]] = {}  # cached by fetch_positions.positions
         self.saved_copies: list[SavedCopy] = []
         self.saved_extents: dict[str, Extent | None] = {}  # by the copy's path
@@ -44,6 +47,10 @@ class View:
     def groups(self) -> dict[str, GroupView]:
         """Returns the groups with members that this broker coordinates."""
         return {view.name: view for view in coordinated_groups(self.broker, with_members=True)}
+
+    @cached_property
+    def is_cluster(self) -> bool:
+        return len(self.broker.image.brokers) > 1
 
     def group(self, name: str) -> GroupView | None:
         """Returns a group that this broker coordinates, even if it has no members."""

@@ -2,7 +2,8 @@
 
 import logging
 import os
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
+from contextlib import closing
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from pykbroker.channel import Connect
     from pykbroker.diagnostics.diagnosis import Diagnosis
     from pykbroker.diagnostics.episodes import Episode
-    from pykbroker.diagnostics.starts import Start
+    from pykbroker.diagnostics.remote.queries_loop import Querier
     from pykbroker.diagnostics.view import View
     from pykbroker.ids import Endpoint
     from pykbroker.log.directory.saved_copies import CopyFinder, SavedCopy
@@ -32,7 +33,9 @@ if TYPE_CHECKING:
 
 LOG = logging.getLogger("pykbroker.why")
 INTERVAL = 1.0  # seconds
-_MAX_SUSPECTS = 64  # consumers whose group is looked up in one round
+_MAX_QUERY_SECONDS = 3.0  # seconds for which sweep() waits for other brokers
+_MAX_ROUNDS = 6  # rounds of queries that sweep() waits for; a result can lead to a further query
+_IDLE_SECONDS = 15.0  # seconds without a query after which the connections to other brokers are closed
 
 
 class Why:
@@ -50,16 +53,15 @@ class Why:
         self._diagnosis: Diagnosis | None = None
         self._sweeping = trio.Lock()
         self._where, self._connect = where, connect
-        self._suspects: list[Start] = []
+        self._has_queries, self._has_results = trio.Event(), trio.Event()
         self._finder: CopyFinder | None = None
 
     async def run(self) -> None:
-        async with trio.open_nursery() as is_querying:
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._run_queries, name="why: queries")
             while True:
                 await trio.sleep(INTERVAL)
-                await self.sweep()
-                if self._suspects and not is_querying.child_tasks:
-                    is_querying.start_soon(self._query_coordinators, name="why: coordinators")
+                await self._sweep()
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
         """Records deleted topics and added partitions in the journal, so that they are ordered with the requests."""
@@ -72,18 +74,36 @@ class Why:
         ):
             self.journal.note(PartitionsAdded(grown))
 
-    async def _query_coordinators(self) -> None:
-        suspects, self._suspects = self._suspects, []
-        endpoints = filter(None, map(self._where, self._broker.image.brokers))
-        channels = (self._connect(endpoint, f"broker-{self._broker.node_id}-why") for endpoint in endpoints)
-        try:
-            identify = await in_thread(_load_coordinators)
-            await identify(suspects, channels, self.journal.note)
-        except Exception:  # a bug in diagnostics must not stop the broker
-            LOG.exception("The lookup of consumer groups has a bug")
+    async def _run_queries(self) -> None:
+        await self._has_queries.wait()
+        assert self._diagnosis is not None
+        with closing((await in_thread(_load_querier))(self._broker, self._where, self._connect)) as querier:
+            while True:
+                self._has_queries = trio.Event()
+                await querier.run(self._diagnosis.facts)
+                self._has_results.set()
+                self._has_results = trio.Event()
+                with trio.move_on_after(_IDLE_SECONDS):
+                    await self._has_queries.wait()
+                if not self._has_queries.is_set():
+                    querier.close()
+                    await self._has_queries.wait()
 
     async def sweep(self) -> None:
-        """Runs the rules now and reports their findings. Imports the rules when they first have something to do."""
+        """Runs the rules now, and again with the results of their queries to other brokers."""
+        await self._sweep()
+        deadline = trio.current_time() + _MAX_QUERY_SECONDS
+        for _ in range(_MAX_ROUNDS):
+            if self._diagnosis is None or not self._diagnosis.facts.queries:
+                return
+            with trio.move_on_at(deadline) as waiting:
+                await self._has_results.wait()
+            if waiting.cancelled_caught:
+                return
+            await self._sweep()
+
+    async def _sweep(self) -> None:
+        """Runs the rules and reports their findings. Imports the rules when they first have something to do."""
         async with self._sweeping:
             copies = await self._saved_copies()
             if self._diagnosis is None:
@@ -99,7 +119,8 @@ class Why:
             for _ in self._diagnosis.play(events, view):
                 if turn.is_over:
                     await turn.pass_on()
-            self._suspects = [*self._suspects, *view.suspects][-_MAX_SUSPECTS:]
+            if self._diagnosis.facts.queries:
+                self._has_queries.set()
             for episode in self._diagnosis.episodes.settle(view.now):
                 self._report(episode)
 
@@ -130,7 +151,7 @@ class Why:
     async def conclude(self) -> None:
         """Runs a last sweep at shutdown, so that rejections and failures of the last second are still reported."""
         if not all(isinstance(entry, (SampledRequest, SampledResponse, Closed)) for _, entry in self.journal.entries):
-            await self.sweep()
+            await self._sweep()
 
     def view(self) -> "View":
         from pykbroker.diagnostics.view import View
@@ -178,7 +199,7 @@ def _load_rules() -> "Diagnosis":
     return Diagnosis(all_rules())
 
 
-def _load_coordinators() -> Callable[..., Awaitable[None]]:
-    from pykbroker.diagnostics.coordinators_loop import identify
+def _load_querier() -> "type[Querier]":
+    from pykbroker.diagnostics.remote.queries_loop import Querier
 
-    return identify
+    return Querier

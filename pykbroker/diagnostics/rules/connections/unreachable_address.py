@@ -83,6 +83,7 @@ class UnreachableAddress(Rule):
             return ()
         response = sampled.response
         # The rule covers only single brokers, because in a cluster the client may continue on another broker.
+        # No request of Kafka's protocol shows which clients another broker has had.
         if response is None or len(response.brokers) != 1:
             return ()
         host, port = response.brokers[0].host, response.brokers[0].port

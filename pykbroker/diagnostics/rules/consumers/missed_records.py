@@ -28,13 +28,9 @@ class _StarvedConsumer(NamedTuple):
 
 
 class MissedRecords(PositionRule):
-    INCLUDES_UNKNOWN_GROUPS = True
-
     def __init__(self) -> None:
         super().__init__()
         self._reached: Recent[tuple[Peer, TopicPartition], int] = Recent()
-        # out-of-range offsets, kept until the group is known
-        self._rejected: Recent[tuple[Peer, TopicPartition], int] = Recent(100)
         self._starved: Recent[tuple[str, str], _StarvedConsumer] = Recent(100)
 
     def fetched(self, start: Start, fetched: Fetched, view: View) -> Findings:
@@ -42,20 +38,9 @@ class MissedRecords(PositionRule):
         if fetched.offset < self._reached.get(key, start.offset):
             return  # the application seeked back to records that it has already read
         self._reached[key] = fetched.offset + fetched.has_records
-        if fetched.error != ErrorCode.OFFSET_OUT_OF_RANGE:
-            return
-        if start.group:
+        # If the group has committed a later offset, the application may have seeked back on purpose.
+        if fetched.error == ErrorCode.OFFSET_OUT_OF_RANGE and start.committed <= fetched.offset:
             yield from self._report(start, fetched.offset, view)
-        elif self._rejected.get(key) != fetched.offset and _loss(start.partition, fetched.offset, view):
-            self._rejected[key] = fetched.offset
-            self.look_up_group(start, view)
-
-    def identified(self, start: Start, committed: dict[int, int], view: View) -> Findings:
-        offset, own = self._rejected.get((start.peer, start.partition)), committed.get(start.partition.partition)
-        # The loss is reported only if the group's commit or an offset reset explains the old offset. Otherwise the
-        # application may have seeked there on purpose.
-        if offset is not None and (start.reset is not None if own is None else own <= offset):
-            yield from self._report(start, offset, view)
 
     def _report(self, start: Start, offset: int, view: View) -> Findings:
         if loss := _loss(start.partition, offset, view):
@@ -71,7 +56,7 @@ class MissedRecords(PositionRule):
     def sweep(self, view: View) -> Findings:
         """Repeats the finding while the partition stays empty, because it explains why the consumer gets nothing."""
         for key, (finding, start, ends, since) in list(self._starved.items()):
-            has_gone = not self.is_connected(start.peer) and view.now - since > finding.lasts
+            has_gone = not self.is_connected(start.peer, view) and view.now - since > finding.lasts
             if has_gone or (view.offsets(start.partition) != ends and view.now - since > _MIN_OPEN_SECONDS):
                 del self._starved[key]
                 yield Over(key, is_silent=True)  # no "Over:" line, because the records are still lost

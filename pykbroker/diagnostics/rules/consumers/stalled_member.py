@@ -1,19 +1,26 @@
-"""A member sends heartbeats, but makes no progress on an assigned partition that has lag."""
+"""A member sends heartbeats, but makes no progress on an assigned partition that has lag.
+
+The partition's leader checks this at the member's heartbeats. If another broker coordinates the group, the leader
+queries that broker instead, but only while records are waiting.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import repeat
 from math import inf
+from typing import NamedTuple
 
 from pykbroker.config.validate_node import RACK_AWARE
 from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, positions
 from pykbroker.diagnostics.recent import Recent, RecentByClient
-from pykbroker.diagnostics.requests import SampledRequest
+from pykbroker.diagnostics.remote.facts import CheckResults, Committed, Described
+from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
+from pykbroker.diagnostics.starts import Identified
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
-from pykbroker.state.groups import GroupView
+from pykbroker.state.groups import is_coordinator
 from pykbroker.state.lag import partition_lag
 from pykbroker.state.model import Member
 from pykbroker.state.topics import offsets_of
@@ -41,6 +48,7 @@ class _Progress:
 
     def __init__(self, committed: int) -> None:
         self.committed = committed
+        self.end = -1  # the partition's end at the last check
         self.uncommitted = self.unfetched = 0.0
         self.overdue = 0.0  # seconds with far more records waiting than one commit usually covers
         self.commits = self.largest_commit = 0
@@ -60,8 +68,24 @@ class _Progress:
         return CERTAIN_AFTER + 3 * self.longest_pause
 
 
+class _Group(NamedTuple):
+    name: str
+    is_stable: bool
+    committed: Mapping[TopicPartition, int]
+
+
+@dataclass(slots=True)
+class _Stranger:
+    """A member of a group that another broker coordinates, and what that broker last reported."""
+
+    peer: Peer
+    due_at: float
+    latest: tuple[_Group, Member] | None = None
+
+
 class StalledMember(Rule):
     APIS = (ApiKey.FETCH, ApiKey.HEARTBEAT, ApiKey.CONSUMER_GROUP_HEARTBEAT)
+    EVENTS = (Identified, Closed, CheckResults)
     CAUSED_BY = ("dead_member", "stuck_record", "missing_permission")
 
     def __init__(self) -> None:
@@ -70,6 +94,8 @@ class StalledMember(Rule):
         self._latest: Recent[str, _Fetch] = Recent(100)  # by client id
         self._unreadable_at: Recent[str, float] = Recent()
         self._members: Recent[tuple[str, str], tuple[float, dict[TopicPartition, _Progress]]] = Recent()
+        self._strangers: Recent[tuple[str, str], _Stranger] = Recent()  # by group and member id
+        self._closed: Recent[Peer, None] = Recent(2000)
 
     def on_request(self, sampled: SampledRequest, view: View) -> Findings:
         if sampled.key == ApiKey.FETCH:
@@ -79,8 +105,56 @@ class StalledMember(Rule):
             key = sampled.request.group_id, sampled.request.member_id
             is_due = key not in self._members or view.now - self._members[key][0] >= CHECK_INTERVAL
             if is_due and (group := view.groups.get(key[0])) is not None:
-                return [self._check(group, member, view) for member in group.members if member.id == key[1]]
+                own = _Group(group.name, group.is_stable, group.committed)
+                return [self._check(own, member, view) for member in group.members if member.id == key[1]]
         return ()
+
+    def on_event(self, event: object, view: View) -> Findings:
+        if isinstance(event, Closed):
+            self._closed[event.peer] = None
+        elif isinstance(event, Identified):
+            if (start := event.start) and view.broker.config.replica_selector_class != RACK_AWARE:
+                self._strangers[start.group, start.member] = _Stranger(start.peer, view.now)
+        else:
+            for key, stranger in list(self._strangers.items()):
+                if view.now >= stranger.due_at:
+                    yield from self._check_stranger(key, stranger, view)
+
+    def _check_stranger(self, key: tuple[str, str], stranger: _Stranger, view: View) -> Findings:
+        name, member_id = key
+        if stranger.peer in self._closed or is_coordinator(view.broker, name):
+            del self._strangers[key]
+            yield Over(key, is_silent=True)
+            return
+        if stranger.latest is None or self._has_waiting_records(key, *stranger.latest, view):
+            since = max(stranger.due_at, view.now - CHECK_INTERVAL)
+            described, offsets = view.facts.get(Described(name), since), view.facts.get(Committed(name), since)
+            if described is None or offsets is None:
+                return
+            if described.value is None or offsets.value is None:
+                stranger.due_at = view.now + CHECK_INTERVAL
+                self._members.pop(key, None)
+                return
+            member = next((member for member in described.value.members if member.id == member_id), None)
+            if member is None:
+                del self._strangers[key]
+                yield Over(key, is_silent=True)
+                return
+            stranger.latest = _Group(name, described.value.is_stable, offsets.value), member
+        stranger.due_at = view.now + CHECK_INTERVAL
+        yield self._check(*stranger.latest, view)
+
+    def _has_waiting_records(self, key: tuple[str, str], group: _Group, member: Member, view: View) -> bool:
+        """Returns whether a check could count time against the member, or would miss one of its commits."""
+        fetched, (_, held) = self._fetched.of(member.client), self._members.get(key, (0.0, {}))
+        for partition in member.partitions:
+            replica = view.broker.replicas.find(*partition)
+            if replica is not None and replica.is_leader and partition in fetched:
+                end, committed = replica.log.last_stable_offset, group.committed.get(partition, -1)
+                is_new = partition not in held or held[partition].end != end
+                if is_new or end > max(committed, fetched[partition][1]) or 0 <= committed < end - 1:
+                    return True
+        return not group.is_stable
 
     def _note_fetch(self, sampled: SampledRequest, view: View) -> None:
         client, offsets = sampled.peer.client, positions(sampled, view)
@@ -95,7 +169,7 @@ class StalledMember(Rule):
             latest = self._latest[client] = _Fetch(offsets, until)
             self._fetched.update(client, zip(offsets, zip(repeat(latest), offsets.values()), strict=True))
 
-    def _check(self, group: GroupView, member: Member, view: View) -> Finding | Over:
+    def _check(self, group: _Group, member: Member, view: View) -> Finding | Over:
         key = group.name, member.id
         checked_at, before = self._members.get(key, (view.now, {}))
         held: dict[TopicPartition, _Progress] = {}
@@ -111,6 +185,7 @@ class StalledMember(Rule):
                 continue
             committed, end = group.committed.get(partition, -1), replica.log.last_stable_offset
             own = held[partition] = before.get(partition) or _Progress(committed)
+            own.end = end
             unread = end - max(committed, fetched[1], replica.log.log_start_offset)
             own.unfetched = own.unfetched + step if unread > 0 and fetched[0].until < checked_at else 0.0
             # One uncommitted offset is ignored, because the last offset may be a transaction marker.

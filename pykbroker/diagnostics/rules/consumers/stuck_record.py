@@ -1,20 +1,25 @@
 """A group returns to the same offset again and again, by seeking or by restarting."""
 
 from dataclasses import dataclass
+from math import inf
 
-from pykbroker.diagnostics.positions import Fetched, PositionRule, committed_now
+from pykbroker.diagnostics.positions import Fetched, PositionRule, committed_now, group_offsets
 from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.remote.facts import POLL_INTERVAL, CheckResults, History
+from pykbroker.diagnostics.remote.group_log import GroupLog
 from pykbroker.diagnostics.resets import first_record, reset_advice
 from pykbroker.diagnostics.rule import Finding, Findings, Over
 from pykbroker.diagnostics.starts import Start
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import Uuid
+from pykbroker.state.groups import is_coordinator
 from pykbroker.text import words
 
 _MIN_DELIVERIES = 5
 # Retries that end sooner are normal, because error handlers retry in a burst and then skip the record.
 _MAX_RETRY_SECONDS = 5.0
 _MAX_PAUSE_SECONDS = 600.0
+_EPISODE_SECONDS = 60.0
 _Key = tuple[str, Uuid, int]
 
 
@@ -24,55 +29,103 @@ class _Loop:
     latest: int  # the offset of the last Fetch that returned records
     began_at: float
     returned_at: float
+    checked_until: float  # the time up to which another coordinator's records have been checked
+    start: Start  # the connection that last went back
+    seeked_at: float = -inf  # when the group last went back without a new connection
     deliveries: int = 1
 
 
 class StuckRecord(PositionRule):
+    EVENTS = (*PositionRule.EVENTS, CheckResults)
     CAUSED_BY = ("no_commits", "slow_poll")
 
     def __init__(self) -> None:
         super().__init__()
         self._loops: Recent[_Key, _Loop] = Recent()
-        self._reported: Recent[_Key, tuple[Start, int]] = Recent(100)
+        self._unconfirmed: Recent[_Key, tuple[_Loop, Fetched, float]] = Recent(100)  # for other coordinators' groups
+        self._reported: Recent[_Key, _Loop] = Recent(100)
 
     def fetched(self, start: Start, fetched: Fetched, view: View) -> Findings:
         if not fetched.has_records:
             return
-        (topic, number), offset = start.partition, fetched.offset
-        key = start.group, start.topic_id, number
+        key, offset = (start.group, start.topic_id, start.partition.partition), fetched.offset
         loop = self._loops.get(key)
         if loop is not None and offset > loop.latest and offset != start.offset:
             loop.latest = offset  # A fetch at a later offset does not count as progress, because clients read ahead.
             return
         is_again = loop is not None and offset == loop.offset and view.now - loop.returned_at <= _MAX_PAUSE_SECONDS
         if loop is None or not is_again or committed_now(start, view) > offset:
-            self._loops[key] = _Loop(offset, offset, view.now, view.now)
+            self._loops[key] = _Loop(offset, offset, view.now, view.now, view.now, start)
             return
         self._loops.move_to_end(key)
-        loop.latest, loop.returned_at = offset, view.now
+        if start.peer == loop.start.peer:
+            loop.seeked_at = view.now
+        loop.latest, loop.returned_at, loop.start = offset, view.now, start
         loop.deliveries += 1
         if loop.deliveries >= _MIN_DELIVERIES and view.now - loop.began_at >= _MAX_RETRY_SECONDS:
-            self._reported[key] = start, offset
-            text = (
-                f"Group {words.name(start.group)} got offset {offset} of {words.name(topic)}-{number} at least "
-                f"{words.count(loop.deliveries, 'time')} and has not committed past it. The program probably fails on "
-                "that record or one soon after: catch the error, and skip the record or move it to another topic."
-                f"{_how_to_skip(start, fetched, committed_now(start, view), view)}"
-            )
-            yield Finding(key, text, group=start.group, topic=topic, client=start.peer.client)
+            if is_coordinator(view.broker, start.group):
+                yield self._report(key, loop, fetched, committed_now(start, view), view)
+            else:
+                self._unconfirmed.setdefault(key, (loop, fetched, view.now))
+
+    def on_event(self, event: object, view: View) -> Findings:
+        if not isinstance(event, CheckResults):
+            yield from super().on_event(event, view)
+            return
+        for key, (loop, fetched, at) in list(self._unconfirmed.items()):
+            group, query = loop.start.group, History(loop.checked_until, loop.start.group)
+            offsets, history = group_offsets(group, at, view), view.facts.get(query, at)
+            if offsets is None or history is None:
+                continue
+            del self._unconfirmed[key]
+            view.facts.forget(query)
+            committed = None if offsets.value is None else offsets.value.get(loop.start.partition, -1)
+            if committed is None or committed > loop.offset or history.value is None or _explains(history.value, loop):
+                self._loops.pop(key, None)
+            else:
+                loop.checked_until = at
+                yield self._report(key, loop, fetched, committed, view)
+
+    def _report(self, key: _Key, loop: _Loop, fetched: Fetched, committed: int, view: View) -> Finding:
+        self._reported[key] = loop
+        start, (topic, number) = loop.start, loop.start.partition
+        text = (
+            f"Group {words.name(start.group)} got offset {loop.offset} of {words.name(topic)}-{number} at least "
+            f"{words.count(loop.deliveries, 'time')} and has not committed past it. The program probably fails on "
+            "that record or one soon after: catch the error, and skip the record or move it to another topic."
+            f"{_how_to_skip(start, fetched, committed, view)}"
+        )
+        return Finding(key, text, group=start.group, topic=topic, client=start.peer.client, lasts=_EPISODE_SECONDS)
 
     def sweep(self, view: View) -> Findings:
-        for key, (start, offset) in list(self._reported.items()):
-            if committed_now(start, view) > offset:
+        for key, loop in list(self._reported.items()):
+            if view.now - loop.returned_at > _EPISODE_SECONDS + POLL_INTERVAL:
+                del self._reported[key]
+                continue
+            offsets = group_offsets(loop.start.group, view.now - POLL_INTERVAL, view)
+            if offsets and offsets.value and offsets.value.get(loop.start.partition, -1) > loop.offset:
                 del self._reported[key]
                 yield Over(key)
 
 
+def _explains(history: GroupLog, loop: _Loop) -> bool:
+    """Returns whether the group was reset after it had passed the offset, or has gone back because of a rebalance.
+
+    A slow consumer is sent back by each rebalance, which only the coordinator can report as slow_poll.
+    """
+    partition = loop.start.partition
+    is_reassigned = any(
+        partition in each.member.partitions and loop.checked_until < each.began_at < loop.seeked_at
+        for each in history.assignments
+    )
+    return is_reassigned or history.commits.get(partition, -1) > loop.offset
+
+
 def _how_to_skip(start: Start, fetched: Fetched, committed: int, view: View) -> str:
     """Returns the sentences on skipping the first record that the group gets again. They name all that is skipped."""
-    replica = view.broker.replicas.find(*start.partition)
-    record = replica and first_record(replica.log, fetched.offset, read_committed=fetched.read_committed)
-    if replica is None or record is None:
+    if (replica := view.broker.replicas.find(*start.partition)) is None:
+        return ""
+    if (record := first_record(replica.log, fetched.offset, read_committed=fetched.read_committed)) is None:
         return ""
     text = f" To skip the record at offset {record}, {reset_advice(start.group, start.partition, record + 1)}."
     if (first := max(committed, replica.log.log_start_offset)) < (last := fetched.offset - 1):

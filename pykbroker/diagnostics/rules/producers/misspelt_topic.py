@@ -1,15 +1,20 @@
 """A producer writes to an auto-created topic without consumers, while a topic with a similar name has consumers.
 
-The same broker must have created the topic, lead it, and serve the consumer of the other topic.
+The same broker must have created the topic and lead one of its partitions, because metadata does not show that a topic
+was auto-created, and only a leader sees a consumer without a group.
 """
+
+from collections.abc import Iterable
 
 from pykbroker.diagnostics.batches import stored_batches
 from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.remote.facts import ActiveGroups, RemoteGroup
 from pykbroker.diagnostics.requests import Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.topic_typos import TopicTypos
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
+from pykbroker.state.groups import GroupView
 from pykbroker.text import words
 
 _CERTAIN_AFTER = 5.0  # seconds
@@ -83,9 +88,12 @@ class MisspeltTopic(Rule):
 
 def _subscribers(view: View) -> dict[str, str]:
     """Returns a group for each topic that members subscribe to or are assigned."""
+    groups: Iterable[GroupView | RemoteGroup] = view.groups.values()
+    if view.is_cluster and (active := view.facts.poll(ActiveGroups(), view.now)) and active.value:
+        groups = [*active.value, *groups]
     return {
         topic: group.name
-        for group in view.groups.values()
+        for group in groups
         for member in group.members
         for topic in (*member.topics, *(partition.topic for partition in member.partitions))
     }

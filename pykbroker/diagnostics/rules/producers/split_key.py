@@ -1,30 +1,36 @@
 """Two producers send one key to different partitions of a topic, because their partitioners differ.
 
-One broker must lead both partitions, and one producer must use a known hash: murmur2, CRC32 or FNV-1a.
+One producer must use a known hash: murmur2, CRC32 or FNV-1a. If the partitions have different leaders, both must. A
+leader that sees both producers then computes where the other one would send a key, and looks for the key there.
 """
 
+from collections import defaultdict
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import NamedTuple
 
 from pykbroker.diagnostics.batches import stored_batches
 from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.remote.facts import MAX_KEY_BYTES, Keys
 from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.events.topics import PartitionsAdded, TopicsDeleted
+from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.serde.partitioners import CRC32, PARTITIONERS, Partitioner, default_of
+from pykbroker.state.topics import led_logs
 from pykbroker.text import words
 
 _MAX_RECORDS = 64  # records read per request
 _MAX_TOPICS = 100
 _MAX_PRODUCERS = 6  # producers tracked per topic
 _MAX_KEYS = 64  # keys kept per producer
-_MAX_KEY_BYTES = 1024
 _MAX_BYTES = 8 * 1024  # total key bytes kept per producer
 _MAX_HASHED_KEYS = 12  # keys used to recognise a partitioner
 _MAX_COMPARISONS = 4  # pairs of producers compared per sweep
+_MAX_SEARCHED_PARTITIONS = 2  # partitions of other leaders that are searched for one producer's keys
+_HEAD_START = 5.0  # seconds by which a producer may have reached another leader first
 _MAX_EARLIER_PARTITIONS = 256
 _MIN_ODDS = 25  # required odds against the keys matching a hash function by chance
 _MIN_SPLIT_KEYS = 3  # how many keys must go to different partitions if one of the partitioners is unknown
@@ -43,6 +49,7 @@ class _Producer:
 
     peer: Peer
     default: Partitioner | None
+    first_seen_at: float
     seen_at: float
     keys: dict[bytes, int] = field(default_factory=dict)
     size: int = 0
@@ -87,6 +94,8 @@ class SplitKey(Rule):
         self._defaults: Recent[_Connection, Partitioner | None] = Recent(2000)
         self._topics: Recent[str, Recent[_Connection, _Producer]] = Recent(_MAX_TOPICS)
         self._splits: Recent[tuple[str, frozenset[_Producer]], _Split] = Recent(50)
+        # In a cluster, the pairs of producers that have new keys, with the time of the latest.
+        self._pairs: Recent[tuple[str, frozenset[_Producer]], float] = Recent(50)
         self._reported_at: Recent[str, float] = Recent(_MAX_TOPICS)
 
     def on_request(self, sampled: SampledRequest, view: View) -> Findings:
@@ -101,7 +110,7 @@ class SplitKey(Rule):
             if _partition_count(topic, view) > 1:
                 records = batch.first_records(_MAX_RECORDS // len(batches))
                 # Empty keys are skipped, because librdkafka sends them to a random partition.
-                if keys := [record.key for record in records if record.key and len(record.key) <= _MAX_KEY_BYTES]:
+                if keys := [record.key for record in records if record.key and len(record.key) <= MAX_KEY_BYTES]:
                     self._compare(topic, partition, keys, sampled.sampled_request.peer, view)
         return ()
 
@@ -109,13 +118,14 @@ class SplitKey(Rule):
         producers = self._topics[topic] = self._topics.get(topic) or Recent(_MAX_PRODUCERS)
         producer = producers.get(peer.connection)
         if producer is None or producer.peer != peer:
-            producer = _Producer(peer, self._defaults.get(peer.connection, default_of(peer.client)), view.now)
+            producer = _Producer(peer, self._defaults.get(peer.connection, default_of(peer.client)), view.now, view.now)
         producers[peer.connection], producer.seen_at = producer, view.now
         others = [
             other_producer
             for other_producer in producers.values()
             if other_producer is not producer and view.now - other_producer.seen_at <= _REMEMBERED
         ]
+        known = len(producer.keys)
         for key in keys:
             producer.remember(key, partition)
             for other in others:
@@ -123,6 +133,9 @@ class SplitKey(Rule):
                     self._splits.setdefault(
                         (topic, frozenset((other, producer))), _Split(key, partition, other, producer)
                     )
+        if view.is_cluster and len(producer.keys) > known:
+            for other in others:
+                self._pairs[topic, frozenset((other, producer))] = view.now
 
     def on_event(self, event: object, view: View) -> Findings:
         if isinstance(event, Closed):
@@ -140,6 +153,11 @@ class SplitKey(Rule):
                     yield Over(topic, is_silent=True)
 
     def sweep(self, view: View) -> Findings:
+        for subject, at in list(islice(self._pairs.items(), _MAX_COMPARISONS)):
+            if (splits := _splits_between_leaders(*subject, at, view)) is not None:
+                del self._pairs[subject]
+                if splits:
+                    self._splits.setdefault(subject, splits[0])
         for _ in range(_MAX_COMPARISONS):
             if not self._splits:
                 return
@@ -151,13 +169,44 @@ class SplitKey(Rule):
 
     def _forget(self, topic: str) -> None:
         self._topics.pop(topic, None)
-        for subject in [subject for subject in self._splits if subject[0] == topic]:
-            del self._splits[subject]
+        for waiting in (self._splits, self._pairs):
+            for subject in [subject for subject in waiting if subject[0] == topic]:
+                del waiting[subject]
 
 
 def _partition_count(name: str, view: View) -> int:
     topic = view.broker.image.topics.get(name)
     return 0 if topic is None else len(topic.partitions)
+
+
+def _splits_between_leaders(topic: str, pair: frozenset[_Producer], at: float, view: View) -> list[_Split] | None:
+    """Returns the keys of each producer that another leader has where the other producer's partitioner puts them.
+
+    Returns None until the other leaders have responded. Queries them only if two different partitioners are recognised.
+    """
+    if (count := _partition_count(topic, view)) < 2 or any(producer.ignores_keys for producer in pair):
+        return []
+    one, two = (_side(producer, *next(iter(producer.keys.items())), count) for producer in pair)
+    if one.partitioner is None or two.partitioner is None or one.partitioner is two.partitioner:
+        return []
+    own = {number for number, _ in led_logs(view.broker, topic)}
+    since = min(producer.first_seen_at for producer in pair) - _HEAD_START
+    searches: list[tuple[Keys, list[_Split]]] = []
+    for sender, other, partitioner in ((one, two, two.partitioner), (two, one, one.partitioner)):
+        by_partition = defaultdict(list)
+        for key, sent_to in islice(sender.producer.keys.items(), _MAX_HASHED_KEYS):
+            if (number := partitioner.partition(key, count)) != sent_to and number not in own:
+                by_partition[number].append(_Split(key, number, sender.producer, other.producer))
+        for number, splits in islice(by_partition.items(), _MAX_SEARCHED_PARTITIONS):
+            searches.append((Keys(TopicPartition(topic, number), since), splits))
+    results = [view.facts.get(query, at) for query, _ in searches]
+    if None in results:
+        return None
+    found = []
+    for (query, splits), result in zip(searches, results, strict=True):
+        view.facts.forget(query)
+        found += [split for split in splits if result and split.key in (result.value or ())]
+    return found
 
 
 def _disagreeing(split: _Split, partitions: int) -> tuple[_Side, _Side] | None:

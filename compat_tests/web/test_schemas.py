@@ -11,6 +11,7 @@ from compat_tests.web.schemas import register, register_orders
 from compat_tests.web.test_topics import SCRIPT, offsets, press, submit, values
 from tests.schemas.avro.builders import logical, record
 from tests.support.http_broker import served
+from tests.support.typed_project import write_project
 from tests.web.test_topics import binary
 
 pytestmark = pytest.mark.own_broker
@@ -119,6 +120,21 @@ def test_a_dead_letter_is_found_by_field_edited_and_sent_back(page, broker):
     assert (value["schema_id"], json.loads(value["avro"])) == (number, {"customer": {"id": LONG}, "price": "13.10"})
     page.get_by_role("link", name="failed-value, version 1").click()
     expect(page.get_by_role("heading", name=f"Version 1, id {number}")).to_be_visible()
+
+
+def test_the_page_writes_and_shows_the_types_of_a_project(page, tmp_path):
+    with served("--project", write_project(tmp_path)) as broker:
+        page.goto(f"{broker.url}/#topic?name=users")
+        expect(values(page)).to_have_text(['{"name": "Al", "age": 3}'])
+        press(page, "Produce")
+        submit(page, "Produce", key="7", value='{"name": "Bo", "age": 7}')
+        expect(page.get_by_role("dialog")).to_have_count(0)
+        press(page, "Produce")
+        page.get_by_label("Schema of the value").select_option("No schema")
+        submit(page, "Produce", key="7", value="plain")
+        expect(page.get_by_text("not decoded")).to_have_count(1)
+        expect(page.get_by_role("cell", name="Integer")).to_have_count(3)
+        assert [value["data"] for _, value, _ in stored(broker, "users")] == ["\4Al\6", "\4Bo\x0e", "plain"]
 
 
 def test_produce_dialogs_offer_the_topics_schemas_and_the_list_shows_formats(page, broker):

@@ -3,5 +3,6 @@
 enclosing_run  the broker of the `pykbroker run` that has started this process
 running        the files by which commands find the private port of a running pykbroker
 projects       the files that show which project a running pykbroker serves
+declared_types the files with the key and value types of its project
 http_client    a blocking HTTP client
 """

@@ -20,6 +20,7 @@ from pykbroker.system.runtime import runtime_folder
 T = TypeVar("T")
 # Earlier releases skip a file of this kind if it has a field that they do not know. New fields need another kind.
 _CARD = ".card"
+_own_stems: set[str] = set()  # A process cannot test its own locks, and each of its kits may publish a file.
 
 
 class RunningBroker(NamedTuple):
@@ -50,6 +51,7 @@ def publish(fields: Mapping[str, object], suffix: str) -> Iterator[str]:
     read_published(lambda *_: None, suffix)
     stem = os.path.join(runtime_folder(), os.urandom(8).hex())
     held = create_private(f"{stem}.lock")
+    _own_stems.add(stem)
     try:
         system.lock(held)
         with open(create_private(stem + suffix), "wb") as file:
@@ -58,6 +60,7 @@ def publish(fields: Mapping[str, object], suffix: str) -> Iterator[str]:
     finally:
         os.close(held)
         _remove(stem, suffix)
+        _own_stems.discard(stem)
 
 
 def read_published(build: Callable[[str, dict[str, Any]], T], suffix: str) -> list[T]:
@@ -66,7 +69,7 @@ def read_published(build: Callable[[str, dict[str, Any]], T], suffix: str) -> li
     for name in os.listdir(folder):
         if re.fullmatch(r"[0-9a-f]{16}" + re.escape(suffix), name):
             stem = os.path.join(folder, name.removesuffix(suffix))
-            if not _is_held(f"{stem}.lock"):
+            if stem not in _own_stems and not _is_held(f"{stem}.lock"):
                 _remove(stem, suffix)
                 continue
             # The file may just be being written or removed.

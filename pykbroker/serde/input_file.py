@@ -102,8 +102,10 @@ class InputReader:
                     f"use {options.name('fixed_key')} for a fixed key"
                 )
             if self._values:
+                encoder = self._values.encoder
+                needing = f"the type {encoder.subject}" if encoder.codec else options.name("schema")
                 raise ValueError(
-                    f"{options.name('schema')} needs JSON or CSV rows, but the input has none; "
+                    f"{needing} needs JSON or CSV rows, but the input has none; "
                     f"use {options.setting('input', 'lines')} for plain values"
                 )
 

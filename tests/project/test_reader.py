@@ -181,9 +181,13 @@ def test_each_option_of_produce_and_load_has_a_key():
     own = options("produce") | options("load")
     flags = {"fixed_key": "-k", "key_separator": "-K"}
     keys = {flags.get(name, f"--{name.replace('_', '-')}"): key for name, key in RECORDS_KEYS.items()}
-    assert own.keys() - options("schemas").keys() - {"-t"} == keys.keys()
+    assert own.keys() - options("schemas").keys() - {"-t", "--rate", "--repeat"} == {
+        *keys,
+        "--key-type",
+        "--value-type",
+    }
     assert all(own[flag] in ((), key.choices) for flag, key in keys.items())
-    assert set(RecordsFile._fields) == {"path", "topic", *RECORDS_KEYS}
+    assert set(RecordsFile._fields) == {"path", "topic", "types", *RECORDS_KEYS}
 
 
 def test_the_printed_schema_accepts_the_example_and_rejects_mistakes(capsys):

@@ -49,7 +49,7 @@ def encoded(kind, text, value, suffix=b""):
         encoded("PROTOBUF", PROTO, MESSAGE, b"\x4a\7\xffhidden\x50\7"),
         encoded("PROTOBUF", MASK, {"m": "homeTown"}),
         ("JSON", "{}", b'{"town": "Ro\\u006da"}'),
-        ("JSON", "{}", b'{"path": "over\\/under"}'),
+        ("JSON", "{}", b'{"path": "over\\/under", "n": [1234567.50, 1E+300, true]}'),
         ("JSON", "{}", json.dumps({"text": TEXT.replace("\1", "")}, ensure_ascii=False).encode("utf-16")),
     ],
     ids=["avro", "protobuf", "field mask", "escape", "slash", "utf-16"],
@@ -58,7 +58,9 @@ def test_every_part_of_the_decoded_json_is_still_found(kind, text, data):
     shown = json_text.dumps(schema_class(kind).parse(text, {}).decode(data, as_json=True), is_spaced=True).decode()
     parts = {shown[start : start + size] for start in range(len(shown)) for size in (1, 3, 4, 6, 9, 14)}
     for part in sorted(parts | set(map(str.upper, parts))):
-        if RecordFilter(None, part).finds_text(None, shown.encode(), ()) and (clue := clue_of(part, [text])):
+        if RecordFilter(None, part).finds_text(None, shown.encode(), ()) and (
+            clue := clue_of(part, [] if kind == "JSON" else [text])
+        ):
             assert Clue(clue).is_in(data), part
 
 

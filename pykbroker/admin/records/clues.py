@@ -7,7 +7,7 @@ bytes. A clue is the longest such piece.
 
 import re
 from binascii import b2a_base64
-from collections.abc import Iterable
+from collections.abc import Collection
 from typing import Final
 
 from pykbroker.serde.framing import AVRO_CONTAINER
@@ -25,7 +25,7 @@ _OWN_WORDS: Final = "true false null nan infinity base64 type value uint64 fixed
 _LOWER_CASE: Final = bytes(range(256)).lower()
 
 
-def clue_of(text: str, schemas: Iterable[str]) -> str:
+def clue_of(text: str, schemas: Collection[str]) -> str:
     """Returns the clue for a text, or "" if it has none. `schemas` has the texts of all Avro and Protobuf schemas."""
     names = " ".join([_OWN_WORDS, *schemas]).casefold()
     if "fieldmask" in names or "\\u" in names:  # a FieldMask changes its paths, and an escape hides a name
@@ -38,7 +38,7 @@ def clue_of(text: str, schemas: Iterable[str]) -> str:
         clue = _END_OF_ESCAPE.sub("", piece, count=1)
         # A text that is not ASCII is compared by case folding, which also turns some other letters into ASCII.
         is_usable = len(clue) >= _MIN_LENGTH if text.isascii() else not clue.isascii()
-        if is_usable and not _may_be_made_up(piece, names):
+        if is_usable and not (schemas and _may_be_made_up(piece, names)):  # JSON stores its names and numbers
             return clue
     return ""
 

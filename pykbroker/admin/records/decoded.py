@@ -68,7 +68,8 @@ class Given(NamedTuple):
         """Parses the schemas for the key and the value. Raises SchemaError."""
         if not (key_text or value_text):
             return cls()
-        return await in_thread(lambda: cls(*(parse_given(text) if text else None for text in (key_text, value_text))))
+        key, value = await in_thread(lambda: [parse_given(text) if text else None for text in (key_text, value_text)])
+        return cls(key, value)
 
 
 async def registered_schemas(cluster: Cluster, topic: str, keys: Collection[SchemaKey]) -> KnownSchemas:
@@ -163,7 +164,8 @@ async def filtered_step(cluster: Cluster, search: Search, where: str, given: Giv
 async def _with_schema_signs(cluster: Cluster, search: Search, given: Given) -> Search:
     """Adds what marks a record whose decoded JSON may have the text. A text search does not decode other records."""
     signs, texts = [AVRO_CONTAINER], [schema.text for schema in (given.key, given.value) if schema]
-    texts += [stored.text for declared in given.types if declared for _, stored in declared.texts.schemas]
+    for declared in filter(None, given.types):
+        texts += [stored.text for _, stored in declared.texts.schemas] or ['"long"']
 
     def add_registered(state: "State") -> None:
         versions = [stored for name in state.subject_names() for stored in state.newest_first(name, deleted=True)]

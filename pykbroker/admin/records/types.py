@@ -24,6 +24,12 @@ class DeclaredTypes:
 
 
 @operation(public=False)
+async def typed_topics(cluster: Cluster) -> list[str]:
+    """Returns the topics that have a type. They do not change after the start."""
+    return list(cluster.part(DeclaredTypes).topics)
+
+
+@operation(public=False)
 async def topic_types(cluster: Cluster, topic: str) -> TopicTypes:
     """Returns the topic's types with their schemas. If a subject cannot be read, using its type fails."""
     key, value = cluster.part(DeclaredTypes).topics.get(topic, NO_TYPES)

@@ -6,24 +6,28 @@ from functools import partial
 from os import PathLike
 from pathlib import Path
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from pykbroker.admin import events, groups, report, topics
 from pykbroker.admin.acls import operations as acls
 from pykbroker.admin.local.options import as_texts
 from pykbroker.admin.notices.operations import notices
 from pykbroker.admin.records import read, transfer, write
-from pykbroker.admin.records.types import topic_types
+from pykbroker.admin.records.types import topic_types, typed_topics
 from pykbroker.admin.topics import Topic
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.validate import validate_topic_overrides
 from pykbroker.errors import KafkaError
 from pykbroker.serde import saved_topic
-from pykbroker.serde.data_types import DataType
+from pykbroker.serde.data_types import NO_TYPES, DataType
 from pykbroker.serde.framing import without_schema_header
 from pykbroker.serde.record import Record, as_bytes, exact_headers
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.api.schemas import encoder_of, with_schemas
-from pykbroker.testing.link import Face, method
+from pykbroker.testing.link import Face, Link, method
+
+# Spares produce() a second call for each record of a topic without types.
+_TYPED_TOPICS: WeakKeyDictionary[Link, list[str]] = WeakKeyDictionary()
 
 
 class TopicMethods(Face):
@@ -84,7 +88,9 @@ class TopicMethods(Face):
             value, raw = encoder_of(self._call, schema, message).encode(value), without_schema_header(raw)
         if key_schema is not None and key is not None:
             key, raw = encoder_of(self._call, key_schema).encode(key), without_schema_header(raw, is_key=True)
-        types = self._call(topic_types, topic)
+        if (typed := _TYPED_TOPICS.get(link := self._running)) is None:
+            typed = _TYPED_TOPICS[link] = self._call(typed_topics)
+        types = self._call(topic_types, topic) if topic in typed else NO_TYPES
         value, key = _as_stored(value, types.value, "value"), _as_stored(key, types.key, "key")
         record = self._call(write.produce, topic, value, key, raw, partition, timestamp, partitioner, raw=True)
         return with_schemas(self._call, [record], types)[0]

@@ -72,9 +72,9 @@ class PositionRule(Rule):
         """
         return ()
 
-    def is_connected(self, peer: Peer, view: View) -> bool:
-        """Returns whether the connection is open at `view.now`, which is in the past for a stranger's fetches."""
-        return peer in self._connected or self._closed_at.get(peer, -inf) > view.now
+    def is_connected(self, peer: Peer, at: float) -> bool:
+        """Returns whether the connection had not yet closed at a time. A stranger's fetches are handled late."""
+        return peer in self._connected or self._closed_at.get(peer, -inf) > at
 
     def on_event(self, event: object, view: View) -> Findings:
         if isinstance(event, Closed) and event.peer in self._connected:
@@ -148,7 +148,7 @@ class PositionRule(Rule):
 
     def _is_current(self, lookup: _Lookup, view: View) -> bool:
         is_fresh = max(view.now - MAX_START_SECONDS, view.incomplete_at) < lookup.at
-        return is_fresh and self.is_connected(lookup.peer, view)
+        return is_fresh and self.is_connected(lookup.peer, view.now)
 
     def _note_listed(self, sampled: SampledResponse) -> None:
         request, response = sampled.sampled_request.request, sampled.response

@@ -41,7 +41,12 @@ class ChangingGroupId(PositionRule):
         if start.group in runs:
             return
         # Count only finished runs: concurrent instances use a group each on purpose, so that each gets all records.
-        groups = 1 + sum(view.now - at <= _WINDOW and not self.is_connected(peer, view) for peer, at in runs.values())
+        # A run is handled late if another broker coordinates its group, so the other run may be the later one.
+        groups = 1 + sum(
+            view.now - at <= _WINDOW
+            and not (self.is_connected(peer, view.now) if at <= view.now else self.is_connected(start.peer, at))
+            for peer, at in runs.values()
+        )
         runs[start.group] = start.peer, view.now
         if groups >= _MIN_GROUPS:
             text = (

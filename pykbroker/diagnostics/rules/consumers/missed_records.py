@@ -56,7 +56,7 @@ class MissedRecords(PositionRule):
     def sweep(self, view: View) -> Findings:
         """Repeats the finding while the partition stays empty, because it explains why the consumer gets nothing."""
         for key, (finding, start, ends, since) in list(self._starved.items()):
-            has_gone = not self.is_connected(start.peer, view) and view.now - since > finding.lasts
+            has_gone = not self.is_connected(start.peer, view.now) and view.now - since > finding.lasts
             if has_gone or (view.offsets(start.partition) != ends and view.now - since > _MIN_OPEN_SECONDS):
                 del self._starved[key]
                 yield Over(key, is_silent=True)  # no "Over:" line, because the records are still lost

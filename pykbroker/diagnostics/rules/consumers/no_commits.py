@@ -42,7 +42,7 @@ class NoCommits(PositionRule):
         key = start.group, start.topic_id, number
         earlier, at = self._earlier.get(key, (start, view.now))
         self._earlier[key] = start, view.now
-        is_restart = earlier.peer != start.peer and not self.is_connected(earlier.peer, view)
+        is_restart = earlier.peer != start.peer and not self.is_connected(earlier.peer, view.now)
         if not is_restart or earlier.offset != start.offset or at <= view.incomplete_at:
             return
         if start.group in self._committing or ((group := view.group(start.group)) and group.committed):

@@ -58,7 +58,7 @@ class StartsAtEnd(PositionRule):
     def sweep(self, view: View) -> Findings:
         for key, waiting in list(self._waiting.items()):
             (group, topic), starts = key, waiting.starts.values()
-            has_gone = not any(self.is_connected(start.peer, view) for start in starts)
+            has_gone = not any(self.is_connected(start.peer, view.now) for start in starts)
             is_served = any((group, start.topic_id) in self._served for start in starts)
             skipped = sum(start.offset - now[0] for start in starts if (now := view.offsets(start.partition)))
             has_moved = not _own_ends(topic, view).items() <= waiting.ends.items()

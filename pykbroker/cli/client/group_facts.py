@@ -111,7 +111,9 @@ def _described(kafka: Client, coordinator: int, groups: list[Group]) -> list[Gro
     described = []
     for listed_group in groups:
         group = listed_group._replace(offsets=by_topic(commits.get(listed_group.name, {})))
-        if (entry := entries.get(group.name)) and entry.error_code != ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+        entry = entries.get(group.name)
+        # A streams group is described only to a user who may describe all its topics. Others still get its offsets.
+        if entry and (group.type, entry.error_code) != ("streams", ErrorCode.TOPIC_AUTHORIZATION_FAILED):
             if entry.error_code == ErrorCode.GROUP_ID_NOT_FOUND:  # it was deleted after it was listed
                 described.append(_with_members(group._replace(state="Dead"), []))
                 continue

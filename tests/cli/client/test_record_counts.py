@@ -9,12 +9,19 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from pykbroker.admin import topics
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.main import main
+from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
+from pykbroker.protocol.messages.create_acls import AclCreation, CreateAclsRequest
 from pykbroker.state import topics as state_topics
 from pykbroker.testing import KafkaBroker
 from tests.support.http_broker import served
+from tests.support.raw_client import RawClient
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.slow
+AUTHORIZER = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "allow.everyone.if.no.acl.found": True,
+}
 TWELVE = {"records": 12, "is_exact": True, "held_back": 0}
 
 
@@ -94,6 +101,17 @@ def test_a_failed_fetch_gives_an_upper_bound(kafka, run):
     for fault in (lambda: kafka.fail("Fetch", "TOPIC_AUTHORIZATION_FAILED"), lambda: kafka.disconnect("Fetch")):
         with fault():
             assert "up to 26 records" in run(kafka.bootstrap_servers, "topics")
+
+
+def test_a_topic_that_acls_protect_is_not_fetched(run):
+    with KafkaBroker(topics={"t": 1}, settings=AUTHORIZER) as kafka, RawClient(kafka.bootstrap_servers) as client:
+        kafka.produce("t", "x")
+        acl = AclCreation(
+            ResourceType.TOPIC, "t", PatternType.LITERAL, "User:*", "*", AclOperation.DESCRIBE, AclPermissionType.ALLOW
+        )
+        assert not client.ask(CreateAclsRequest([acl]), 2).results[0].error_code
+        assert "up to 1 record" in run(kafka.bootstrap_servers, "topics")
+        assert kafka.requests("Fetch") == []
 
 
 def test_a_topic_is_counted_over_several_fetches(kafka, run, monkeypatch):

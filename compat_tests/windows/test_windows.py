@@ -240,3 +240,23 @@ def test_three_brokers_are_killed_started_and_stopped(tmp_path, topic):
         assert console.finish() == 0
         assert "Traceback" not in console.output
     assert len(list(tmp_path.glob("broker-*/.kafka_cleanshutdown"))) == 3
+
+
+def test_a_background_broker_is_started_reset_and_stopped(tmp_path, topic, monkeypatch):
+    def command(*arguments):
+        # finish() would wait for the end of the output, which Wine keeps open while the broker runs.
+        with python("-m", "pykbroker", *arguments, "--json", "--project", wine.path(tmp_path)) as program:
+            assert program.process.wait(SECONDS * 5) == 0
+            return json.loads(program.expect(r"(\{.*\})\s")[1])
+
+    monkeypatch.setenv("PYKBROKER_RUNTIME_DIR", wine.path(tmp_path / "runtime"))
+    (tmp_path / "pykbroker.toml").write_text("[topics.orders]")
+    address = command("up", "--host", "127.0.0.1", "--port", "0")["bootstrap_servers"]
+    try:
+        Clients(address).create(topic)
+        assert command("reset", "--yes")["bootstrap_servers"] == address
+        assert list(Clients(address).topics()) == ["orders"]
+    finally:
+        stopped = command("down")
+    assert stopped == {"stopped": True}
+    assert (tmp_path / ".pykbroker" / "data" / ".kafka_cleanshutdown").exists()

@@ -19,15 +19,13 @@ _SETTINGS = ("log.dir", "log.dirs", "metadata.log.dir")
 # `_OWN` matches the names that pykbroker creates in a data directory. A folder that matches a key of `_FOLDERS` counts
 # as pykbroker's only if it contains one of the files listed for that key.
 _OWN = (
-    r"\.kafka_cleanshutdown|meta\.properties|console\.sock|\.pykbroker-projects"
-    r"|([a-z-]+-offset-|(closed|lost)-logs-|bootstrap\.)checkpoint(\.tmp)?"
+    r"\.kafka_cleanshutdown|meta\.properties|console\.sock|\.pykbroker_projects"
+    r"|([a-z-]+-offset-|(closed|lost)-logs-|bootstrap\.)checkpoint(\.tmp|\.pending)?"
     r"|.+-\d+\.[0-9a-f]{32}-(delete|stray|future)"
 )
 NODE_FOLDER = r"broker-\d+|controller"
-_FOLDERS = {
-    r".+-\d+": ("partition.metadata", "quorum-state", "leader-epoch-checkpoint", f"{0:020}.log"),
-    NODE_FOLDER: ("meta.properties",),
-}
+PARTITION_MARKS = ("partition.metadata", "quorum-state")
+_FOLDERS = {r".+-\d+": PARTITION_MARKS, NODE_FOLDER: ("meta.properties",)}
 PROJECT_FOLDER = ".pykbroker"
 
 

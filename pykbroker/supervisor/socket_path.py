@@ -71,7 +71,7 @@ def is_answered(directory: str) -> bool:
 
 
 def listening() -> list[str]:
-    """Returns the data directories of all supervisors on this machine, except those with very long paths."""
+    """Returns the data directories of all supervisors on this machine, except those with long or relative paths."""
     try:
         with open(_SOCKETS, encoding="utf-8", errors="surrogateescape") as file:
             rows = [line.rstrip("\n").split(maxsplit=7) for line in file]
@@ -79,7 +79,7 @@ def listening() -> list[str]:
         return []
     paths = {row[7] for row in rows if len(row) > 7 and row[3] == _LISTENS}
     found = (path.removesuffix(f"/{NAME}") for path in paths if path.endswith(f"/{NAME}"))
-    return sorted(path for path in found if not path.startswith("/proc/"))
+    return sorted(path for path in found if os.path.isabs(path) and not path.startswith("/proc/"))
 
 
 def remove(directory: str) -> None:

@@ -6,21 +6,26 @@ A stored pid is never trusted by itself, because another process may have it by 
 import errno
 import os
 import signal
-import subprocess
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.system.processes import detached_python
+
+if TYPE_CHECKING:
+    import subprocess
 
 _STOP = ".stop"  # on Windows, a file with this suffix after the lock's name requests a graceful shutdown
 
 
 def start_python(
     arguments: Sequence[str], environ: Mapping[str, str], directory: str, output: int
-) -> subprocess.Popen[bytes]:
+) -> "subprocess.Popen[bytes]":
     """Starts Python with this process's import path, and with a pipe as its standard input. Raises OSError."""
+    import subprocess  # slow to import, and the broker itself does not need it
+
     path = os.pathsep.join(map(os.path.abspath, sys.path))
     python, options = detached_python({**environ, "PYTHONPATH": path, "PYTHONIOENCODING": "utf-8:backslashreplace"})
     command = [python, "-P", *arguments]  # -P keeps the working directory out of the import path

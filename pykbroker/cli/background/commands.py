@@ -242,7 +242,7 @@ def _as_started(folder: Folder) -> Folder:
 
 
 def _directories(folder: Folder) -> list[str]:
-    """Returns the directories that the next start would use. Raises Failure, or ConfigError if it would fail."""
+    """Returns the next start's directories, and the project's. Raises Failure, or ConfigError if it would fail."""
     from pykbroker.project.reader import read_project
 
     if (state := folder.state()) is not None and state.pid is not None and state.options is None:
@@ -258,8 +258,8 @@ def _directories(folder: Folder) -> list[str]:
             "run `pykbroker down` and `pykbroker up` first. Nothing was changed."
         )
     own = [own_directory(folder.project, is_cluster=is_cluster) for is_cluster in (False, True)]
-    # A single broker and a cluster can both have used the project's folder.
-    return [path for path in own if path and os.path.lexists(path)] if {*own} & {*directories} else directories
+    # The project's folder can also have data of starts with other options.
+    return list(dict.fromkeys([*directories, *(path for path in own if path and os.path.lexists(path))]))
 
 
 def _question(folder: Folder, directories: Sequence[str]) -> str:

@@ -14,13 +14,15 @@ import os
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from pykbroker import system
 from pykbroker.cli.directories import default_directory, project_folder, shown
 from pykbroker.system.processes import create_private
 
+T = TypeVar("T")
 POLL_INTERVAL = 0.01
+_HELD_TIMEOUT = 5.0
 _STATE, _COMMAND_LOCK, _IGNORE = "broker.json", "command.lock", ".gitignore"
 
 
@@ -78,7 +80,7 @@ class Folder:
     def read(self, name: str) -> dict[str, Any]:
         """Returns the fields of a JSON file, or none if it is missing."""
         try:
-            with open(system.open_file(self.file(name), os.O_RDONLY), "rb") as file:
+            with open(_when_free(lambda: system.open_file(self.file(name), os.O_RDONLY)), "rb") as file:
                 return dict(json.load(file))
         except FileNotFoundError:
             return {}
@@ -94,7 +96,7 @@ class Folder:
             file.write(json.dumps(fields, indent=2).encode())
             file.flush()
             system.sync_file(file.fileno())
-        system.replace(draft, self.file(name))
+        _when_free(lambda: system.replace(draft, self.file(name)))
 
     def is_running(self) -> bool:
         """Returns whether a broker holds the lock. That broker must not call this, or it would lose the lock."""
@@ -173,6 +175,18 @@ class Folder:
                 os.unlink(entry.path)
         with suppress(OSError):  # a waiting command has already created its lock
             os.rmdir(self.path)
+
+
+def _when_free(action: Callable[[], T]) -> T:
+    """Runs `action`, and repeats it while another process has the file open, which is an obstacle on Windows."""
+    deadline = time.monotonic() + _HELD_TIMEOUT
+    while True:
+        try:
+            return action()
+        except OSError as error:
+            if not system.is_held(error) or time.monotonic() > deadline:
+                raise
+        time.sleep(POLL_INTERVAL / 3)  # out of step with the commands that poll the file
 
 
 def is_locked(path: str) -> bool:

@@ -50,7 +50,9 @@ def holding(options: Namespace, project: str | None, directories: Sequence[str])
                 try:
                     if shared in paths:
                         _add_project(shared, project)
-                    accept_stop_requests(held.enter_context(published_project(broker)))
+                    lock = held.enter_context(published_project(broker))
+                    if broker.is_owned:  # `down` uses this lock if the project's folder has been deleted
+                        accept_stop_requests(lock)
                 except OSError as error:
                     LOG.info("Other commands will not know this broker's project: %s", error)
             if options.remembered is not None:

@@ -5,18 +5,29 @@ import re
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
-from shutil import rmtree
 
 from pykbroker import system
 from pykbroker.cli.background.folder import POLL_INTERVAL, Folder
 from pykbroker.cli.client.screen import Failure
-from pykbroker.cli.directories import NODE_FOLDER, is_broker_data, own_directory, shared_directory, shown
+from pykbroker.cli.directories import (
+    NODE_FOLDER,
+    PARTITION_MARKS,
+    is_broker_data,
+    own_directory,
+    shared_directory,
+    shown,
+)
 from pykbroker.log.directory import log_dir
 from pykbroker.system.paths import native
 
 # Seconds to wait for a directory's lock. The brokers of a killed supervisor hold theirs for a moment.
 _LOCK_TIMEOUT = 15.0
 _METADATA = "__cluster_metadata-0"
+# The files of a partition or the metadata log. A further suffix marks one that is being written or replaced.
+_LOG_FILES = (
+    r"(\d{20}(-\d{10})?\.(log|index|timeindex|txnindex|snapshot|checkpoint)|saved-\d+-[0-9a-f]{8}\.zip"
+    r"|partition\.metadata|leader-epoch-checkpoint|quorum-state|lost-end|set-aside)(\.[\w.-]+)?"
+)
 
 
 def check(folder: Folder, directories: Sequence[str]) -> None:
@@ -53,7 +64,8 @@ def wipe(directories: Sequence[str]) -> None:
             _delete(path)
     for node in nodes:
         if node not in directories and os.listdir(node) == [log_dir.LOCK]:
-            rmtree(native(node))
+            system.delete(os.path.join(node, log_dir.LOCK))
+            os.rmdir(native(node))
 
 
 def _nodes(directory: str) -> list[str]:
@@ -67,8 +79,14 @@ def _is_node(directory: str, name: str) -> bool:
 
 
 def _data(directory: str) -> list[str]:
-    names = (name for name in os.listdir(directory) if is_broker_data(directory, name))
+    names = (name for name in os.listdir(directory) if is_broker_data(directory, name) or _has_segment(directory, name))
     return [os.path.join(directory, name) for name in names if not _is_node(directory, name)]
+
+
+def _has_segment(directory: str, name: str) -> bool:
+    """Returns whether `name` is the folder of a partition that a killed broker had only begun to create."""
+    first = os.path.join(directory, name, f"{0:020}.log")
+    return log_dir.parse_partition_directory(name) is not None and os.path.exists(native(first))
 
 
 def _parents(path: str, root: str) -> Iterator[str]:
@@ -97,8 +115,11 @@ def _delete(path: str) -> None:
     if not os.path.isdir(native(path)):
         system.delete(path)
         return
-    parent, name = os.path.split(path)
-    if partition := log_dir.parse_partition_directory(name):
-        # A half-deleted folder with this name is still recognized, by the next reset and by the broker.
-        os.rename(native(path), native(path := os.path.join(parent, log_dir.deleted_name(partition))))
-    rmtree(native(path))
+    # A broker takes any folder with a name such as backup-2024 for a partition, so the folder may be the user's.
+    names = os.listdir(native(path))
+    own = [name for name in names if re.fullmatch(_LOG_FILES, name)]
+    # The files that identify the folder go last, so that the next reset completes an interrupted one.
+    for name in sorted(own, key=lambda name: name in PARTITION_MARKS):
+        system.delete(os.path.join(path, name))
+    if own == names:
+        os.rmdir(native(path))

@@ -39,9 +39,9 @@ FOR_CLIENTS = frozenset(
     }
 )
 # This file lists the project files that have started from a default directory.
-PROJECTS = ".pykbroker-projects"
+PROJECTS = ".pykbroker_projects"
 # This empty file shows that `pykbroker up` has formatted the directory, so that `pykbroker reset` may delete its data.
-MADE_BY_UP = ".pykbroker-up"
+MADE_BY_UP = ".pykbroker_up"
 LOCK = ".lock"
 EPHEMERAL_PREFIX = "pykbroker-tmp-"
 DELETE_SUFFIX = "-delete"

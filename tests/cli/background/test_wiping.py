@@ -11,6 +11,8 @@ from pykbroker.cli.background.remembered import Remembered
 
 DATA = ["meta.properties", "recovery-point-offset-checkpoint", "orders-0/partition.metadata", "broker-1/quorum-state"]
 OTHERS = ["notes.txt", "model.checkpoint", "backup-2024/photo.jpg", "ca.pem", "controller/main.py"]
+# A start has taken one of the user's folders for a partition, and has renamed it.
+STRAY = f"backup-2023.{'a' * 32}-stray"
 
 
 def create(folder, names):
@@ -37,10 +39,12 @@ def remember(shop, *options):
 def test_only_the_brokers_files_are_deleted(cli, shop, tmp_path, node):
     create(data := tmp_path / "data", [node + name for name in OTHERS])
     _mark_new([str(data)])
-    create(data, [node + name for name in (*DATA, ".lock")])
+    create(data, [node + name for name in (*DATA, ".lock", f"{STRAY}/{0:020}.log", f"{STRAY}/photo.jpg")])
     remember(shop, f"--data-dir={data}", *["--brokers=2"] * bool(node))
     cli(shop, "reset --yes")
-    assert {name for name in files(data) if "/." not in f"/{name}"} == {node + name for name in OTHERS}
+    assert {name for name in files(data) if "/." not in f"/{name}"} == {
+        node + name for name in (*OTHERS, f"{STRAY}/photo.jpg")
+    }
 
 
 def test_data_that_was_there_before_up_is_not_deleted(cli, shop, tmp_path):
@@ -59,8 +63,9 @@ def test_nothing_is_deleted_through_a_link(cli, shop, tmp_path, link):
     assert all((data / name).exists() for name in DATA)
 
 
-def test_a_project_never_resets_the_default_directory(cli, shop, tmp_path):
+def test_the_projects_folder_is_always_reset_and_the_default_directory_never(cli, shop, tmp_path):
     create(shared := tmp_path / "home" / "pykbroker", DATA)
     create(own := shop / ".pykbroker" / "data", DATA)
+    remember(shop, "--ephemeral")
     cli(shop, "reset --yes")
     assert (files(shared), files(own)) == (set(DATA), {".lock"})

@@ -1,6 +1,7 @@
 """Shifting and deleting offsets, purging, and deleting by a glob."""
 
 import json
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -142,6 +143,10 @@ def test_an_error_that_a_command_has_shown_is_no_diagnosis(cli, kit):
         cli(f"topics {line}", 1)
     kit.clock.advance(seconds=2)
     assert kit.events() == []
+    cli("topics alter t -c max.message.bytes=500")
+    Path("large.txt").write_text("x" * 1000)
+    cli("produce t large.txt", 1)
+    assert [(event.rule, event.level) for event in kit.events()] == [("too_large", "info")]
 
 
 def test_save_reports_the_configs_that_acls_deny(cli, kit):

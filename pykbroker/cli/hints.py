@@ -71,7 +71,7 @@ _OPTIONS = {
     "--log-level error": "-q --quiet --silent",
 }
 _NO_OPTIONS = {
-    "pykbroker runs in the foreground; `pykbroker up` runs it in the background": "-d -daemon --daemon --detach",
+    "pykbroker runs in the foreground; append &, or use `pykbroker up`": "-d -daemon --daemon --detach",
     "that is for clients; the broker's own address is --host and --port": "--bootstrap-server --bootstrap-servers",
 }
 # Options of Kafka's own tools that are positional arguments here.

@@ -14,8 +14,9 @@ from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.remote.facts import CheckResults, Facts
 from pykbroker.diagnostics.remote.strangers import Strangers
 from pykbroker.diagnostics.requests import Peer, SampledRequest, SampledResponse
-from pykbroker.diagnostics.rule import Findings, Rule
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import SampledFetch, View
+from pykbroker.ids import COMMANDS_CLIENT_ID
 
 LOG = logging.getLogger("pykbroker.why")
 _MAX_LATEST_FETCHES = 100  # each has up to 500 partitions
@@ -83,11 +84,18 @@ class Diagnosis:
     def _run(self, rule: Rule, step: Callable[[View], Findings], view: View, *, is_state: bool) -> None:
         try:
             for result in step(view):
-                self.episodes.take(name_of(rule), result, view.now, is_state=is_state)
+                self.episodes.take(name_of(rule), _as_note_if_shown(result), view.now, is_state=is_state)
         except Exception:  # a bug in a rule must not stop the broker
             if rule not in self._failed:
                 self._failed.add(rule)
                 LOG.exception("The rule %s has a bug", name_of(rule))
+
+
+def _as_note_if_shown(result: Finding | Over) -> Finding | Over:
+    """Makes an error of our own command a note. Its user has seen it, but the rule may know more about the cause."""
+    if isinstance(result, Finding) and result.level == "error" and result.client == COMMANDS_CLIENT_ID:
+        return result._replace(level="info")
+    return result
 
 
 def _deliver(rule: Rule, event: object, view: View) -> Findings:

@@ -11,6 +11,7 @@ from typing import Any
 
 from pykbroker.cli.client import client_config
 from pykbroker.cli.client.screen import Failure, UsageError, confirm, missing, remark, result, table
+from pykbroker.cli.client.values import GivenSeconds
 from pykbroker.cli.output import as_json, is_coloured
 from pykbroker.cli.schemas import checking, location
 from pykbroker.cli.schemas.rest import Client
@@ -46,8 +47,9 @@ def subject_names(options: Namespace) -> list[str]:
 def _client(options: Namespace, max_wait: float) -> Client:
     settings = client_config.read_for_registry(options.config, options.bootstrap, options.registry)
     registry = location.find(options, settings)
+    is_named, waits = options.registry is not None, bool(max_wait) and isinstance(options.timeout, GivenSeconds)
     return Client(
-        registry, options.timeout, max_wait=max_wait, retries_500=False, is_named=options.registry is not None
+        registry, options.timeout, max_wait=max_wait, retries_500=False, is_named=is_named, awaits_start=waits
     )
 
 

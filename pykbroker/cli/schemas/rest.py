@@ -21,6 +21,7 @@ from pykbroker.discovery.http_client import Connection, InvalidResponse, Respons
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.text import words
 
+_START_POLL_SECONDS = 0.1
 MAX_RESPONSE_BYTES = 32 << 20
 RESPONSE_TIMEOUT = 30.0  # seconds; a registration may first have to create the topic _schemas
 _LONG_WAIT_SECONDS = 2.0
@@ -60,6 +61,7 @@ class Client:
 
     The retries of a request wait for at most `max_wait` in all. Without `retries_500`, an internal error is final.
     `is_named` means that the user knows which registry this is, so that it is not printed.
+    With `awaits_start`, a closed port is tried again until `connect_timeout` is over.
     `on_cut_list` gets a message about each list that may be incomplete, and by default prints it as a warning.
     """
 
@@ -72,11 +74,13 @@ class Client:
         max_wait: float = retries.MAX_WAIT_SECONDS,
         retries_500: bool = True,
         is_named: bool = False,
+        awaits_start: bool = False,
         sleep: Callable[[float], object] | None = None,
     ) -> None:
         self._location = location
         self._max_wait, self._retries_500, self._sleep = max_wait, retries_500, sleep or time.sleep
         self._is_named = is_named
+        self._start_deadline = time.monotonic() + (connect_timeout if awaits_start else 0)
         self._has_responded = self._has_given_up = False
         self.on_cut_list: Callable[[str], object] = lambda message: remark(f"Warning: {message}.")
         tls = None
@@ -216,9 +220,18 @@ class Client:
                 raise Failure(f"cannot authenticate to {self._location}: {error}") from None
         return headers | dict(self._location.headers)
 
+    def _exchange_once_started(self, method: str, target: str, payload: bytes | None) -> Response:
+        while True:
+            try:
+                return self._connection.exchange(method, target, payload, self._headers(), MAX_RESPONSE_BYTES)
+            except ConnectionRefusedError:
+                if self._has_responded or time.monotonic() >= self._start_deadline:
+                    raise
+            self._sleep(_START_POLL_SECONDS)
+
     def _exchange(self, method: str, target: str, payload: bytes | None) -> Response:
         try:
-            return self._connection.exchange(method, target, payload, self._headers(), MAX_RESPONSE_BYTES)
+            return self._exchange_once_started(method, target, payload)
         except (OSError, UnicodeError) as error:
             problem = f"cannot reach the registry at {self._location} ({describe_failure(error)})"
             if self._has_responded:

@@ -38,7 +38,9 @@ async def group_notes(cluster: Cluster, name: str | None) -> list[str]:
     ]
     health = cluster.part(Flow).sampled_health()
     problems = [(group, problem) for group in groups if (problem := _problem(group, health.get(group.name)))]
-    topics = await describe_topics(cluster, sorted({topic for group, _ in problems for topic in group.topics}))
+    readers = [group for group, _ in problems]
+    names = sorted({topic for group in readers for topic in group.topics})
+    topics = await describe_topics(cluster, names, readers=readers)
     lags = await in_turns(Lag.of(group, topics) for group, _ in problems)
     notes = [
         (health.get(group.name) in PROBLEMS, lag.records or 0, f"Group {words.name(group.name)} {problem}: {lag}.")

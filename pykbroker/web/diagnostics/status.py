@@ -42,7 +42,9 @@ class _Uses(NamedTuple):
 
 async def status(cluster: Cluster, name: str, events: list[EventFields], *, may_be_well: bool) -> Status:
     group = await describe_group(cluster, name)
-    topics = await describe_topics(cluster, sorted({name, *(group.topics if group else ())}))
+    topics = await describe_topics(
+        cluster, sorted({name, *(group.topics if group else ())}), readers=[group] if group else []
+    )
     reported = (await cluster.brokers.call_all(uses_of, name)).values()
     uses = _Uses(
         [reader for part in reported for reader in part.readers],

@@ -8,6 +8,7 @@ from pykbroker.cli.client import client_config
 from pykbroker.cli.main import main
 from pykbroker.client import cluster
 from pykbroker.client.errors import ConnectionFailed, LoginFailed, Unreachable
+from pykbroker.discovery import http_client
 from pykbroker.testing import KafkaBroker
 
 pytestmark = pytest.mark.slow
@@ -63,3 +64,18 @@ def test_a_broker_that_starts_on_another_port_is_found(address, closed, monkeypa
     found = iter([[closed], [closed], [address]])
     monkeypatch.setattr(client_config, "addresses", lambda *_: next(found))
     assert main(["topics", "--timeout", "90"]) == 0
+
+
+def test_only_an_explicit_timeout_waits_for_a_registry(monkeypatch):
+    refusals, exchange = [ConnectionRefusedError() for _ in range(3)], http_client.Connection.exchange
+
+    def refusing(*arguments):
+        if refusals:
+            raise refusals.pop()
+        return exchange(*arguments)
+
+    with KafkaBroker() as kit:
+        command = ["schemas", "--registry", kit.schema_registry_url]
+        monkeypatch.setattr(http_client.Connection, "exchange", refusing)
+        assert (main(command), len(refusals)) == (1, 2)
+        assert main([*command, "--timeout", "90"]) == 0

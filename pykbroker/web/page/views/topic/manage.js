@@ -2,7 +2,7 @@
 
 import { post, upload } from "../../lib/api.js";
 import { h, show } from "../../lib/dom.js";
-import { count, number } from "../../lib/format.js";
+import { count, number, recordCount } from "../../lib/format.js";
 import { area, commas, dialog, download, field, href, input, report, toast, warning } from "../../lib/parts.js";
 import { configsOf, numberOf } from "../../lib/typed.js";
 import { Notices } from "./notices.js";
@@ -30,8 +30,8 @@ export function createTopic(view) {
   });
 }
 
-export function deleteTopic({ name, records, loss_warning }) {
-  const loss = h("p", `This deletes the topic, its ${count(records, "record")} and the groups' offsets for good.`);
+export function deleteTopic({ name, readable, loss_warning }) {
+  const loss = h("p", `This deletes the topic, its ${recordCount(readable)} and the groups' offsets for good.`);
   dialog(`Delete ${name}?`, [loss, loss_warning && warning(loss_warning)], "Delete", async () => {
     await post("topics/delete", { name });
     toast(`Deleted ${name}.`);
@@ -39,9 +39,9 @@ export function deleteTopic({ name, records, loss_warning }) {
   });
 }
 
-export function emptyTopic({ name, records, cleanup_policy, loss_warning }, finder) {
+export function emptyTopic({ name, readable, cleanup_policy, loss_warning }, finder) {
   dialog(`Empty ${name}?`, [
-    h("p", `This deletes its ${count(records, "record")} for good. The topic, its configs and the groups' offsets stay.`),
+    h("p", `This deletes its ${recordCount(readable)} for good. The topic, its configs and the groups' offsets stay.`),
     cleanup_policy.includes("compact") &&
       warning("This topic is compacted. Its consumers get no tombstones, so they keep the keys that they have read."),
     loss_warning && warning(loss_warning),

@@ -63,6 +63,7 @@ def test_a_tool_with_the_same_client_id_is_not_taken_for_the_group(kafka):
     run(kafka, commits=1)
     with consumer(kafka) as member:
         read(member)
+        kafka.events()
         for _ in range(5):
             peek(kafka, 1)
             assert not events_by_rule(kafka)
@@ -118,6 +119,7 @@ def test_no_commits_is_reported_unless_the_offsets_were_deleted(kafka):
 def test_new_group_ids_are_reported_unless_their_runs_overlap(kafka):
     with ExitStack() as stack:
         for _ in range(3):
+            kafka.events()  # identifies the earlier consumers, which would otherwise look like the next one
             read(stack.enter_context(consumer(kafka, f"cache-{uuid4()}")))
     assert not events_by_rule(kafka)
     for _ in range(3):

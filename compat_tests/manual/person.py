@@ -82,6 +82,7 @@ class Person:
         self.first_port = first_port
         self.servers: list[Server] = []
         self.printed = ""
+        self._has_background_broker = False
         self._unshown: dict[str, list[str]] = {}  # by output, its errors that the page has not shown yet
         self._failures = home / ".failures"
         self.environment = {
@@ -113,6 +114,8 @@ class Person:
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
+        if self._has_background_broker:
+            self.run([sys.executable, "-m", "pykbroker", "down"])
         self.end_all(must_succeed=kind is None)
         errors = "\n".join(line for lines in self._unshown.values() for line in lines)
         assert kind is not None or not errors, f"the page does not show these errors:\n{errors}"
@@ -185,6 +188,10 @@ class Person:
             name = command.split()[1].partition("=")[0]
             self._run_in_shell(f'{command}\nprintf %s "${name}"')
             self.environment[name] = self.printed
+        elif command.split()[:2] == ["pykbroker", "up"]:
+            self.end_all()
+            self._has_background_broker = True
+            self._run_in_shell(f"{command.partition(' #')[0]} --port {self.first_port}")
         elif serves(command):
             self.serve(command.partition(" #")[0].rstrip())
         else:

@@ -135,9 +135,10 @@ def test_the_project_file_of_the_readme_creates_its_topic(tmp_path: Path) -> Non
     [file] = [block for block in blocks_of("README") if block.name == "pykbroker.toml"]
     with consecutive_ports(8) as port, Person(tmp_path, port) as person:
         person.follow(file, {})
-        person.type("pykbroker run -- pykbroker topics orders")
-    assert "orders: 6 partitions" in person.printed
+        person.type("pykbroker run -- pykbroker topics stock-levels")
+    assert "stock-levels: 6 partitions" in person.printed
     assert "cleanup.policy=compact" in person.printed
+    assert not [page.name for page in PAGES[1:] if "stock-levels" in page.read_text("utf-8")], "the project would apply"
 
 
 @pytest.mark.parametrize("entry", NOT_RUN, ids=lambda entry: f"{entry.page}: {entry.reason}")

@@ -14,7 +14,7 @@ from pykbroker.cli.background.folder import Folder, State, hash_of
 from pykbroker.cli.background.remembered import Remembered, describe
 from pykbroker.cli.client.run import run_function
 from pykbroker.cli.client.screen import Failure, UsageError, confirm, remark, result
-from pykbroker.cli.directories import need_home, own_directory, projects_of, shown
+from pykbroker.cli.directories import need_home, own_directory, projects_of, shared_directory, shown
 from pykbroker.cli.output import as_json
 from pykbroker.cli.parser import Parser
 from pykbroker.cli.run import variables
@@ -151,9 +151,20 @@ def _up(folder: Folder, options: Namespace, given: list[str]) -> None:
                 return
             if original is not None and not options.forget:
                 remark(f"This project is a copy of {shown(original)}, so its broker gets ports of its own.")
+            if folder.is_new:
+                _mention_earlier_data(folder)
             wanted = wanted.without_ports() if options.new_ports else wanted
             _show(folder, options, _first_or_later_start(folder, options, wanted, let_others_in), "is ready")
             return
+
+
+def _mention_earlier_data(folder: Folder) -> None:
+    for directory in (shared_directory(is_cluster=False), shared_directory(is_cluster=True)):
+        if folder.project is not None and os.path.realpath(folder.project) in projects_of(directory):
+            remark(
+                f"This broker starts with data of its own. The project's earlier records stay in {shown(directory)}, "
+                "and `pykbroker --data-dir` with that path serves them."
+            )
 
 
 def _first_or_later_start(
@@ -229,7 +240,10 @@ def _reset(folder: Folder, options: Namespace) -> None:
             control.stop(folder)
         wiping.wipe(directories)
         if state is not None:
-            state = control.start(folder, remembered.load(folder)[0], (), let_others_in)
+            try:
+                state = control.start(folder, remembered.load(folder)[0], (), let_others_in)
+            except control.StartFailed as error:
+                raise Failure(f"the data has been deleted, but the broker did not start again: {error}") from None
             _show(folder, options, state, "is back at the declared state")
         else:
             _show_stopped(folder, options, "Deleted the data. `pykbroker up` starts from the declared state.")

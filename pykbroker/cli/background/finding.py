@@ -1,14 +1,16 @@
 """Finds the project's own broker for the commands that are given no address."""
 
 import sys
+import time
 from collections.abc import Sequence
 from functools import cache
 
-from pykbroker.cli.background.folder import Folder
+from pykbroker.cli.background.folder import POLL_INTERVAL, Folder
 from pykbroker.cli.directories import own_directory, shown
 from pykbroker.config.errors import ConfigError
 from pykbroker.discovery.projects import project_brokers
 from pykbroker.project.location import find_project
+from pykbroker.text import words
 from pykbroker.text.escaping import one_line
 
 
@@ -16,8 +18,23 @@ class BrokerIsDown(Exception):
     """The project has its own broker, which cannot be used now. The message is meant for the user."""
 
 
-def own_addresses() -> list[str] | None:
-    """Returns the addresses of this project's broker, or None if any local broker may be used. Raises BrokerIsDown."""
+def own_addresses(timeout: float = 0) -> list[str] | None:
+    """Returns the addresses of this project's broker, or None if any local broker may be used.
+
+    Raises BrokerIsDown if the broker is not ready within `timeout` seconds.
+    """
+    deadline = time.monotonic() + timeout
+    while True:
+        try:
+            return _current_addresses()
+        except BrokerIsDown:
+            if time.monotonic() >= deadline:
+                raise
+        _note(f"Waiting up to {words.duration(timeout)} for the project's broker.")
+        time.sleep(POLL_INTERVAL)
+
+
+def _current_addresses() -> list[str] | None:
     folder = _folder()
     if not folder.exists:
         return None

@@ -57,19 +57,21 @@ class SeveralClusters(UsageError):
     """The file gives its clients different clusters, and the command has not chosen one."""
 
 
-def load(path: str | None, bootstrap: str | None, role: str = "admin") -> tuple[dict[str, str], list[str]]:
+def load(
+    path: str | None, bootstrap: str | None, role: str = "admin", timeout: float = 0
+) -> tuple[dict[str, str], list[str]]:
     """Returns the settings of --config and the bootstrap addresses.
 
     `role` is "producer", "consumer" or "admin". Warns if the file has no address. Raises UsageError or OSError.
     """
     settings = read_for(role, path, bootstrap)
     if path is None:
-        return settings, addresses(bootstrap, settings)
+        return settings, addresses(bootstrap, settings, timeout)
     needs_address = bootstrap is None and _BOOTSTRAP not in settings
     for name in settings if needs_address else ():
         if _meant(name) == _BOOTSTRAP:
             raise UsageError(f"{path}: {name} is not a known setting. Write {_BOOTSTRAP}, or give --bootstrap")
-    chosen = addresses(bootstrap, settings)
+    chosen = addresses(bootstrap, settings, timeout)
     if settings.keys().isdisjoint(_USED):
         remark(
             f"Warning: {path} has no setting that this command uses, such as {_BOOTSTRAP}=HOST:PORT. "
@@ -204,11 +206,14 @@ def _is_for_connecting(name: str) -> bool:
     return name not in ("client.id", "isolation.level")
 
 
-def addresses(bootstrap: str | None, settings: dict[str, str]) -> list[str]:
-    """Returns the bootstrap servers as HOST:PORT strings. Raises UsageError or OSError."""
+def addresses(bootstrap: str | None, settings: dict[str, str], timeout: float = 0) -> list[str]:
+    """Returns the bootstrap servers as HOST:PORT strings. Raises UsageError or OSError.
+
+    If the project has its own broker, waits up to `timeout` seconds until that is ready.
+    """
     given = settings.get(_BOOTSTRAP) if bootstrap is None else bootstrap
     if given is None:
-        return _running_here()
+        return _running_here(timeout)
     return [_address(part) for part in given.replace(",", " ").split() or [given]]
 
 
@@ -220,7 +225,7 @@ def _address(text: str) -> str:
     return f"{match[1]}:{port}"
 
 
-def _running_here() -> list[str]:
+def _running_here(timeout: float) -> list[str]:
     from pykbroker.cli.background.finding import BrokerIsDown, note_other_project, own_addresses
     from pykbroker.discovery import running as discovery
     from pykbroker.discovery.enclosing_run import run_broker
@@ -228,7 +233,7 @@ def _running_here() -> list[str]:
     if enclosing := run_broker():
         return enclosing.addresses
     try:
-        if own := own_addresses():
+        if own := own_addresses(timeout):
             return own
     except BrokerIsDown as error:
         raise Failure(str(error)) from None

@@ -48,7 +48,7 @@ def connected(options: Namespace, role: str = "admin", *, waits: bool = False) -
 
     With `waits`, it tries to connect until --timeout is over. Otherwise a wrong address is reported immediately.
     """
-    config, addresses = client_config.load(options.config, options.bootstrap, role)
+    config, addresses = client_config.load(options.config, options.bootstrap, role, options.timeout if waits else 0)
     try:
         kafka = Kafka(addresses, config, options.timeout)
     except errors.InvalidSettings as error:
@@ -82,7 +82,7 @@ def _await_broker(kafka: Kafka, bootstrap: str | None) -> None:
 
     def attempt() -> None:
         if problems:  # without a given address, a pykbroker that has started meanwhile can have any port
-            kafka.set_bootstrap(client_config.addresses(bootstrap, kafka.config))
+            kafka.set_bootstrap(client_config.addresses(bootstrap, kafka.config, kafka.timeout))
         try:
             kafka.fetch_metadata([])
         except errors.ClientError as error:

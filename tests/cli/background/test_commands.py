@@ -11,7 +11,7 @@ import sys
 import pytest
 
 from pykbroker.cli.background import control
-from pykbroker.cli.background.folder import Folder
+from pykbroker.cli.background.folder import Folder, State
 from pykbroker.discovery.projects import project_brokers
 from pykbroker.text.addresses import port_of
 from tests.support.waiting import eventually
@@ -180,3 +180,27 @@ def test_plain_serve_shares_its_directory_until_the_project_has_a_folder(cli, ma
             assert process.wait() == 0
         finally:
             process.kill()
+
+
+def test_a_reset_whose_start_fails_says_that_the_data_is_deleted(cli, make_project):
+    shop = make_project()
+    cli(shop, "up --port 0")
+    (shop / "schemas" / "notes-value.avsc").write_text("{")
+    assert "the data has been deleted, but the broker did not start again" in cli(shop, "reset --yes", 1)
+
+
+def test_a_timeout_waits_for_the_projects_broker(cli, make_project, monkeypatch):
+    shop = make_project()
+    cli(shop, "up --port 0")
+    states, state = [State(), State()], Folder.state
+    monkeypatch.setattr(Folder, "state", lambda folder: states.pop(0) if states else state(folder))
+    assert "orders" in cli(shop, "topics --timeout 60")
+    assert not states
+
+
+def test_the_first_up_names_the_earlier_data(cli, make_project, serve_once, tmp_path):
+    shop = make_project()
+    serve_once(shop)
+    assert "earlier records stay in" in cli(shop, "up --port 0")
+    cli(shop, "down")
+    assert "earlier records" not in cli(shop, "up")

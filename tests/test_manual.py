@@ -64,3 +64,8 @@ def test_clients_are_named_with_the_versions_that_are_tested() -> None:
     versions = re.findall(r"^\|[^|]*\| ([0-9.]+) \|", clients, re.MULTILINE)
     assert len(versions) == 6
     assert [version for version in versions if not re.search(rf"(?<![0-9.]){re.escape(version)}\b", tested)] == []
+
+
+def test_the_written_manual_stays_short():
+    pages = [page for page in MANUAL.glob("*.md") if not page.name.startswith("reference-")]
+    assert sum(len(page.read_text("utf-8").split()) for page in pages) < 32_000

@@ -23,8 +23,8 @@ SETTINGS = (
 TIMEOUT = 30  # seconds after which an unresponsive broker fails the test
 MIB = 1024 * 1024
 MAX_GROWTH_BYTES = 48 * MIB  # peak memory growth that one hostile request may cause, unless its test allows more
-# Log lines that no test request causes: the build, load reports, group expiry, diagnoses and the page's address.
-LATE = (', build "', " slow: ", "coordinator.group", "why: ", "http: The page is at ")
+# Log lines that no test request causes: the start's, load reports, group expiry and diagnoses.
+LATE = (', build "', "broker: Data in ", " slow: ", "coordinator.group", "why: ", "http: The page is at ")
 
 
 class WatchedBroker:

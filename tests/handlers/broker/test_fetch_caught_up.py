@@ -9,13 +9,14 @@ import pytest
 import trio
 import trio.testing
 
+from pykbroker.handlers import fetch_response
 from pykbroker.handlers.broker import fetch as handler
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import fetch as generated
 from pykbroker.record.control import end_transaction_batch
 from pykbroker.replica import fetch_read
 from pykbroker.replica.idle import cache
-from tests.handlers.broker.test_fetch_waiting import SIZE, Client, append
+from tests.handlers.broker.test_fetch_waiting import SIZE, Client, append, at_once
 from tests.support.memory_replicas import NODE_ID, MemoryBroker
 from tests.support.requests.asker import TIMESTAMP, MemoryAsker, Topic, batch, fetch, produce, rows_of, wants
 from tests.support.work_meter import WorkMeter
@@ -174,6 +175,7 @@ async def test_an_idle_partition_ends_a_wait_only_with_enough_bytes(
     stand: MemoryBroker, autojump_clock: Any, monkeypatch: pytest.MonkeyPatch, has_session: bool, many: int
 ) -> None:
     monkeypatch.setattr(handler, "MANY", many)
+    monkeypatch.setattr(fetch_response, "in_thread", at_once)
     client = Client(stand, stand.create("t", 3))
     await client.fetch(partitions=(0, 1), max_wait_ms=0, session_epoch=0 if has_session else -1)
     session = {"session_id": client.response.session_id, "session_epoch": 1} if has_session else {}

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from pykbroker.cli.background import remembered
 from pykbroker.cli.background.folder import Folder, State, hash_of
 from pykbroker.cli.directories import is_broker_data, own_directory, projects_of, shared_directory, shown
-from pykbroker.cli.http_port import USUAL_PORT
+from pykbroker.cli.http_port import DEFAULT_PORT
 from pykbroker.discovery.projects import ProjectBroker, identity_of, published_project
 from pykbroker.log.directory import log_dir
 from pykbroker.node.shared_server import StartError
@@ -115,10 +115,10 @@ def _with_ports(
         return flag in given and not given[flag].strip("0")
 
     http_port = None if page is None else port_of(page)
-    if ("--http-port" in given and not is_any("--http-port")) or http_port == USUAL_PORT:
+    if ("--http-port" in given and not is_any("--http-port")) or http_port == DEFAULT_PORT:
         http_port = None
     elif page is not None and options.http_port is None and not is_any("--port"):
-        LOG.warning("The page and the registry are at %s, because port %d is in use", page, USUAL_PORT)
+        LOG.warning("The page and the registry are at %s, because port %d is in use", page, DEFAULT_PORT)
     return known._replace(
         kafka_ports=list(map(port_of, addresses)) if is_any("--port") else (),
         http_port=http_port,

@@ -27,6 +27,7 @@ _NOTED_AT_START = (ApiKey.FETCH, ApiKey.SHARE_FETCH, ApiKey.LIST_OFFSETS)
 _NOTED_AT_END = (ApiKey.SHARE_FETCH, ApiKey.JOIN_GROUP, ApiKey.SYNC_GROUP, ApiKey.CONSUMER_GROUP_HEARTBEAT)
 _MAX_MEMBERS = 1_000  # members that are remembered per client id
 _MAX_CONNECTIONS = 100  # connections that are remembered per client id and partition
+_FIRST_FETCH_SECONDS = 2.0  # how long a member usually needs to fetch from a partition that it has got
 
 
 class Tenure(NamedTuple):
@@ -213,8 +214,10 @@ def _is_fetched(
     candidates = 0
     for first, last in sorted(activity.fetched.get(name, {}).values()):
         # A consumer may have fetched the partition before it joined. Once the member's position is settled, by a commit
-        # or by a lookup of the offset, such an older connection counts too.
-        if last > got and (first > since or has_commit or got < listed < last):
+        # or by a lookup of the offset, such an older connection counts too. A seek sends no request, so the
+        # connection also counts once the member has had time to fetch.
+        is_settled = has_commit or got < listed < last or last > got + _FIRST_FETCH_SECONDS
+        if last > got and (first > since or is_settled):
             candidates += 1
             if candidates > bisect_left(waiting, first):
                 return True

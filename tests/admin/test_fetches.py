@@ -144,3 +144,15 @@ def test_a_consumer_that_has_fetched_before_it_joins_counts_once_it_has_its_posi
     assert not is_assigned(kafka)
     member.fetch()
     assert is_assigned(kafka)
+
+
+def test_a_consumer_that_has_fetched_before_it_joins_and_then_seeks_counts_after_a_delay(kafka, consumers):
+    member, _ = consumers
+    member.fetch()
+    member.join("g")
+
+    def fetches_and_counts():
+        member.fetch()
+        return is_assigned(kafka)
+
+    eventually(fetches_and_counts)

@@ -30,7 +30,8 @@ def install(builds: list[str]) -> dict[str, Path]:
     CACHE.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=CACHE) as scratch:
         source = Path(scratch, "source")
-        shutil.copytree(ROOT / "pykbroker", source / "pykbroker", ignore=shutil.ignore_patterns("__pycache__", "sdk"))
+        ignored = shutil.ignore_patterns("__pycache__", "sdk", "*.so")
+        shutil.copytree(ROOT / "pykbroker", source / "pykbroker", ignore=ignored)
         (source / "tools").mkdir()
         for name in ("pyproject.toml", "README.md", "LICENSE", "NOTICE", "tools/build_hook.py"):
             shutil.copy(ROOT / name, source / name)

@@ -78,7 +78,7 @@ def is_assigned(kafka, group="g", members=1):
     try:
         kafka.wait_until_assigned(group, members, timeout=0)
     except TimeoutError as error:
-        assert "no consumer fetches from t-" in str(error)  # noqa: PT017
+        assert "no consumer fetches from t-" in str(error)  # noqa: PT017  # both outcomes are valid here
         return False
     return True
 

@@ -133,7 +133,9 @@ def _decode(replicas: ReplicaManager, cache: CaughtUpCache, form: Format, raw: b
     if not all(entries):
         return None
     indexes = set(map(_INDEX_OF, entries))
-    return TopicEntry(raw, topic, entries, indexes) if len(indexes) == len(entries) else None  # type: ignore[arg-type]
+    if len(indexes) != len(entries):
+        return None
+    return TopicEntry(raw, topic, entries, indexes)  # type: ignore[arg-type]  # all() has ruled out None
 
 
 def _new_entry(replicas: ReplicaManager, topic: CachedTopic, raw: bytes, version: int) -> FetchEntry | None:

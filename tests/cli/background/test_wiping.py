@@ -1,4 +1,4 @@
-"""What `reset` deletes, and what it leaves alone."""
+"""`reset` deletes only the data that pykbroker has created."""
 
 import os
 

@@ -184,7 +184,7 @@ async def test_an_idle_partition_ends_a_wait_only_with_enough_bytes(
         await trio.testing.wait_all_tasks_blocked()
         assert len(stand.partition("t").log.idle_readers) == 1
         for index in (2, 0, 1):
-            await trio.sleep(1)
+            await trio.sleep(1)  # advances the mock clock, so that client.at shows which append ended the wait
             append(stand, index)
     assert client.at == pytest.approx(3)
     assert [size for *_, size in rows_of(client.response)] == [SIZE, SIZE]

@@ -12,7 +12,7 @@ class Partition:
     """A sampled partition. `leader` is None if no reachable broker leads it. `last` has the last known offsets."""
 
     leader: int | None = None
-    last: Offsets = Offsets(0, 0, 0)  # noqa: RUF009
+    last: Offsets = Offsets(0, 0, 0)  # noqa: RUF009  # a named tuple is immutable
     ends: Series = field(default_factory=Series)  # history of records_end
 
     @property
@@ -33,7 +33,7 @@ class Topic:
     records: int = 0
     size: int = 0
     rate: float = 0.0
-    readable: Count = Count()  # noqa: RUF009
+    readable: Count = Count()  # noqa: RUF009  # a named tuple is immutable
 
     def update(self, reports: dict[int, TopicState], now: float) -> None:
         for partition in self.partitions:

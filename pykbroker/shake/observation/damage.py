@@ -184,10 +184,8 @@ def _left_group(run: Evidence, evicted_groups: Collection[str], has_waited: bool
     kind, ending = (LEFT_GROUP, "did not return") if has_waited else (AWAY, "was still away when the test ended")
 
     def texts(group: str) -> Iterator[str]:
-        left = [
-            run.records_at(each, offsets) for each in run.inputs_of(group) if (offsets := run.uncommitted(group, each))
-        ]
-        if left:
+        uncommitted = {each: run.uncommitted(group, each) for each in run.inputs_of(group)}
+        if left := [run.records_at(each, offsets) for each, offsets in uncommitted.items() if offsets]:
             yield (
                 f"The consumer of group {words.name(group)} left the group and {ending}, without having "
                 f"committed {' and '.join(left[:2])}{' and more' if left[2:] else ''}."
@@ -206,7 +204,7 @@ def _has_left_by_itself(run: Evidence, group: str, is_evicted: bool) -> bool:
     history = run.history
     if (seconds := history.absences.get(group)) is None or (attendance := history.attendance[group]).is_present:
         return False
-    if not attendance.knows_removal and (is_evicted or not seconds):
+    if attendance.learned_at is None and (is_evicted or not seconds):
         return False  # It has ended before the mishap could make it fail.
     is_absent_in_wait = group in history.absent_in_waits
     if (clean := run.clean_groups.get(group)) is None:
@@ -224,10 +222,9 @@ def _is_output_complete(run: Evidence) -> bool:
 def _forgotten_partitions(run: Evidence) -> list[Damage]:
     def texts(group: str) -> Iterator[str]:
         moves = [move for move in run.history.moves if move.group == group]
-        done = {
-            each.topic: each for each in run.inputs_of(group) if run.readable[each] and not run.uncommitted(group, each)
-        }
-        for partition in run.inputs_of(group):
+        partitions = run.inputs_of(group)
+        done = {each.topic: each for each in partitions if run.readable[each] and not run.uncommitted(group, each)}
+        for partition in partitions:
             if moves and partition.topic in done and not any(partition in move.offsets for move in moves):
                 earlier = (each for each in run.history.deliveries if each.tick < moves[-1].tick)
                 if run.delivered(partition) and any(each.partition == partition for each in earlier):
@@ -267,8 +264,7 @@ def _starts_beyond_commit(run: Evidence) -> Iterator[str]:
         # Members may share a client id, so a start can be the fetch of a member that commits before it rejoins.
         if (group, partition, offset) in run.told_offsets or group in history.kept_positions:
             continue
-        moves = (move for move in history.moves if move.group == group and move.tick < tick)
-        committed = [move.offsets[partition] for move in moves if partition in move.offsets]
+        committed = [move.offsets[partition] for move in run.moves(group, partition) if move.tick < tick]
         again = [each for each in history.deliveries if each.partition == partition and each.tick > since_tick]
         lowest = min([offset, *(each.start for each in again)])
         if skipped := [each for each in run.readable[partition] if max(committed, default=began) <= each < lowest]:

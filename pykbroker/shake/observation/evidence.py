@@ -4,6 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import groupby
 from typing import NamedTuple
 
 from pykbroker.errors import KafkaError
@@ -270,12 +271,8 @@ def _records_of(write: Write) -> list[Sent]:
 def _offsets(offsets: Iterable[int]) -> str:
     """Returns "offset 1", "offsets 1 and 2" or "offsets 0 to 4 and 7"."""
     ordered = sorted(offsets)
-    runs: list[list[int]] = []
-    for offset in ordered:
-        if runs and runs[-1][-1] == offset - 1:
-            runs[-1].append(offset)
-        else:
-            runs.append([offset])
+    # Consecutive offsets have the same distance from their index.
+    runs = [[offset for _, offset in run] for _, run in groupby(enumerate(ordered), lambda pair: pair[1] - pair[0])]
     parts: list[str] = []
     for run in runs[:_MAX_RANGES]:
         parts += [f"{run[0]} to {run[-1]}"] if len(run) > 2 else map(str, run)

@@ -9,7 +9,7 @@ from pykbroker.admin.shaken_waits import RECOVERY_SECONDS
 from pykbroker.project.service import Service
 from pykbroker.shake.observation import damage as checks
 from pykbroker.shake.observation.evidence import Evidence
-from pykbroker.shake.observation.findings import reordered, uncommitted_delivered
+from pykbroker.shake.observation.findings import never_delivered, reordered, uncommitted_delivered
 from pykbroker.shake.table import Fact, Ruling, decide
 
 # A client that gives up after waiting this long may have a timeout of the test. Sooner, it takes a pause for the end.
@@ -100,9 +100,8 @@ def _has_idled(run: Evidence, strike: Strike, group: str) -> bool:
         return False
     ended = min(strike.ended_at, attendance.left_at or inf)
     times = [*strike.progress, *(move.time for move in run.history.moves), attendance.join_began_at]
-    return (
-        ended - max([strike.reached_at + strike.seconds, *(each for each in times if each < ended)]) > RECOVERY_SECONDS
-    )
+    idle_since = max([strike.reached_at + strike.seconds, *(each for each in times if each < ended)])
+    return ended - idle_since > RECOVERY_SECONDS
 
 
 def _has_kept_reading(run: Evidence, strike: Strike) -> bool:
@@ -139,19 +138,14 @@ def _is_late(run: Evidence, strike: Strike) -> bool:
     if strike.name == "slow-first-join":  # A service that fetches after the delay has outlasted it.
         return any(start.tick > strike.tick and start.group in run.service_groups for start in history.starts)
     last = max(strike.progress, default=began)
-    is_unread = any(
-        run.delivered(each) != run.readable[each] for each in list(run.readable) if each.topic in run.inputs
-    )
+    is_unread = any(never_delivered(run))
     has_outlasted = strike.name.startswith("write-") or (strike.name == "delivery-pause" and not is_unread)
     if has_outlasted and last > began and not (strike.has_longer_waits or run.refused):
         return True  # The broker cannot see when the test stopped looking.
     evicted = [history.attendance[group] for group in strike.evicted_groups if group in history.attendance]
     is_held = is_unread or last > ended or strike.awaits_retry
-    if (
-        is_held
-        and evicted
-        and all((each.learned_at or inf) > max(ended, began + _RESPONSE_SECONDS) for each in evicted)
-    ):
+    learned_at = min((each.learned_at or inf for each in evicted), default=0.0)
+    if is_held and learned_at > max(ended, began + _RESPONSE_SECONDS):
         return True  # A consumer cannot react before it has learned of its removal.
     is_away = bool(_not_resumed(run, strike))
     may_return = last > ended or (is_away and not strike.has_longer_waits)
@@ -173,7 +167,5 @@ def _has_failed_to_close(run: Evidence, group: str) -> bool:
     clean, attendance = run.clean_groups.get(group), run.history.attendance.get(group)
     failed = [commit for commit in run.history.commits if commit.group == group and commit.error]
     tried = {partition: offset for commit in failed for partition, offset in commit.offsets.items()}
-    is_all = all(
-        offset < tried.get(each, 0) for each in run.inputs_of(group) for offset in run.uncommitted(group, each)
-    )
+    is_all = all(offset < tried.get(at, 0) for at in run.inputs_of(group) for offset in run.uncommitted(group, at))
     return bool(clean and clean.commits_at_close and attendance and attendance.left_at and tried and is_all)

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from pykbroker.ids import TopicPartition
 from pykbroker.serde.record import Record
 from pykbroker.shake.observation.evidence import Content, Evidence, Sent, offsets_of, partition_of
+from pykbroker.shake.observation.history import places_in
 from pykbroker.text import words
 
 MAX_PER_KIND = 3  # sentences
@@ -32,7 +33,7 @@ def findings(run: Evidence, left_groups: Collection[str] = ()) -> Findings:
         _rejected_commits(run),
         _delivered_again(run),
     )
-    return Findings(damage, sentences(_never_delivered(run), _left_uncommitted(run, left_groups)))
+    return Findings(damage, sentences(never_delivered(run), _left_uncommitted(run, left_groups)))
 
 
 def sentences(*kinds: Iterator[str]) -> list[str]:
@@ -58,17 +59,11 @@ def about_copies(run: Evidence, copies: Iterable[Sequence[Record]]) -> Iterator[
             yield sentence(f"{run.places(records)} have the same {same}, written {times}")
 
 
-def _by_content(run: Evidence) -> dict[tuple[str, Content], list[Record]]:
-    records: dict[tuple[str, Content], list[Record]] = defaultdict(list)
-    for topic in run.stored.values():
-        for record in topic.written:
-            records[record.topic, (record.key, record.value)].append(record)
-    return records
-
-
 def reordered(run: Evidence) -> Iterator[str]:
     """Compares the order in which each connection first sent its records with their order in the log."""
-    stored = _by_content(run)
+    stored: dict[tuple[str, Content], list[Record]] = defaultdict(list)
+    for record in (record for topic in run.stored.values() for record in topic.written):
+        stored[record.topic, (record.key, record.value)].append(record)
     seen: set[tuple[str, Content]] = set()
     highest: dict[tuple[int, TopicPartition], int] = {}  # of the records whose first write failed
     reported: set[tuple[TopicPartition, int]] = set()
@@ -123,12 +118,9 @@ def _never_committed(run: Evidence) -> Iterator[str]:
 
 
 def uncommitted_delivered(run: Evidence, topics: Collection[str]) -> Iterator[str]:
-    deliveries = (delivery for delivery in run.history.deliveries if not delivery.is_read_committed)
-    delivered = {(each.partition, offset) for each in deliveries for offset in range(each.start, each.end)}
-    records = (record for topic in run.stored.values() for record in topic.uncommitted)
-    seen = (
-        record for record in records if (partition_of(record), record.offset) in delivered and record.topic in topics
-    )
+    delivered = places_in(each for each in run.history.deliveries if not each.is_read_committed)
+    records = (record for name, topic in run.stored.items() if name in topics for record in topic.uncommitted)
+    seen = (record for record in records if (partition_of(record), record.offset) in delivered)
     return _about_uncommitted(run, seen, "but delivered to a consumer with isolation.level=read_uncommitted")
 
 
@@ -152,7 +144,7 @@ def _delivered_again(run: Evidence) -> Iterator[str]:
             yield sentence(f"{run.at(partition, offsets)} {were(len(offsets))} delivered {often} to the same consumer")
 
 
-def _never_delivered(run: Evidence) -> Iterator[str]:
+def never_delivered(run: Evidence) -> Iterator[str]:
     for partition, readable in list(run.readable.items()):
         if partition.topic in run.inputs and (offsets := readable - run.delivered(partition)):
             yield sentence(f"{run.at(partition, offsets)} {were(len(offsets))} never delivered")

@@ -1,6 +1,7 @@
 """The writes, deliveries and commits of one run's clients. Each `tick` orders the events of all lists."""
 
 from collections import Counter, defaultdict
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -95,10 +96,6 @@ class Attendance:
     committed_at: float | None = None  # the last commit, if it covered several records and no wait has followed it
 
     @property
-    def knows_removal(self) -> bool:
-        return self.learned_at is not None
-
-    @property
     def commits_at_close(self) -> bool:
         """Whether the last commit was probably the one that close() sends."""
         return self.left_at is not None and 0 <= self.left_at - (self.committed_at or 0) < _CLOSE_SECONDS
@@ -166,12 +163,7 @@ class History:
 
     def delivered_offsets(self, topic: str) -> int:
         """Returns how many offsets of the topic were delivered, counting each once."""
-        ranges: dict[TopicPartition, tuple[int, int]] = {}
-        for delivery in self.deliveries:
-            if delivery.partition.topic == topic:
-                start, end = ranges.get(delivery.partition, (delivery.start, delivery.end))
-                ranges[delivery.partition] = min(start, delivery.start), max(end, delivery.end)
-        return sum(end - start for start, end in ranges.values())
+        return len(places_in(each for each in self.deliveries if each.partition.topic == topic))
 
     @property
     def partitions_by_group(self) -> dict[str, list[TopicPartition]]:
@@ -186,6 +178,10 @@ class History:
     @property
     def topics_by_group(self) -> dict[str, set[str]]:
         return {group: {each.topic for each in read} for group, read in self.partitions_by_group.items()}
+
+
+def places_in(deliveries: Iterable[Delivery]) -> set[tuple[TopicPartition, int]]:
+    return {(each.partition, offset) for each in deliveries for offset in range(each.start, each.end)}
 
 
 def note_use(used: list[str], name: str) -> None:

@@ -164,9 +164,8 @@ class Recorder(Part):
                 note_use(self.history.auto_created, topic.name)
 
     def on_find_coordinator_request(self, exchange: LoggedExchange, _: Any) -> None:
-        self.membership.readers[exchange.client_id].looked_up.update(
-            each.group for each in exchange.places if each.group
-        )
+        groups = (each.group for each in exchange.places if each.group)
+        self.membership.readers[exchange.client_id].looked_up.update(groups)
 
     def groups_of(self, exchange: LoggedExchange, partition: TopicPartition) -> frozenset[str]:
         """Returns the groups that the consumer with this Fetch request may belong to."""
@@ -223,19 +222,10 @@ class Recorder(Part):
             history.written[partition.topic] += 0 if error else records
             if not error:
                 self.progress.append(MACHINE.monotonic())
-            history.writes.append(
-                Write(
-                    history.next_tick(),
-                    partition,
-                    self._connection(exchange),
-                    records,
-                    headers[0].base_timestamp,
-                    self._kept(data),
-                    request.acks,
-                    headers[0].has_producer_id,
-                    error,
-                )
-            )
+            tick, connection, kept = history.next_tick(), self._connection(exchange), self._kept(data)
+            timestamp, is_idempotent = headers[0].base_timestamp, headers[0].has_producer_id
+            write = Write(tick, partition, connection, records, timestamp, kept, request.acks, is_idempotent, error)
+            history.writes.append(write)
 
     def on_commit_response(self, exchange: LoggedExchange, request: Any) -> None:
         if exchange.is_broken:
@@ -256,9 +246,7 @@ class Recorder(Part):
             self._moved_at = MACHINE.monotonic()
         if error is None:
             if offsets and (attendance := self.history.attendance.get(group)):
-                records = sum(
-                    offset - self._position(group, partition, offset) for partition, offset in offsets.items()
-                )
+                records = sum(offset - self._position(group, each, offset) for each, offset in offsets.items())
                 attendance.committed_at = exchange.began if records > 1 else None
             self._committed |= {(group, partition): offset for partition, offset in offsets.items()}
             self._moved |= {(group, partition): offset for partition, offset in moved.items()}
@@ -287,9 +275,8 @@ class Recorder(Part):
             is_read_committed = request.isolation_level == READ_COMMITTED
             connection, groups = self._connection(exchange), self.groups_of(exchange, partition)
             self.progress.append(MACHINE.monotonic())
-            history.deliveries.append(
-                Delivery(history.next_tick(), partition, connection, start, end, is_read_committed, groups)
-            )
+            delivery = Delivery(history.next_tick(), partition, connection, start, end, is_read_committed, groups)
+            history.deliveries.append(delivery)
 
 
 _ON_ARRIVAL: dict[int, Any] = {
@@ -360,9 +347,8 @@ def produced(exchange: LoggedExchange, request: Any) -> Iterator[tuple[TopicPart
     """Yields the partitions of a Produce request with their batches."""
     for topic in request.topic_data:
         if name := topic_name(exchange, topic):
-            yield from (
-                (TopicPartition(name, row.index), _as_batch(row.records or b"")) for row in topic.partition_data
-            )
+            for row in topic.partition_data:
+                yield TopicPartition(name, row.index), _as_batch(row.records or b"")
 
 
 def _as_batch(data: bytes) -> bytes:

@@ -154,11 +154,8 @@ async def _wait_for_group(mishap: Mishap, name: str, deadline: float) -> None:
             elif MACHINE.monotonic() > connected_at + RESTART_SECONDS:
                 return
         elif topics := group.topics:
-            late = [
-                position
-                for position in positions(group, await describe_topics(kit, topics, read_committed=True))
-                if not position.is_at_end
-            ]
+            described = await describe_topics(kit, topics, read_committed=True)
+            late = [position for position in positions(group, described) if not position.is_at_end]
             ends = {each.partition: each.end for each in history.deliveries if each.tick > mishap.reached_tick}
             if all(each.offsets and ends.get(each.partition, -1) >= each.offsets.records_end for each in late):
                 delivered_at = min(delivered_at, MACHINE.monotonic())

@@ -3,11 +3,16 @@
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from math import inf
+from typing import TypeVar
 
-from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.cluster import Cluster, Find
 from pykbroker.admin.operation import operation
 from pykbroker.ids import TopicPartition
+from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.pending import eventually
 
+T = TypeVar("T")
 RECOVERY_SECONDS = 5.0  # the time that clients get to recover after a mishap has ended
 _IS_SETTLING = ContextVar("IS_SETTLING", default=False)  # true for the waits that settle() itself calls
 
@@ -23,6 +28,25 @@ class ShakenWaits:
         self.settle: Callable[[Cluster], Awaitable[None]] | None = None
         self.on_return: Callable[[], Awaitable[None]] | None = None  # called by settle(), also in the clean run
         self.copies: Callable[[str], Awaitable[list[tuple[int, int]]]] | None = None  # see unexpected_copies()
+        self.ending: str | None = None  # why the loss check has ended the run
+        self.ended_at = inf  # is reset when a wait has passed the ending on to the test
+
+    def end(self, reason: str) -> None:
+        self.ending, self.ended_at = reason, MACHINE.monotonic()
+
+    def raise_if_ended(self) -> None:
+        if self.ending:
+            self.ended_at = inf
+            raise TimeoutError(self.ending)
+
+    def until_ended(self, find: Find[T]) -> Find[T]:
+        """Makes a wait raise TimeoutError as soon as the run has ended."""
+
+        async def find_or_raise() -> T | None:
+            self.raise_if_ended()
+            return await eventually(find())
+
+        return find_or_raise
 
 
 @operation(deprecated=True)

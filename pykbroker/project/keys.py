@@ -90,6 +90,7 @@ SERVICE_KEYS = {
     "groups": Key("list", '["billing"]', "Names the service's consumer groups. All names may be globs."),
     "writes": Key("list", '["bills"]', "Names the topics that it writes. A service needs `groups`, `writes` or both."),
     "dead_letters": Key("list", '["*.DLT"]', "Names the topics for the records that it gives up on."),
+    "retries": Key("list", '["*.retry"]', "Names the topics for the records that it tries again later."),
     "duplicates": Key(
         "string",
         '"allowed"',
@@ -97,11 +98,15 @@ SERVICE_KEYS = {
         ("allowed", "forbidden"),
     ),
     "restarts": Key("boolean", "true", "Allows it to stop on an error, because production restarts it."),
+    "outbox": Key("boolean", "true", "Skips the loss check, because the service stores its output before it commits."),
+    "wait_seconds": Key(
+        "integer", "30", "Sets how long the loss check waits for a retry or a commit (default: 6).", limits=(1, 600)
+    ),
 }
 PROJECT_KEYS = {
     "kafka_version": Key("version", '"3.9"', "Makes the broker behave like this Kafka release (default: the latest)."),
     "schemas": Key("path", '"schemas"', "Registers the schema files in this folder."),
     "settings": Key("broker", '{ "num.partitions" = 3 }', "Sets broker settings, by their names in Kafka."),
     "topics": Key("tables", "{ orders = { partitions = 6 } }", "Declares the topics, by name.", keys=TOPIC_KEYS),
-    "service": Key("table", '{ groups = ["billing"] }', "Declares the service that shaking tests.", keys=SERVICE_KEYS),
+    "service": Key("table", '{ groups = ["billing"] }', "Declares the service under test.", keys=SERVICE_KEYS),
 }

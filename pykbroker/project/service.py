@@ -1,11 +1,11 @@
-"""The table [service], which tells shaking which clients are under test, and what they promise."""
+"""The table [service], which tells the loss check and shaking which clients are under test."""
 
 import json
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
 from typing import Literal, NamedTuple
 
-NAME_KEYS = ("groups", "writes", "dead_letters")
+NAME_KEYS = ("groups", "writes", "dead_letters", "retries")
 
 
 def matches(name: str, patterns: Iterable[str]) -> bool:
@@ -22,15 +22,22 @@ class Service(NamedTuple):
     duplicates: Literal["allowed", "forbidden"] = "forbidden"
     restarts: bool = False
     is_inferred: bool = False
+    retries: tuple[str, ...] = ()
+    outbox: bool = False
+    wait_seconds: int = 6  # longer than the 5 s between two automatic commits
 
     def has_group(self, name: str) -> bool:
         return matches(name, self.groups)
 
     def writes_to(self, topic: str) -> bool:
-        return matches(topic, self.writes)
+        return matches(topic, (*self.writes, *self.retries))
 
     def is_dead_letter(self, topic: str) -> bool:
         return matches(topic, self.dead_letters)
+
+    def may_divert_to(self, topic: str, *, is_read: bool) -> bool:
+        """Returns whether it is a dead letter or retry topic. An output that the service reads is a retry topic too."""
+        return matches(topic, (*self.dead_letters, *self.retries, *(self.writes if is_read else ())))
 
     def as_toml(self) -> str:
         """Returns the table for pykbroker.toml, without its empty lists."""

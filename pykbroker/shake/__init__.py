@@ -1,6 +1,7 @@
 """Shaking: runs a passing test again under each mishap, for `pytest --kafka-shake` and `pykbroker run --shake`.
 
 mishaps/    what a healthy Kafka cluster may do to any client, one module for each mishap
+loss_check/ the check for lost records, which uses the same runners
 plan        the mishaps to try after a clean run
 operations  watch, inject, settle and report
 run         prepares the brokers for one run

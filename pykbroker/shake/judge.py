@@ -41,6 +41,7 @@ class Judging:
     """State shared by all tests of one command. `is_strict` turns warnings into failures."""
 
     is_strict: bool = False
+    is_loss_check: bool = False
     causes: dict[Hashable, Origin] = field(default_factory=dict)
 
 
@@ -138,7 +139,7 @@ class _Trial(Generic[R]):
         ]
         verdict.left_out += _left_out(plans, is_shaken=bool(todo))
         if not todo:
-            verdict.not_shaken = _why_not_shaken(plans)
+            verdict.not_shaken = why_not_shaken(plans)
             # Only the mishaps that the user has left out have no explanation.
             verdict.is_exempt = not verdict.left_out and verdict.not_shaken in (NO_CLIENT, ALL_LEFT_OUT)
         for number, (broker, named, numbered) in enumerate(todo, 1):
@@ -295,7 +296,7 @@ def _cause_of(result: R) -> Hashable | None:
     return result.cause, seen, Fact.UNFINISHED in facts, state.excuse
 
 
-def _why_not_shaken(plans: Sequence[MishapPlan]) -> str:
+def why_not_shaken(plans: Sequence[MishapPlan]) -> str:
     reasons = dict.fromkeys(plan.not_shaken or "no mishap applies to its requests" for plan in plans)
     return " and ".join(reason for reason in reasons if reason != NO_CLIENT) or (
         NO_CLIENT if plans else "it started no broker"

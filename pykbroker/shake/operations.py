@@ -13,6 +13,7 @@ from pykbroker.admin.operation import operation
 from pykbroker.admin.shaken_waits import ShakenWaits
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.shake.doubt import Doubt
+from pykbroker.shake.loss_check.rejection import LossCheck
 from pykbroker.shake.mishaps.mishap import Mishap
 from pykbroker.shake.mishaps.text import kind_of, parse
 from pykbroker.shake.observation import damage as checks
@@ -23,6 +24,7 @@ from pykbroker.shake.observation.findings import Findings, findings
 from pykbroker.shake.observation.inspection import gather_evidence
 from pykbroker.shake.observation.recorder import Recorder
 from pykbroker.shake.observation.settling import note_absences, wait_for_quiet, wait_for_reaction, wait_for_return
+from pykbroker.shake.plan import used_names
 from pykbroker.shake.service import kit_of
 from pykbroker.shake.table import Fact, Ruling, decide
 
@@ -134,6 +136,10 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
     state = MishapState(mishap.spec.text, run is not None, mishap.seconds, what, mishap.why, mishap.remedy, [], False)
     if run is None:
         return state._replace(is_name_unused=mishap.is_name_unused)
+    if isinstance(mishap, LossCheck):
+        is_lost, records = mishap.result(run)
+        result = [Fact.UNCHECKED] if run.gap else [Fact.LOST] * is_lost
+        return state._replace(records=records, facts=[*map(str, result), *used_names(mishap.service, run.history)])
     damage, facts = examine(mishap, run)
     found = Findings([run.gap], []) if run.gap else findings(run, checks.groups_that_left(run, mishap.evicted_groups))
     others = [each.text for each in damage if not each.text.startswith(tuple(found.damage))]

@@ -56,7 +56,7 @@ async def plan_mishaps(
     kit, history, service = recorder.kit, recorder.history, service_of(cluster)
     # A test that makes its own faults usually asserts on requests or times, which a mishap would change.
     not_shaken = recorder.own_disturbance() or (None if history.has_client else NO_CLIENT)
-    plan = MishapPlan([], not_shaken, [], [], service=service, used_names=_used_names(service, history))
+    plan = MishapPlan([], not_shaken, [], [], service=service, used_names=used_names(service, history))
     if plan.not_shaken:
         return plan
     exceptions, also, has_any = [parse_exception(entry) for entry in leave_out or ()], also or [], False
@@ -124,7 +124,7 @@ def _undeclared(history: History) -> list[str]:
     return [f"the writes to {listed(topics)} were not shaken. {advice}"] if topics else []
 
 
-def _used_names(service: Service, history: History) -> list[str]:
+def used_names(service: Service, history: History) -> list[str]:
     groups = {*history.attendance, *history.topics_by_group}.union(*(each.groups for each in history.deliveries))
     return [
         f"{key}={pattern}"

@@ -98,12 +98,11 @@ def summary(
     if is_verbose:
         lines += [f"{test}: {line}" for test, tally in tallies.items() for line in (*_details(tally), *_remarks(tally))]
     else:
-        lines += [f"{some_tests(tests)}: {line}" for line, tests in _tests_by(_remarks, tallies).items()]
-    for key, names in _unused_names(tallies).items():
+        lines += [f"{some_tests(tests)}: {line}" for line, tests in tests_by(_remarks, tallies).items()]
+    for key, names in unused_names(tallies).items():
         advice = "Check the spelling, unless no record had to go there" if key == "dead_letters" else _CHECK_NAMES
         lines.append(f"No test used these {key} of [service]: {json.dumps(names, ensure_ascii=False)}. {advice}.")
-    if declaration := _inferred_declaration(tallies):
-        lines += [_INFERRED, "", *map(escape_json, declaration.split("\n")), ""]
+    lines += declaration_lines(tallies)
     if is_nothing_shaken(tallies):
         lines.append(
             NOTHING_SHAKEN if is_stopped or has_failed_to_shake(tallies, is_strict=is_strict) else NOTHING_TO_SHAKE
@@ -111,7 +110,7 @@ def summary(
     return [*lines, _summary_line(list(tallies.values()), is_verbose)]
 
 
-def _tests_by(entries_of: Callable[[Tally], Iterable[T]], tallies: Mapping[str, Tally]) -> dict[T, list[str]]:
+def tests_by(entries_of: Callable[[Tally], Iterable[T]], tallies: Mapping[str, Tally]) -> dict[T, list[str]]:
     tests: dict[T, list[str]] = {}
     for test, tally in tallies.items():
         for entry in entries_of(tally):
@@ -125,7 +124,7 @@ def _names(tallies: Mapping[str, Tally], *, is_inferred: bool) -> dict[str, list
     return {key: sorted({name for service in services for name in service[key]}) for key in NAME_KEYS}
 
 
-def _unused_names(tallies: Mapping[str, Tally]) -> dict[str, list[str]]:
+def unused_names(tallies: Mapping[str, Tally]) -> dict[str, list[str]]:
     used = {name for tally in tallies.values() if not tally.service.get("is_inferred") for name in tally.used_names}
     declared = _names(tallies, is_inferred=False)
     return {
@@ -136,8 +135,13 @@ def _unused_names(tallies: Mapping[str, Tally]) -> dict[str, list[str]]:
 
 
 def _inferred_declaration(tallies: Mapping[str, Tally]) -> str | None:
-    groups, writes, dead_letters = map(tuple, _names(tallies, is_inferred=True).values())
-    return Service(groups, writes, dead_letters).as_toml() if groups or writes else None
+    groups, writes, *_ = map(tuple, _names(tallies, is_inferred=True).values())
+    return Service(groups, writes).as_toml() if groups or writes else None
+
+
+def declaration_lines(tallies: Mapping[str, Tally]) -> list[str]:
+    declaration = _inferred_declaration(tallies)
+    return [_INFERRED, "", *map(escape_json, declaration.split("\n")), ""] if declaration else []
 
 
 def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
@@ -170,7 +174,7 @@ def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
 
 def warnings_of(tallies: Mapping[str, Tally]) -> list[str]:
     """Lists a warning or a doubt once, even if several tests have it. A repeated cause gets its headline only."""
-    doubts = _tests_by(lambda tally: tally.doubts, tallies)
+    doubts = tests_by(lambda tally: tally.doubts, tallies)
     return [*_findings(tallies, "warning"), *(f"{', '.join(tests)}: doubt: {line}" for line, tests in doubts.items())]
 
 
@@ -190,7 +194,7 @@ def _findings(tallies: Mapping[str, Tally], level: str) -> list[str]:
 
     return [
         line
-        for (headline, *details), tests in _tests_by(texts, tallies).items()
+        for (headline, *details), tests in tests_by(texts, tallies).items()
         for line in (f"{', '.join(tests)}: {level}: {headline}", *details)
     ]
 
@@ -259,7 +263,7 @@ def write_report(file: Path, tallies: Mapping[str, Tally]) -> None:
         }
         for test, tally in tallies.items()
     ]
-    report = {"tests": tests, "inferred": _inferred_declaration(tallies), "unused_names": _unused_names(tallies)}
+    report = {"tests": tests, "inferred": _inferred_declaration(tallies), "unused_names": unused_names(tallies)}
     _write(file, json.dumps(report, indent=2) + "\n")
 
 

@@ -6,6 +6,7 @@ from pykbroker.admin.groups import describe_groups
 from pykbroker.admin.operation import operation
 from pykbroker.admin.shaken_waits import RECOVERY_SECONDS, ShakenWaits, settling
 from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.shake.loss_check.rejection import LossCheck
 from pykbroker.shake.observation import damage as checks
 from pykbroker.shake.observation.baseline import Baseline, Stay
 from pykbroker.shake.observation.clean_run import damage_in_clean_run
@@ -29,6 +30,7 @@ from pykbroker.text import words
 
 # A test's own deadline gives a better message. The usual one is 10 s, and the kit's waits add RECOVERY_SECONDS.
 IDLE_SECONDS = 11.0 + RECOVERY_SECONDS
+_OWN_ENDING_SECONDS = 0.5  # the time for a test to end by itself when the loss check is over
 
 
 @operation(public=False)
@@ -42,8 +44,24 @@ async def prepare_shaken_run(cluster: Cluster, mishap: str | None, baseline: Bas
     if mishap is None:
         await watch_for_mishaps(cluster)
     delay = 0.0 if mishap is None else (await inject_mishap(cluster, mishap)).seconds
-    await use_shaken_waits(cluster, delay)
+    if isinstance(cluster.part(ShakenRun).mishap, LossCheck):
+        cluster.part(ShakenWaits).settle = _finish_loss_check
+    else:
+        await use_shaken_waits(cluster, delay)
     return delay
+
+
+async def _finish_loss_check(cluster: Cluster) -> None:
+    """Keeps a test from stopping the service before it has reacted to a rejection."""
+    await let_clients_react(cluster, is_at_result=False)
+    cluster.part(ShakenWaits).raise_if_ended()
+
+
+@operation(public=False)
+async def why_to_end(cluster: Cluster) -> str | None:
+    """Returns a reason if the loss check is over, and no wait of the kit has told the test."""
+    waits = cluster.part(ShakenWaits)
+    return waits.ending if MACHINE.monotonic() > waits.ended_at + _OWN_ENDING_SECONDS else None
 
 
 @operation(public=False)
@@ -98,6 +116,9 @@ async def find_damage(cluster: Cluster) -> list[Damage]:
         return [Damage(checks.NOT_CHECKED, run.gap, "Only the test's own assertions were checked.")]
     if mishap is None:
         return damage_in_clean_run(run)
+    if isinstance(mishap, LossCheck):
+        is_lost, lines = mishap.result(run)
+        return [Damage(checks.COMMITTED_UNWRITTEN, line, mishap.remedy) for line in lines if is_lost]
     damage, facts = examine(mishap, run)
     damage += [] if Fact.LOST in facts else early_commits(run)
     return reportable(run.history.declared, damage, facts)

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import Generic, Literal, NamedTuple, Protocol, TypeVar
 
 from pykbroker.project.service import Service
+from pykbroker.shake import loss_check
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.target import name_of, with_test
@@ -62,6 +63,11 @@ class ShakeFinding(NamedTuple, Generic[R]):
         return with_test(self.mishap, test) if self.mishap and test else self.mishap
 
     @property
+    def is_loss(self) -> bool:
+        """Whether the loss check has found it. The test's own result then means nothing."""
+        return name_of(self.mishap or "-") == loss_check.NAME
+
+    @property
     def text(self) -> str:
         return " ".join(line.strip() for line in self.lines)
 
@@ -101,7 +107,7 @@ class Verdict(Generic[R]):
 
         alike = [each for each in self.failures if origin(each) == origin(failure)]
         texts = (text for each in alike for text in (each.mishap, *each.others) if text)
-        return list(dict.fromkeys(map(name_of, texts))) if alike[-1] is failure else []
+        return list(dict.fromkeys(map(name_of, texts))) if alike[-1] is failure and not failure.is_loss else []
 
     @property
     def word(self) -> str:

@@ -38,6 +38,7 @@ _SHAKER: pytest.StashKey[Shaker] = _new_key()
 _NOTICES: pytest.StashKey[list[str]] = _new_key()  # the project files, their warnings and the kits' notices
 _IS_OVERRIDABLE: pytest.StashKey[bool] = _new_key()  # whether the fixtures of earlier plugins override ours
 SHAKE_HELP = "run each passing test that uses a broker again, once for each mishap that Kafka may cause"
+LOSS_HELP = "run each passing test again while the service's writes fail, and fail it if the service loses input"
 SHAKE_OPTIONS: dict[str, dict[str, Any]] = {
     "--kafka-shake-strict": {"action": "store_true", "help": "turn the warnings of --kafka-shake into failures"},
     "--kafka-shake-except": {
@@ -129,6 +130,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini(ENV_OPTION, ENV_HELP, type="args")
     group = parser.getgroup("pykbroker")
     group.addoption("--kafka-shake", action="store_true", help=SHAKE_HELP)
+    group.addoption("--kafka-loss-check", action="store_true", help=LOSS_HELP)
     for name, arguments in SHAKE_OPTIONS.items():
         group.addoption(name, **arguments)
     for name, arguments in LATE_OPTIONS.items():
@@ -153,9 +155,11 @@ def pytest_configure(config: pytest.Config) -> None:
     for name in SHAKE_OPTIONS:
         if config.getoption(name) not in (None, False) and not config.getoption("kafka_shake"):
             raise pytest.UsageError(f"{name} has no effect alone: add --kafka-shake")
-    if config.getoption("kafka_shake"):
+    if modes := list(filter(config.getoption, ("--kafka-shake", "--kafka-loss-check"))):
+        if modes[1:]:
+            raise pytest.UsageError(f"{' and '.join(modes)} exclude each other: give only one of them")
         if not _IS_SUPPORTED:
-            raise pytest.UsageError(f"--kafka-shake: {_UNSUPPORTED}")
+            raise pytest.UsageError(f"{modes[0]}: {_UNSUPPORTED}")
         _load_shaker(config)
     if versions := config.getoption(_VERSIONS):
         if not _IS_SUPPORTED:

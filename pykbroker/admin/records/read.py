@@ -12,7 +12,7 @@ from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records.reader import ABORTED, PartitionReader
 from pykbroker.admin.records.remote_partitions import led_by, log_at
 from pykbroker.admin.records.scanner import MAX_PIECE_WORK, Scanner
-from pykbroker.admin.shaken_waits import settle, unexpected_copies
+from pykbroker.admin.shaken_waits import ShakenWaits, settle, unexpected_copies
 from pykbroker.admin.timing.timeouts import or_default, wait_for
 from pykbroker.admin.topics import PartitionChoices, no_such_topic
 from pykbroker.errors import KafkaError
@@ -272,7 +272,7 @@ async def poll_records(cluster: Cluster, topic: str, offsets: dict[int, int], ti
     async def find() -> list[Record] | None:
         return await reader.merged() if await reader.catch_up() else None
 
-    if (polled := await cluster.within(timeout, find)) is None:
+    if (polled := await cluster.within(timeout, cluster.part(ShakenWaits).until_ended(find))) is None:
         reader.check()
         note_lookup(cluster, "poll_records", topic=topic)
     return polled or []

@@ -7,7 +7,7 @@ from pykbroker.admin.cluster import Cluster, Find
 from pykbroker.admin.groups import describe_groups
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
-from pykbroker.admin.shaken_waits import extended, mishap_delay
+from pykbroker.admin.shaken_waits import ShakenWaits, extended, mishap_delay
 from pykbroker.pending import NowOrLater
 
 T = TypeVar("T")
@@ -41,6 +41,7 @@ async def has_kafka_timing(local: LocalBroker) -> bool:
 async def wait_for(cluster: Cluster, find: Find[T], missing: Callable[[], NowOrLater[str]], timeout: float | None) -> T:
     """Waits like Cluster.wait(). `timeout` is None if the test has given none."""
     seconds = await extended(cluster, or_default(timeout))
+    find = cluster.part(ShakenWaits).until_ended(find)
     if timeout is not None:
         return await cluster.wait(find, missing, seconds)
     if (result := await cluster.within(seconds, find)) is not None:

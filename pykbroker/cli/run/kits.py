@@ -12,6 +12,7 @@ from pykbroker.admin.local.project import kit_project
 from pykbroker.cli.run.matching import Birth, Traits, candidates, masked
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.project.service import Service
+from pykbroker.shake.loss_check.plan import plan_loss_check
 from pykbroker.shake.observation.baseline import Baseline
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.observation.recorder import Recorder
@@ -24,6 +25,7 @@ from pykbroker.shake.run import (
     settle_clients,
     take_baseline,
     why_stuck,
+    why_to_end,
 )
 from pykbroker.shake.service import declare_service
 from pykbroker.testing.thread_link import ThreadLink
@@ -126,9 +128,10 @@ class Kits:
 class CleanKits(Kits):
     """Records the clean run, and plans the mishaps of each kit."""
 
-    def __init__(self, leave_out: list[str], also: list[str], only: list[str]) -> None:
+    def __init__(self, leave_out: list[str], also: list[str], only: list[str], *, is_loss_check: bool = False) -> None:
         super().__init__()
         self._leave_out, self._also, self._only = leave_out, also, only
+        self._is_loss_check = is_loss_check
         self._results: list[CleanKit] = []
 
     @property
@@ -141,6 +144,9 @@ class CleanKits(Kits):
     def _read(self, kit: _Kit, traits: Traits) -> None:
         call = kit.link.call
         call(settle_clients)
+        if self._is_loss_check:
+            self._results.append(CleanKit(traits, call(plan_loss_check), Baseline({}, {}, []), []))
+            return
         plan = call(plan_mishaps, self._leave_out, self._also, self._only or None)
         self._results.append(CleanKit(traits, plan, call(take_baseline), call(find_damage)))
 
@@ -184,6 +190,14 @@ class ShakenKits(Kits):
                 elif not kit.is_read and kit.link.call(_has_client):
                     reasons.append(kit.link.call(why_stuck))
         return reasons
+
+    def must_be_ended(self) -> bool:
+        """Returns whether the loss check of a running kit is over, and its test has not noticed."""
+        for kit in (each for each in self._running() if each.has_mishap and not each.lock.locked()):
+            with kit.lock:
+                if not kit.is_read and kit.link.call(why_to_end):
+                    return True
+        return False
 
     def _prepare(self, kit: _Kit) -> None:
         mishap = self._choose(kit.birth)

@@ -29,7 +29,7 @@ examples:
   pykbroker run -- mvn test
   pykbroker run --brokers 3 --topic orders:6 -- go test ./...
   pykbroker run --env KAFKA_BROKERS -- npm test
-  pykbroker run --shake -- go test -count=1 ./billing
+  pykbroker run --loss-check -- go test -count=1 ./billing
 
 The command gets KAFKA_BOOTSTRAP_SERVERS, SCHEMA_REGISTRY_URL and PYKBROKER_HTTP_URL.
 If it fails, the broker's diagnoses are printed. KAFKA_* variables do not configure this broker."""
@@ -54,6 +54,12 @@ def parser() -> Parser:
     ):
         add(flag, metavar="PORT", type=serve.parse_port, default=0, help=f"{purpose} (default: a free port)")
     modes = result.add_mutually_exclusive_group()
+    modes.add_argument(
+        "--loss-check",
+        action="store_true",
+        help="run the passing tests again while the service's writes fail, and exit with 1 if it loses input",
+    )
+    result.added_in("0.6", "--loss-check")
     modes.add_argument(
         "--shake",
         action="store_true",
@@ -179,7 +185,7 @@ def _run_in_mode(command: list[str], options: Namespace) -> "tuple[Outcome, int]
         from pykbroker.cli.run.acls import run_and_list
 
         return run_and_list(command, setup), 0
-    if not options.shake and options.mishap is None:
+    if not (options.shake or options.loss_check) and options.mishap is None:
         if options.kafka_version:
             from pykbroker.cli.run.versions import run_on_one
 
@@ -191,8 +197,8 @@ def _run_in_mode(command: list[str], options: Namespace) -> "tuple[Outcome, int]
     choices = Choices(
         options.shake_except, options.shake_also, options.shake_only, options.shake_strict, options.shake_report
     )
-    if options.shake:
-        return shake(command, setup, choices)
+    if options.mishap is None:
+        return shake(command, setup, choices._replace(is_loss_check=options.loss_check))
     return replay(command, setup, options.mishap, choices)
 
 

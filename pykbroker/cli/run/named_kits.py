@@ -46,6 +46,7 @@ class RunKits(Generic[K]):
         self._failure: BrokerFailure | None = None
         self._began_at = self._active_at = self._last_event_at = monotonic()
         self.named: dict[str, Named[K]] = {}
+        self.expected = 1  # the number of observers that get a mishap
 
     @property
     def active_age(self) -> float:

@@ -29,7 +29,8 @@ def print_failures(program: str, verdict: Verdict[Any], test: str | None = None)
     """`test` is None for the verdict of the whole command."""
     for finding in verdict.failures:
         run, lines, names = finding.run, list(finding.lines), verdict.names_to_accept(finding)
-        is_explained = run.passed or (finding.same_as is not None and finding.same_as.test == (test or program))
+        is_repeat = finding.same_as is not None and finding.same_as.test == (test or program)
+        is_explained = run.passed or is_repeat or finding.is_loss
         if test:
             print_lines([f"____ {title_of(test, [finding])} ____"])
             names = [_quoted(with_test(name, test)) for name in names]
@@ -67,7 +68,8 @@ def _indented(lines: Iterable[str]) -> list[str]:
 def naming_failed_tests(test: str, verdict: Verdict[Any]) -> Verdict[Any]:
     """Adds to each finding of a shared kit which of its tests have failed."""
     for index, finding in enumerate(verdict.findings):
-        if isinstance(finding.run, Reported) and (failed := list(finding.run.failures)) not in ([], [test]):
+        failed = list(finding.run.failures) if isinstance(finding.run, Reported) and not finding.is_loss else []
+        if failed not in ([], [test]):
             verdict.findings[index] = finding._replace(lines=[*finding.lines, f"  It failed {listed(failed)}."])
     return verdict
 

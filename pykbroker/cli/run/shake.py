@@ -1,4 +1,4 @@
-"""--shake: runs the command cleanly, and then has its named tests and the rest of it judged under mishaps."""
+"""--shake and --loss-check: run the command cleanly, and then have its named tests and the rest of it judged."""
 
 import os
 import signal
@@ -17,6 +17,7 @@ from pykbroker.cli.run.suite import Suite
 from pykbroker.cli.run.whole_command import WholeCommand
 from pykbroker.shake import report, wording
 from pykbroker.shake.judge import Abandoned, Judging
+from pykbroker.shake.loss_check.report import conclude
 from pykbroker.shake.plan import NO_CLIENT
 from pykbroker.shake.target import split_test
 from pykbroker.shake.verdict import Verdict
@@ -37,6 +38,7 @@ class Choices(NamedTuple):
     only: list[str]
     is_strict: bool
     report: Path | None
+    is_loss_check: bool = False
 
 
 def shake(command: Sequence[str], setup: Setup, choices: Choices) -> tuple[Outcome, int]:
@@ -51,7 +53,7 @@ def shake(command: Sequence[str], setup: Setup, choices: Choices) -> tuple[Outco
         finally:
             is_written = printing.write_report(choices.report, shaking.tallies())
         if shaking.stopped is None:
-            return clean, 0 if shaking.print_verdicts() and is_written else BROKEN
+            return clean, shaking.print_verdicts() or (0 if is_written else BROKEN)
         if any(tally.reached or tally.findings for tally in shaking.tallies().values()):
             with suppress(OSError):  # after a hangup the terminal is gone
                 shaking.print_verdicts()
@@ -67,6 +69,7 @@ class _Shaking:
         self._tests: dict[str, Verdict[Any]] = {}
         self._rest: Verdict[Run] | None = Verdict(not_shaken=_STOPPED)
         self._has_lost_tests = self._has_lingered = False
+        self._judging = Judging(choices.is_strict, choices.is_loss_check)
         self._progress = printing.Progress()
         self._signals: list[int] = []  # those that have arrived between two starts of the command
         self.stopped: Outcome | None = None  # of the run that a signal or a broker's crash has ended
@@ -84,8 +87,8 @@ class _Shaking:
                 before = signal.signal(number, lambda number, _: self._signals.append(number))
                 handlers.callback(signal.signal, number, before)
         self._yardstick = Yardstick(clean.seconds, kits.last_event_age, kits.events)
-        suite = Suite(kits.named, self._launch, is_clean=not clean.exit_code)
-        verdicts = suite.judge(Judging(self._choices.is_strict))
+        suite = Suite(kits.named, self._launch, self._judging, is_clean=not clean.exit_code)
+        verdicts = suite.judge()
         self._tests = {test: printing.naming_failed_tests(test, verdict) for test, verdict in verdicts.items()}
         self._has_lost_tests = suite.has_lost_tests
         self._rest = self._judge_rest(clean, unnamed, suite)
@@ -93,7 +96,7 @@ class _Shaking:
 
     def _clean_kits(self, test: str | None) -> CleanKits:
         leave_out = [mishap for mishap, only in self._exceptions if only in (None, test)]
-        return CleanKits(leave_out, self._choices.also, self._choices.only)
+        return CleanKits(leave_out, self._choices.also, self._choices.only, is_loss_check=self._choices.is_loss_check)
 
     def _judge_rest(self, clean: Outcome, kits: CleanKits, suite: Suite) -> Verdict[Run] | None:
         """Returns the verdict on all that belongs to no named test, or None if there is nothing to say about it."""
@@ -101,9 +104,7 @@ class _Shaking:
         if clean.exit_code and (is_used or not suite.has_failing_tests):
             verdict = Verdict[Run](not_shaken=wording.FAILS_ANYWAY)
         elif is_used:
-            verdict = WholeCommand(self._command, self._launch, clean, kits.results).judge(
-                self._program, self._choices.is_strict
-            )
+            verdict = WholeCommand(self._command, self._launch, clean, kits.results).judge(self._program, self._judging)
         elif suite.unexplained:
             verdict = Verdict()
         else:
@@ -115,7 +116,8 @@ class _Shaking:
         if self.stopped:
             raise Abandoned(_STOPPED)
         self._starts += 1
-        with self._progress.showing(f"kafka-shake: start {self._starts}, {progress}"):
+        label = "kafka-loss-check" if self._choices.is_loss_check else "kafka-shake"
+        with self._progress.showing(f"{label}: start {self._starts}, {progress}"):
             run = run_unattended(self._command, self._setup, kits, self._yardstick, self._signals)
         if self._signals or run.outcome.is_interrupted or run.outcome.broker_failure:
             code = after_signal(self._signals[0]) if self._signals else run.outcome.exit_code
@@ -133,13 +135,17 @@ class _Shaking:
             tallies[name] = report.tally_of(self._rest)
         return tallies
 
-    def print_verdicts(self) -> bool:
-        """Returns whether all is well."""
+    def print_verdicts(self) -> int:
+        """Returns the exit code."""
         for test, verdict in self._tests.items():
             printing.print_failures(self._program, verdict, test)
         if self._rest:
             printing.print_failures(self._program, self._rest)
         tallies = self.tallies()
+        if self._choices.is_loss_check:
+            lines, code = conclude(tallies)
+            printing.print_lines(lines)
+            return code
         titles = {test: printing.title_of(test, verdict.failures) for test, verdict in self._tests.items()}
         titled = {titles.get(test, test): tally for test, tally in tallies.items()}
         is_strict = self._choices.is_strict
@@ -152,4 +158,5 @@ class _Shaking:
             lines.append(f"The command was started {count(self._starts, 'time')}.")
         printing.print_lines([*lines, last])
         has_broken = any(tally.verdict == "broke" for tally in tallies.values())
-        return not (has_broken or self._has_lost_tests or report.has_failed_to_shake(tallies, is_strict=is_strict))
+        has_failed = has_broken or self._has_lost_tests or report.has_failed_to_shake(tallies, is_strict=is_strict)
+        return BROKEN if has_failed else 0

@@ -96,6 +96,10 @@ def run_unattended(
         if signals or (clean.is_complete(kits) and age > clean.exit_age(kits)):
             return True
         observers, seconds = list(kits.observers()), age - kits.active_age
+        # The loss check ends the command only if no other test needs it.
+        over = [each for each in observers if each.must_be_ended()]
+        if over and len(over) + sum(bool(each.struck) for each in observers if each not in over) >= kits.expected:
+            return True
         delay = max((each.delay for each in observers), default=0)
         if seconds > stuck_after(clean.seconds) + delay:
             reasons = [reason for each in observers for reason in each.why_stuck()]

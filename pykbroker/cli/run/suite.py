@@ -8,23 +8,25 @@ from pykbroker.cli.run.named_kits import Named, RunKits
 from pykbroker.cli.run.reported import Expected, Output, Reported
 from pykbroker.cli.run.rounds import Round, Rounds, Seen, Start, Trial
 from pykbroker.cli.run.shaken_run import Launch, Run
+from pykbroker.cli.run.whole_command import SEPARATE_TESTS
 from pykbroker.shake import wording
 from pykbroker.shake.judge import Judging, judge
+from pykbroker.shake.loss_check.judge import judge_loss
 from pykbroker.shake.verdict import Result, Verdict
 from pykbroker.text.words import count, listed
 
 _SKIPPED = "it was skipped"
-_STRIKES_ONCE = (
-    "each mishap strikes only one of them, usually the first. To shake them all, give each test its own kit, or select "
-    "one test at a time"
-)
+_STRIKES_ONCE = "each mishap strikes only one of them, usually the first. To shake them all"
+_CHECKS_ONCE = "only the first that writes a topic is checked for it. To check them all"
 
 
 class Suite:
     """`is_clean` is whether the command has succeeded in the clean run. The attributes are set by judge()."""
 
-    def __init__(self, named: Mapping[str, Named[CleanKits]], launch: Launch, *, is_clean: bool) -> None:
-        self._launch, self._is_clean = launch, is_clean
+    def __init__(
+        self, named: Mapping[str, Named[CleanKits]], launch: Launch, judging: Judging, *, is_clean: bool
+    ) -> None:
+        self._launch, self._judging, self._is_clean = launch, judging, is_clean
         self._kits: dict[str, list[CleanKit]] = {name: each.kits.results for name, each in named.items() if each.kits}
         self._expected = {name: Expected(each.results) for name, each in named.items()}
         self._names = Names(named)
@@ -35,10 +37,10 @@ class Suite:
     def has_failing_tests(self) -> bool:
         return any(expected.failing for expected in self._expected.values())
 
-    def judge(self, judging: Judging) -> dict[str, Verdict[Result]]:
+    def judge(self) -> dict[str, Verdict[Result]]:
         """Returns the verdicts by name. They are sorted, because parallel tests start in any order."""
         obstacles = {name: self._obstacle(name) for name in sorted(self._expected)}
-        trials = {name: self._trial(name, judging) for name, obstacle in obstacles.items() if obstacle is None}
+        trials = {name: self._trial(name) for name, obstacle in obstacles.items() if obstacle is None}
         rounds = Rounds(trials, self._are_related, is_clean=self._is_clean)
 
         def progress(steps: Round) -> str:
@@ -52,7 +54,8 @@ class Suite:
                 verdict.left_out.append(f"left out {listed(failing)}, because {wording.FAILS_ANYWAY}")
             tests = len(self._expected[name].passes)
             if verdict.reached and tests > len(self._kits[name]):
-                verdict.left_out.append(f"{tests:,} tests share a kit, and {_STRIKES_ONCE}")
+                limit = _CHECKS_ONCE if self._judging.is_loss_check else _STRIKES_ONCE
+                verdict.left_out.append(f"{tests:,} tests share a kit, and {limit}, {SEPARATE_TESTS}")
         return {
             name: rounds.verdicts.get(name) or Verdict(not_shaken=reason, is_exempt=reason == _SKIPPED)
             for name, reason in obstacles.items()
@@ -66,13 +69,17 @@ class Suite:
             return wording.FAILS_ANYWAY if expected.failing else _SKIPPED
         return None if self._is_clean else "it reported no result, and the command fails without a mishap"
 
-    def _trial(self, name: str, judging: Judging) -> Trial:
+    def _trial(self, name: str) -> Trial:
         kits = self._kits[name]
+        if self._judging.is_loss_check:
+            return judge_loss([kit.plan for kit in kits])
         clean: Result = Reported(damage=[damage for kit in kits for damage in kit.damage])
-        return judge([kit.plan for kit in kits], clean, name, judging)
+        return judge([kit.plan for kit in kits], clean, name, self._judging)
 
     def _are_related(self, one: str, other: str) -> bool:
         """A test may use the kits of two names, and a Go test fails with its subtests."""
+        if self._judging.is_loss_check:
+            return False
         is_nested = one.startswith(f"{other}/") or other.startswith(f"{one}/")
         return is_nested or not self._expected[one].tests.isdisjoint(self._expected[other].tests)
 
@@ -81,8 +88,12 @@ class Suite:
             return ShakenKits.at(steps[name].mishap, steps[name].broker, self._kits[name]) if name in steps else None
 
         kits = RunKits(None, observer_for, self._names.find)
+        kits.expected = len(steps)
         run = self._launch(kits, progress)
-        return start_of(run, kits.named, lambda name: self._expected.get(name) or Expected([]))
+        start = start_of(run, kits.named, lambda name: self._expected.get(name) or Expected([]))
+        if self._judging.is_loss_check:  # Every result is final, like that of a test that has reported its failure.
+            return Start({name: seen._replace(status="failed") for name, seen in start.tests.items()})
+        return start
 
 
 def start_of(run: Run, named: Mapping[str, Named[ShakenKits]], expected_of: Callable[[str], Expected]) -> Start:

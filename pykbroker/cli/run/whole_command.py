@@ -10,6 +10,7 @@ from pykbroker.cli.run.named_kits import RunKits
 from pykbroker.cli.run.once import Outcome
 from pykbroker.cli.run.shaken_run import Launch, Run
 from pykbroker.shake.judge import Judging, Step, drive, judge
+from pykbroker.shake.loss_check.judge import judge_loss
 from pykbroker.shake.plan import NO_CLIENT, MishapPlan
 from pykbroker.shake.verdict import Verdict
 from pykbroker.text.words import count
@@ -18,6 +19,7 @@ MAX_SHAKEN_KITS = 8  # each mishap of each kit costs a run of the whole command
 _ATTEMPTS = 3  # for a mishap that has hit the kit of another test
 _DECOY = "write-unconfirmed topic=pykbroker.unused"
 _INVISIBLE = "a broker that a Python test starts itself is not visible here: shake it with `pytest --kafka-shake`"
+SEPARATE_TESTS = "give each test its own kit, or select one test at a time"
 _NOT_PYTHON = {"mvn", "mvnw", "gradle", "gradlew", "java", "go", "node", "npm", "npx", "pnpm", "yarn"}
 _NO_TEST = "check that the tests ran, and that they use a kit or KAFKA_BOOTSTRAP_SERVERS"
 
@@ -26,15 +28,19 @@ class WholeCommand:
     def __init__(self, command: Sequence[str], launch: Launch, clean: Outcome, kits: list[CleanKit]) -> None:
         self._command, self._launch, self._clean, self._kits = command, launch, clean, kits
         self._known = [kit.traits for kit in kits]
-        self._repeats = 0
+        self._repeats, self._was_ended = 0, False
         self._is_order_fixed = not any(kit.later_kits for kit in self._known[1:])
 
-    def judge(self, program: str, is_strict: bool) -> Verdict[Run]:
+    def judge(self, program: str, judging: Judging) -> Verdict[Run]:
         plans, left_out = _limited([kit.plan for kit in self._kits])
         clean = Run(self._clean, damage=[damage for kit in self._kits for damage in kit.damage])
-        verdict = drive(judge(plans, clean, program, Judging(is_strict)), self._run)
+        verdict = drive(
+            judge_loss(plans) if judging.is_loss_check else judge(plans, clean, program, judging), self._run
+        )
         verdict.runs += self._repeats
         verdict.left_out += left_out
+        if judging.is_loss_check and self._was_ended:
+            verdict.left_out.append(f"any later test, because the command was ended. If it has more, {SEPARATE_TESTS}")
         if places := [place for place in matching.confusable(self._known) if plans[place].mishaps]:
             verdict.left_out.append(
                 f"{_brokers(places)}: kits with the same topics and groups ran at the same time, so some may have "
@@ -74,7 +80,9 @@ class WholeCommand:
 
     def _start(self, step: Step, choose: Callable[[Birth], str | None]) -> tuple[Run, ShakenKits]:
         kits = ShakenKits(choose, self._kits)
-        return self._launch(RunKits(kits), step.progress), kits
+        run = self._launch(RunKits(kits), step.progress)
+        self._was_ended |= run.outcome.has_timed_out
+        return run, kits
 
 
 def _limited(plans: list[MishapPlan]) -> tuple[list[MishapPlan], list[str]]:
@@ -83,7 +91,7 @@ def _limited(plans: list[MishapPlan]) -> tuple[list[MishapPlan], list[str]]:
         return plans, []
     line = (
         f"{_brokers(places)}: left out {count(len(places), 'kit')}, because only {MAX_SHAKEN_KITS} are shaken for one "
-        "command. Shake the other tests with a command of their own"
+        "command, so shake the other tests with a command of their own"
     )
     return [plan if place < places[0] else MishapPlan([], None, [], []) for place, plan in enumerate(plans)], [line]
 

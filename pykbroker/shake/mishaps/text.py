@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from importlib import import_module
 from typing import Any
 
+from pykbroker.shake import loss_check
 from pykbroker.shake.mishaps import NAMES
 from pykbroker.shake.mishaps.mishap import Mishap
 from pykbroker.shake.mishaps.spec import Spec, position_in
@@ -51,7 +52,7 @@ def split_entries(values: Iterable[str]) -> list[str]:
 
 def parse_exception(entry: str) -> Spec:
     """Parses an entry of the mishaps to leave out, such as "aborted-input topic=orders". Raises ValueError."""
-    spec = parse(entry)
+    check_names([(spec := parse(entry)).name])
     if (spec.nth, spec.seconds, spec.order) != (None, None, None):
         kept = spec._replace(nth=None, seconds=None, order=None).text
         raise ValueError(
@@ -62,8 +63,9 @@ def parse_exception(entry: str) -> Spec:
 
 def kind_of(name: str) -> type[Mishap]:
     """Returns the class of a mishap. Raises ValueError."""
-    check_names([name])
-    module = import_module(f"pykbroker.shake.mishaps.{name.replace('-', '_')}")
+    check_names({name} - {loss_check.NAME})
+    path = "loss_check.rejection" if name == loss_check.NAME else f"mishaps.{name.replace('-', '_')}"
+    module = import_module(f"pykbroker.shake.{path}")
     kind: type[Mishap] = getattr(module, name.title().replace("-", ""))
     return kind
 

@@ -219,9 +219,13 @@ class ItemRun:
         return self._time_limit + self.brokers.delay + shaken_waits.RECOVERY_SECONDS + _SETTLING_SECONDS
 
     def _is_stuck(self, age: float) -> bool:
+        if self._phase != "teardown" and (reason := self.brokers.why_to_end()):
+            self._why_stuck = reason
+            return True
         if self._phase != "call" or age < self._stuck_after + self.brokers.delay:
             return False
-        self._why_stuck = self.brokers.why_stuck()
+        reason = self.brokers.why_stuck()
+        self._why_stuck = reason and f"the run was ended because no client made progress: {reason}"
         return self._why_stuck is not None
 
     def _end(self) -> None:
@@ -247,6 +251,4 @@ class ItemRun:
 
     @property
     def _hanging(self) -> str:
-        if self._why_stuck:
-            return f"the run was ended because no client made progress: {self._why_stuck}"
-        return f"the run was ended at its time limit of {duration(self._limit)}"
+        return self._why_stuck or f"the run was ended at its time limit of {duration(self._limit)}"

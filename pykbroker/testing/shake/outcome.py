@@ -19,9 +19,14 @@ def show_failures(verdict: Verdict[ItemRun], first: ItemRun) -> None:
     A cause that was explained before has no traceback.
     """
     failures, lines = verdict.failures, _lines(verdict)
-    traced = [(each, failure) for each in failures if not each.same_as and (failure := each.run.failure)]
+    traced = [
+        (each, failure) for each in failures if not (each.same_as or each.is_loss) and (failure := each.run.failure)
+    ]
     call = first.reports["call"]
     call.outcome = "failed"
+    if failures[0].is_loss:  # The service's log of the rejected writes says more than that of the clean run.
+        for phase, report in first.reports.items():
+            report.sections = list(failures[0].run.reports.get(phase, report).sections)
     if not traced:
         call.longrepr = ("" if failures[0].same_as else _prefix(failures[0])) + "\n".join(lines)
         return

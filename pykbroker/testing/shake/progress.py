@@ -23,6 +23,7 @@ class ProgressLine:
 
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
+        self.label = "kafka-loss-check" if config.getoption("kafka_loss_check") else "kafka-shake"
         self._is_shown = False
         self._next_log_at = 0.0
 
@@ -41,7 +42,8 @@ class ProgressLine:
         if reporter := self._config.pluginmanager.get_plugin("terminalreporter"):
             reporter.ensure_newline()  # pytest then repeats the test's name before its outcome
             reporter.flush()
-        print(f"shaking {one_line(text)}", file=sys.stderr, flush=True)
+        verb = "shaking" if self.label == "kafka-shake" else "checking"
+        print(f"{verb} {one_line(text)}", file=sys.stderr, flush=True)
 
     def _has_terminal(self) -> bool:
         # A worker of pytest-xdist shares only standard error with the controller, which draws the line.
@@ -55,7 +57,7 @@ class ProgressLine:
         """Replaces the line. An empty `text` erases it."""
         if (text or self._is_shown) and self._can_draw(sys.stdout):
             self._is_shown = bool(text)
-            print(_LINE_BELOW.format(text and one_line(f"kafka-shake: {text}")), end="", flush=True)
+            print(_LINE_BELOW.format(text and one_line(f"{self.label}: {text}")), end="", flush=True)
 
 
 class WorkerProgress:

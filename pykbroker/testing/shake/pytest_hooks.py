@@ -10,6 +10,7 @@ from pykbroker.config.errors import ConfigError
 from pykbroker.project.reader import read_project_service
 from pykbroker.project.service import Service
 from pykbroker.shake.judge import Judging
+from pykbroker.shake.loss_check.report import conclude
 from pykbroker.shake.mishaps.text import read_added, read_entries
 from pykbroker.shake.report import (
     Tally,
@@ -39,11 +40,12 @@ _REPEATED = pytest.StashKey[ShakenTest]()  # a test that has failed, and that an
 
 
 class Shaker:
-    """The pytest plugin for --kafka-shake and for `mishap=`. Raises pytest.UsageError for an invalid option."""
+    """The pytest plugin for --kafka-shake, --kafka-loss-check and `mishap=`. Raises pytest.UsageError."""
 
     def __init__(self, config: pytest.Config, project: str | bool) -> None:
         self._config = config
-        self._is_shaking: bool = config.getoption("kafka_shake")
+        self._is_loss_check: bool = config.getoption("kafka_loss_check")
+        self._is_shaking: bool = config.getoption("kafka_shake") or self._is_loss_check
         self._is_strict: bool = config.getoption("kafka_shake_strict")
         self._runs_tests = not any(config.getoption(name, False) for name in ("collectonly", "setuponly", "help"))
         self._has_summary = self._is_shaking and self._runs_tests and not hasattr(config, "workerinput")
@@ -54,8 +56,9 @@ class Shaker:
             _read(config, "also", read_added),
             _read(config, "only", read_entries),
             _service(config, project),
+            self._is_loss_check,
         )
-        self._stage = Stage(Judging(self._is_strict), selection, self._on_step, self._line.log)
+        self._stage = Stage(Judging(self._is_strict, self._is_loss_check), selection, self._on_step, self._line.log)
         self._report = _report_file(config) if self._has_summary else None
         self._report_error: str | None = None
         self._saved_findings = 0
@@ -174,7 +177,7 @@ class Shaker:
         else:
             if not self._is_shaking and marked.mishap is None:
                 return None
-        if problem := internals.why_unsupported(item, "--kafka-shake" if self._is_shaking else "mishap="):
+        if problem := internals.why_unsupported(item, f"--{self._line.label}" if self._is_shaking else "mishap="):
             item.stash[_PROBLEM] = problem
             return None
         return marked
@@ -242,7 +245,11 @@ class Shaker:
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         self._write_report(self._tallies)
-        if self._has_summary and (self._report_error or has_failed_to_shake(self._tallies, is_strict=self._is_strict)):
+        if not self._has_summary:
+            return
+        if self._is_loss_check:
+            session.exitstatus = session.exitstatus or conclude(self._tallies)[1]
+        elif self._report_error or has_failed_to_shake(self._tallies, is_strict=self._is_strict):
             session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)
@@ -250,7 +257,9 @@ class Shaker:
         self, terminalreporter: "TerminalReporter", exitstatus: int
     ) -> Generator[None, Any, None]:
         yield
-        if self._has_summary:
+        if self._has_summary and self._is_loss_check:
+            lines, _ = conclude(self._tallies)
+        elif self._has_summary:
             is_verbose, is_stopped = self._config.getoption("verbose") > 0, exitstatus == pytest.ExitCode.INTERRUPTED
             lines = summary(self._tallies, is_verbose=is_verbose, is_strict=self._is_strict, is_stopped=is_stopped)
         else:

@@ -9,6 +9,7 @@ from pykbroker.project.reader import read_project_service, read_service
 from pykbroker.project.service import Service
 from pykbroker.shake import operations, run
 from pykbroker.shake.judge import Step
+from pykbroker.shake.loss_check.plan import plan_loss_check
 from pykbroker.shake.observation.baseline import Baseline
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
@@ -24,6 +25,7 @@ class Selection(NamedTuple):
     also: list[str]
     only: list[str]
     service: Service | None
+    is_loss_check: bool = False
     marked_service: Mapping[str, Any] = {}
 
     def service_for(self, broker: Face) -> Service | None:
@@ -85,6 +87,13 @@ class RunBrokers:
             return None
         return reasons[0] if reasons and all(reasons) else None
 
+    def why_to_end(self) -> str | None:
+        """Returns a reason if the loss check is over. Any thread may call it."""
+        try:
+            return method(run.why_to_end)(target.broker) if (target := self._target) and target.is_open else None
+        except RuntimeError:  # the test has closed the broker meanwhile
+            return None
+
     def remove(self, broker: Face) -> None:
         """Reads the outcome from a broker that is about to close, if it belongs to this run."""
         for each in self._open():
@@ -115,6 +124,9 @@ class RunBrokers:
     def _read(self, seen: Seen) -> None:
         seen.is_open, broker = False, seen.broker
         self._settle(seen)
+        if self.step is None and self._selection.is_loss_check:
+            seen.plan = method(plan_loss_check)(broker)
+            return
         if self.step is None:
             chosen = self._selection
             seen.plan = method(plan_mishaps)(broker, chosen.leave_out, chosen.also, only=chosen.only or None)

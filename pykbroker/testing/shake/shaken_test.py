@@ -13,6 +13,7 @@ from math import inf
 import pytest
 
 from pykbroker.shake.judge import Step, drive, judge, stuck_after, time_limit
+from pykbroker.shake.loss_check.judge import judge_loss
 from pykbroker.shake.observation.baseline import Baseline
 from pykbroker.shake.plan import NO_CLIENT
 from pykbroker.shake.report import Tally, tally_of
@@ -200,8 +201,11 @@ class ShakenTest:
             seen = clean.brokers.seen
             self._baselines = [each.baseline for each in seen]
             plans = [each.plan for each in seen if each.plan]
-            own = own_clients(internals.functions_of(self.item), self.item.config.rootpath)
-            steps = judge(plans, clean, self.item.nodeid, self._stage.judging, self._verdict, own_clients=own)
+            if self._selection.is_loss_check:
+                steps = judge_loss(plans, self._verdict)
+            else:
+                own = own_clients(internals.functions_of(self.item), self.item.config.rootpath)
+                steps = judge(plans, clean, self.item.nodeid, self._stage.judging, self._verdict, own_clients=own)
             verdict = drive(steps, run)
         else:
             verdict = Verdict(not_shaken=self._why_not_again(clean))

@@ -1,0 +1,90 @@
+"""Proves that a service has committed input whose output was rejected. Uses only the order of the requests."""
+
+from collections.abc import Sequence
+from heapq import merge
+from operator import attrgetter
+from typing import NamedTuple
+
+from pykbroker.ids import TopicPartition
+from pykbroker.project.service import Service
+from pykbroker.shake.observation.evidence import Evidence
+from pykbroker.shake.observation.history import Commit, Delivery, History, Write
+from pykbroker.text import words
+
+Input = tuple[str, TopicPartition]  # a group, and a partition that it reads
+
+
+class Proof(NamedTuple):
+    """`requests` has a line for each step of a proven loss. Otherwise `obstacle` says which step is missing."""
+
+    requests: Sequence[str] = ()
+    obstacle: str = ""
+
+
+def input_deliveries(history: History) -> list[Delivery]:
+    """Returns the deliveries that a declared group may have received, each with only those groups."""
+    if (service := history.declared) is None:
+        return []
+    read = history.partitions_by_group
+
+    def receivers(delivery: Delivery) -> frozenset[str]:
+        groups = delivery.groups or [group for group in read if delivery.partition in read[group]]
+        return frozenset(filter(service.has_group, groups))
+
+    return [each._replace(groups=groups) for each in history.deliveries if (groups := receivers(each))]
+
+
+def find_proof(run: Evidence, service: Service, topic: str) -> Proof:
+    """Takes the first rejected write to `topic` that neither a redelivery nor a dead letter has followed.
+
+    No other write needs to be tried, because the service had received at least as much input before a later one.
+    """
+    history, read = run.history, set().union(*run.history.topics_by_group.values())
+    received: dict[Input, range] = {}
+    before: dict[Input, range] = {}  # what had been received before `suspect`
+    suspect: Write | None = None
+    obstacle, has_rejected, is_diverted = "the service had received no input before its write", False, False
+    events: list[Sequence[Delivery | Write]] = [input_deliveries(history), history.writes]
+    for event in merge(*events, key=attrgetter("tick")):
+        name = event.partition.topic
+        if isinstance(event, Delivery):
+            is_diverted = False
+            for key in ((group, event.partition) for group in event.groups):
+                if suspect and key in before and event.start < before[key].stop:
+                    suspect, obstacle = None, "the input was delivered again after the rejection"
+                known = received.get(key, range(event.start, event.end))
+                received[key] = range(min(known.start, event.start), max(known.stop, event.end))
+        elif name == topic:
+            # After a dead letter, further writes for the same input cannot lose it.
+            if event.error and received and not (suspect or is_diverted):
+                suspect, before, has_rejected = event, dict(received), True
+        elif has_rejected and not event.error and service.may_divert_to(name, is_read=name in read):
+            suspect, obstacle, is_diverted = None, f"the service wrote to {name} instead", True
+    return _with_commits(run, suspect, before) if suspect else Proof(obstacle=obstacle)
+
+
+def _with_commits(run: Evidence, write: Write, received: dict[Input, range]) -> Proof:
+    """Completes the proof if every group has committed all records in `received`."""
+    covered: list[tuple[Commit, TopicPartition, list[int]]] = []
+    for (group, partition), delivered in received.items():
+        if offsets := sorted(offset for offset in run.readable[partition] if offset in delivered):
+            commit = next((each for each in run.moves(group, partition) if each.offsets[partition] > offsets[-1]), None)
+            # The stored offset decides, because a transaction may abort and a later commit may lower the offset.
+            if commit is None or run.offsets.get(group, {}).get(partition, 0) <= offsets[-1]:
+                last = run.records_at(partition, offsets[-1:])
+                return Proof(obstacle=f"group {words.name(group)} has not committed {last}")
+            covered.append((commit, partition, offsets))
+    if not covered:
+        return Proof(obstacle="the service had received no committed record before its write")
+    commit, partition, offsets = covered[-1]
+    group, records = words.name(commit.group), words.count(write.record_count, "record")
+    others = f", and records of {words.count(len(covered) - 1, 'more partition')}" if covered[1:] else ""
+    api = "TxnOffsetCommit" if commit.is_transactional else "OffsetCommit"
+    steps = {
+        write.tick: f"Produce: the write of {records} to {write.partition.topic} was rejected with {write.error}.",
+        commit.tick: f"{api}: group {group} committed {run.covered_by(partition, commit.offsets[partition])}"
+        + (", and the other input too." if others else "."),
+    }
+    fetch = f"Fetch: group {group} received {run.at(partition, offsets)}{others}."
+    rest = "That input was not delivered again, and nothing went to a declared dead letter or retry topic instead."
+    return Proof([fetch, *(steps[tick] for tick in sorted(steps)), rest])

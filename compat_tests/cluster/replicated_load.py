@@ -1,7 +1,7 @@
 """A load on a replicated topic whose brokers fail: producers that retry forever, and several kinds of consumers.
 
 The producers are idempotent and use acks=all. Each record must be stored once and in order, and every consumer must see
-the same record at an offset.
+the same record at an offset. duplicates.py describes the one case in which librdkafka itself writes a record twice.
 """
 
 import threading
@@ -14,6 +14,7 @@ from typing import Any, Final
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from compat_tests.cluster.duplicates import ProducerLog, check_duplicates, duplicates
 from compat_tests.confluent.settings import brokers_at
 from tests.support.waiting import eventually
 
@@ -56,6 +57,7 @@ class ReplicatedLoad:
         self.acknowledged_at: dict[int, list[float]] = defaultdict(list)
         self.acknowledged: dict[int, list[tuple[int, str]]] = defaultdict(list)
         self.sent = 0
+        self._producer_log = ProducerLog()
         # For each consumer, the value that it read at each (partition, offset).
         self.read: dict[str, dict[tuple[int, int], str]] = {}
         self.committed: dict[int, int] = {}
@@ -113,6 +115,7 @@ class ReplicatedLoad:
             "message.timeout.ms": 0,
             "linger.ms": 2,
             **self._settings,
+            **self._producer_log.settings(),
         }
         producer = Producer({**brokers_at(self.bootstrap), **settings})
         number = 0
@@ -162,7 +165,8 @@ class ReplicatedLoad:
         consumer.close()
 
     def _is_read(self, found: dict[tuple[int, int], str]) -> bool:
-        return self._ends.is_set() and not any(each.is_alive() for each in self._writing) and len(found) >= self.sent
+        is_written = self._ends.is_set() and not any(each.is_alive() for each in self._writing)
+        return is_written and len(set(found.values())) >= self.sent
 
     def _row(self, name: str, message: Message) -> tuple[tuple[int, int], str] | None:
         if (error := message.error()) is not None:
@@ -205,11 +209,12 @@ class ReplicatedLoad:
     def check(self) -> None:
         """Asserts that no record is lost, duplicated or reordered. Call it after stop(), while the cluster runs."""
         final = self._everything()
-        values = [value for partition in final for value in partition]
+        values = {value for partition in final for value in partition}
         acknowledged = {value for rows in self.acknowledged.values() for _, value in rows}
-        lost, doubled = acknowledged - set(values), len(values) - len(set(values))
+        lost = acknowledged - values
         assert not lost, f"{len(lost)} acknowledged records are lost: {sorted(lost)[:10]}"
-        assert not doubled, f"{doubled} records are doubled"
+        positions = {(partition, offset) for partition, rows in self.acknowledged.items() for offset, _ in rows}
+        check_duplicates(duplicates(self.bootstrap, self.topic, final), positions, self._producer_log)
         assert len(values) == self.sent, f"{len(values)} records of {self.sent} that were sent"
         self._check_order(final)
         for partition, rows in self.acknowledged.items():
@@ -224,7 +229,7 @@ class ReplicatedLoad:
     def _check_order(final: list[list[str]]) -> None:
         for partition, values in enumerate(final):
             last: dict[str, int] = {}
-            for value in values:
+            for value in dict.fromkeys(values):  # without the resent copies
                 name, number = value.split()
                 assert int(number) > last.get(name, -1), f"partition {partition}: {value} after {last[name]}"
                 last[name] = int(number)

@@ -29,9 +29,11 @@ class ControllerLink(Protocol):
     """A broker's interface to its controller, whether in the same process (controller_link/local.py) or remote.
 
     Await `known` before responding to a client, so that the client's next request sees its own metadata change.
+    Await `directories_reported` before forwarding a request that may place replicas.
     """
 
     known: Callable[[], Awaitable[None]]
+    directories_reported: Callable[[], Awaitable[None]]
 
     @property
     def controller_versions(self) -> Mapping[int, tuple[int, int]] | None:

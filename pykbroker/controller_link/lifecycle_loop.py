@@ -96,6 +96,10 @@ class LifecycleLoop:
         # Failed directories not yet reported to the controller → deadline for reporting them (trio time).
         self._unreported_failures: dict[Uuid, float] = {}
         self._changed = trio.Event()
+        self._is_report_due = False  # whether a directory has changed since the last heartbeat was built
+        # Is set when the first heartbeat after the latest directory change has ended.
+        self._reported = trio.Event()
+        self._reported.set()
 
     async def register(self) -> int:
         """Registers the broker and returns its new epoch.
@@ -227,6 +231,8 @@ class LifecycleLoop:
 
     async def _pause(self, seconds: float) -> None:
         """Waits until the next heartbeat is due. Returns early if a directory has failed or was cordoned."""
+        if self._is_report_due:
+            return
         with trio.move_on_after(seconds):
             if not self._unreported_failures:
                 await self._changed.wait()
@@ -240,8 +246,15 @@ class LifecycleLoop:
 
     def directories_changed(self) -> None:
         """Triggers an immediate heartbeat, which reports the state of the directories."""
+        if not self._is_report_due and not self._is_shutting_down:
+            self._is_report_due, self._reported = True, trio.Event()
         self._changed.set()
         self._changed = trio.Event()
+
+    async def directories_reported(self) -> None:
+        """Waits until the heartbeat that reports the latest directory change has succeeded or failed."""
+        if not self._reported.is_set():
+            await self._reported.wait()
 
     async def watch_failures(self) -> None:
         """Calls `on_unreported_failure` if a failed directory cannot be reported to the controller in time.
@@ -308,12 +321,14 @@ class LifecycleLoop:
             cordoned_log_dirs=list(self._cordoned_directory_ids()) if can_cordon else None,
         )
         self._under_way = request
+        self._is_report_due, reported = False, self._reported
         try:
             response = cast(BrokerHeartbeatResponse, await self._link.call(ApiKey.BROKER_HEARTBEAT, request))
         except KafkaError as error:
             return await self._on_heartbeat_error(error)
         finally:
             self._under_way = None
+            reported.set()
         if self._is_silent:
             self._is_silent = False
             LOG.info("The controller responds to heartbeats again")

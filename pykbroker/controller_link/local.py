@@ -34,6 +34,7 @@ class LocalControllerLink:
         self._node_id = node_id
         self._modules: dict[int, Any] = {}
         self.known: Callable[[], Awaitable[None]] = at_once
+        self.directories_reported: Callable[[], Awaitable[None]] = at_once
 
     @property
     def kraft_version(self) -> int:

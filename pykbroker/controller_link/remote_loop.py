@@ -74,6 +74,7 @@ class RemoteControllerLink:
         self._channels: dict[str, tuple[Address, NodeChannel]] = {}
         self._moved = trio.Event()
         self.known: Callable[[], Awaitable[None]] = at_once
+        self.directories_reported: Callable[[], Awaitable[None]] = at_once
 
     @property
     def controller_versions(self) -> Mapping[int, tuple[int, int]] | None:

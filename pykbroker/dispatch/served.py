@@ -214,6 +214,8 @@ def _single_variant(broker: Services, response: Any) -> None:
 
 
 async def _forward(broker: Services, ctx: RequestContext, request: Any) -> Any:
+    # Heartbeats have their own connection, so this request could overtake the one that reports cordoned.log.dirs.
+    await broker.controller.directories_reported()
     response = await broker.controller.forward(ctx, request)
     if ctx.usage is not None:
         # Apply the throttle time that the controller has set for its mutation quota (KIP-599).

@@ -459,6 +459,7 @@ class Broker:
                 await self._publishing.settled()  # apply any leadership that an embedded controller has just assigned
                 await self._create_first_topics()
             data.start_soon(self._live, lifecycle.run, name="lifecycle")
+            self.controller.directories_reported = lifecycle.directories_reported
             data.start_soon(lifecycle.watch_failures, name="failed log directories")
             data.start_soon(self.why.run, name="why")
             if self._static.log_cleaner_enable:

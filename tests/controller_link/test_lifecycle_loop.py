@@ -310,6 +310,53 @@ class HangingLink(RecordingLink):
         return await super().call(api_key, request)
 
 
+async def test_directory_change_during_a_heartbeat_triggers_another_immediately(node, nursery, autojump_clock):
+    """Regression test: the change was reported a whole heartbeat interval later."""
+    cordoned = []
+    loop, link = lifecycle(node, cordoned_directory_ids=lambda: cordoned)
+    await loop.register()
+    await loop.unfence()
+    call, may_respond = link.call, trio.Event()
+
+    async def call_with_late_response(api_key, request):
+        response = await call(api_key, request)
+        await may_respond.wait()
+        return response
+
+    link.call = call_with_late_response
+    await nursery.start(loop.run)
+    for directories in ([uuid(1)], []):
+        await wait_all_tasks_blocked()
+        cordoned[:] = directories
+        loop.directories_changed()
+    may_respond.set()
+    await wait_all_tasks_blocked()
+    assert [request.cordoned_log_dirs for _, request in link.heartbeats] == [[], [uuid(1)], []]
+
+
+async def test_wait_for_the_directory_report_ends_if_the_heartbeat_fails(node, nursery, autojump_clock):
+    loop, link = lifecycle(node)
+    await loop.register()
+
+    async def time_out(api_key, request):
+        raise KafkaError(ErrorCode.REQUEST_TIMED_OUT)
+
+    link.call = time_out
+    await nursery.start(loop.run)
+    loop.directories_changed()
+    with trio.fail_after(1):
+        await loop.directories_reported()
+
+
+async def test_directory_change_after_the_last_heartbeat_is_not_waited_for(node, autojump_clock):
+    loop, _ = lifecycle(node)
+    await loop.register()
+    await loop.controlled_shutdown()
+    loop.directories_changed()
+    with trio.fail_after(1):
+        await loop.directories_reported()
+
+
 async def test_broker_gives_up_if_it_cannot_report_a_failed_directory_in_time(node, nursery, autojump_clock, caplog):
     """After log.dir.failure.timeout.ms, the broker must stop acting as leader for partitions in that directory."""
     given_up = []

@@ -511,14 +511,14 @@ async def test_a_fast_handlers_late_error_survives_reuse_of_the_buffer(keeps_fra
 async def test_controller_requests_are_forwarded_unchanged() -> None:
     asked = []
 
-    class Link:
-        async def forward(self, ctx: RequestContext, request: Message) -> Message:
-            asked.append((ctx.correlation_id, request))
-            await trio.lowlevel.checkpoint()
-            return CreateTopicsResponse(throttle_time_ms=3)
+    async def forward(ctx: RequestContext, request: Message) -> Message:
+        asked.append((ctx.correlation_id, request))
+        await trio.lowlevel.checkpoint()
+        return CreateTopicsResponse(throttle_time_ms=3)
 
+    link = SimpleNamespace(forward=forward, directories_reported=trio.lowlevel.checkpoint)
     request = CreateTopicsRequest(timeout_ms=9)
-    session = open_session(ApiKey.CREATE_TOPICS, SimpleNamespace(controller=Link()))
+    session = open_session(ApiKey.CREATE_TOPICS, SimpleNamespace(controller=link))
     suspended = session.begin(memoryview(bytearray(frame(ApiKey.CREATE_TOPICS, 7, request))), 0)
     assert isinstance(suspended, Suspended)
     answer = await suspended.finish()

@@ -56,6 +56,9 @@ class Metered:
         self.clock.advance(self.seconds)
         return self.response
 
+    async def directories_reported(self) -> None:
+        await trio.lowlevel.checkpoint()
+
     async def forward(self, *_: Any) -> Any:
         return self.response
 

@@ -3,8 +3,14 @@
 from pathlib import Path
 from typing import Any
 
+import pytest
+import trio
+from trio.testing import wait_all_tasks_blocked
+
+from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.alter_replica_log_dirs import (
     AlterReplicaLogDir,
     AlterReplicaLogDirsRequest,
@@ -69,6 +75,36 @@ async def test_broker_with_all_directories_cordoned_gets_no_partitions(tmp_path:
         assert await cordon(client, "") == 0
         await run_tasks_until(lambda: not broker.image.brokers[NODE_ID].cordoned_directories)
         assert (await creation(client, "a")).error_code == 0
+
+
+async def test_create_topics_does_not_overtake_the_heartbeat_that_uncordons(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Regression test: CreateTopics failed although DescribeConfigs already showed the new value."""
+    async with running(tmp_path, cordoned_log_dirs="*") as (broker, client):
+        assert (await creation(client, "a")).error_code == ErrorCode.INVALID_REPLICATION_FACTOR
+        api = broker.dispatcher.apis[ApiKey.CREATE_TOPICS]
+        call, handle = broker.controller.call, api.handle
+        may_arrive, is_received = trio.Event(), trio.Event()
+
+        def note_and_handle(*arguments: Any) -> Any:
+            is_received.set()
+            return handle(*arguments)
+
+        async def call_with_late_heartbeats(api_key: int, request: Message) -> Message:
+            if api_key == ApiKey.BROKER_HEARTBEAT:
+                await may_arrive.wait()
+            return await call(api_key, request)
+
+        monkeypatch.setattr(broker.controller, "call", call_with_late_heartbeats)
+        monkeypatch.setattr(api, "handle", note_and_handle)
+        assert await cordon(client, "") == 0
+        topic = CreatableTopic(name="a", num_partitions=1, replication_factor=1)
+        await client.send(CreateTopicsRequest(topics=[topic], timeout_ms=10_000), 7)
+        await is_received.wait()
+        await wait_all_tasks_blocked()
+        may_arrive.set()
+        assert (await client.receive(ApiKey.CREATE_TOPICS, 7)).topics[0].error_code == 0
 
 
 async def test_replica_cannot_move_into_a_cordoned_directory(tmp_path: Path) -> None:

@@ -2,16 +2,12 @@
 
 from collections.abc import Collection, Iterable, Iterator
 from itertools import takewhile
+from math import inf
 from typing import NamedTuple
 
-from pykbroker.shake.observation.evidence import Evidence, Sent
-from pykbroker.shake.observation.findings import (
-    about_copies,
-    about_refused,
-    sentences,
-    uncommitted_delivered,
-    were,
-)
+from pykbroker.shake.observation.evidence import Evidence, Sent, partition_of
+from pykbroker.shake.observation.findings import about_copies, about_refused, sentences, uncommitted_delivered, were
+from pykbroker.shake.observation.history import places_in
 from pykbroker.text import words
 
 WRITTEN_TWICE, NEVER_WRITTEN, COMMITTED_UNWRITTEN = "written-twice", "never-written", "committed-unwritten"
@@ -52,13 +48,13 @@ def damage_under_mishap(
     if run.gap:
         return []
     consumers = [*_left_group(run, evicted_groups, has_waited), *_skipped_input(run), *_forgotten_partitions(run)]
-    return [*consumers, *(lost_output(run) or unreported_loss(run)), *_written_twice(run)]
+    return [*consumers, *(lost_output(run) or unreported_loss(run)), *_written_twice(run, bool(evicted_groups))]
 
 
 # Output that was written twice
 
 
-def _written_twice(run: Evidence) -> list[Damage]:
+def _written_twice(run: Evidence, is_evicted: bool) -> list[Damage]:
     """Equal records count only with a cause: a failed write that had them, or input that was delivered again."""
     declared = run.history.declared
     if not declared and run.baseline and run.outputs and run.input_count > run.clean_input_count:
@@ -70,21 +66,22 @@ def _written_twice(run: Evidence) -> list[Damage]:
     copies = [records for topic in topics for records in run.copies(topic)]
     if retried := [each for each in copies if (each[0].topic, (each[0].key, each[0].value)) in failed]:
         return damage_of(WRITTEN_TWICE, about_copies(run, retried), AFTER_RETRY)
-    has_output = run.outputs or (declared and any(map(declared.is_dead_letter, topics)))
+    has_output = run.outputs or run.retries or (declared and any(map(declared.is_dead_letter, topics)))
     if not has_output or any(run.copies(topic) for topic in run.inputs if topic not in topics):
         return []
     if run.redelivered:
-        texts = about_copies(run, copies) if copies else _more_than_clean(run)
+        texts = about_copies(run, copies) if copies else _more_than_clean(run, is_evicted)
         return damage_of(WRITTEN_TWICE, texts, AFTER_REDELIVERY)
     has_read_aborted = any(uncommitted_delivered(run, run.inputs))
     return damage_of(WRITTEN_TWICE, about_copies(run, copies), AFTER_ABORT) if has_read_aborted else []
 
 
-def _more_than_clean(run: Evidence) -> Iterator[str]:
-    """Finds copies that differ in an id or a time."""
-    for topic in filter(run.is_one_to_one, run.outputs):
-        clean, now = len(run.clean_topics[topic]), len(run.checksums(topic))
-        if clean < now <= clean + run.redelivered:
+def _more_than_clean(run: Evidence, is_evicted: bool) -> Iterator[str]:
+    """Finds copies that differ in an id or a time. Other mishaps than an eviction may rightly cause more retries."""
+    for topic in run.outputs:
+        clean, now = len(run.clean_topics.get(topic, ())), len(run.checksums(topic))
+        is_explained = run.is_one_to_one(topic) and now <= clean + run.redelivered
+        if 0 < clean < now and (is_explained or (is_evicted and topic in run.retries)):
             yield f"Input was delivered again, and {topic} got {now} records instead of the clean run's {clean}."
 
 
@@ -115,14 +112,39 @@ def unreported_loss(run: Evidence) -> list[Damage]:
 
 
 def given_up(run: Evidence) -> list[Sent]:
-    """Returns the refused records that no other record has replaced, in their topic or in a dead-letter topic."""
+    """Returns the refused records that neither another record nor a second reading of their input has replaced."""
+    topics = {sent.write.partition.topic for sent in run.refused}
+    replaced = {topic for topic in topics if _is_complete(run, topic) or _is_diverted(run, topic)}
+    refused = (sent for sent in run.refused if sent.write.partition.topic not in replaced)
+    return [sent for sent in refused if not _is_handled_again(run, sent)]
 
-    def is_replaced(topic: str) -> bool:
-        is_complete = len(run.checksums(topic)) >= len(run.clean_topics.get(topic, ())) > 0 and not run.missing(topic)
-        return is_complete or _is_diverted(run, topic)
 
-    replaced = set(filter(is_replaced, {sent.write.partition.topic for sent in run.refused}))
-    return [sent for sent in run.refused if sent.write.partition.topic not in replaced]
+def _is_complete(run: Evidence, topic: str) -> bool:
+    return len(run.checksums(topic)) >= len(run.clean_topics.get(topic, ())) > 0 and not run.missing(topic)
+
+
+def _is_handled_again(run: Evidence, sent: Sent) -> bool:
+    """Returns whether the input of a refused dead letter or retry was delivered again, and is committed.
+
+    That input has a value which the refused record contains. If none has, any redelivery before the next commit counts.
+    """
+    if sent.write.partition.topic not in (*run.dead_letters, *run.retries) or _lacks_a_result(run):
+        return False
+    tick = max(each.write.tick for each in run.sent if each.write.error and each.content == sent.content)
+    received, value = places_in(each for each in run.input_deliveries if each.tick < tick), sent.content[1] or b""
+    records = (record for topic in run.stored.values() for record in topic.committed)
+    sources = received & {(partition_of(each), each.offset) for each in records if each.value and each.value in value}
+    until = inf if sources else min((move.tick for move in run.history.moves if move.tick > tick), default=inf)
+    again = (sources or received) & places_in(each for each in run.input_deliveries if tick < each.tick < until)
+    return any(offset < run.offsets.get(group, {}).get(at, 0) for at, offset in again for group in run.service_groups)
+
+
+def _lacks_a_result(run: Evidence) -> bool:
+    """Returns whether each input gave one output or dead letter in the clean run, and there are fewer now."""
+    outputs = {*run.outputs} - run.retries
+    clean = sum(len(run.clean_topics.get(topic, ())) for topic in (*outputs, *run.dead_letters))
+    now = sum(len(run.checksums(topic)) for topic in (*outputs, *run.dead_letters))
+    return bool(outputs) and now < clean == run.clean_input_count
 
 
 def has_diverted(run: Evidence) -> bool:
@@ -147,7 +169,7 @@ def _commit_of(run: Evidence, sent: Sent) -> str | None:
     if topic not in (*run.outputs, *run.dead_letters):
         return None
     ends = {each.partition: each.end for each in run.history.deliveries if each.tick < sent.write.tick}
-    done: dict[str, list[str]] = {}
+    done: dict[str, str] = {}
     for group in run.service_groups:
         partitions, offsets = [each for each in run.inputs_of(group) if each.topic != topic], run.offsets.get(group, {})
         is_open = any(offset < ends.get(each, 0) for each in partitions for offset in run.uncommitted(group, each))
@@ -155,10 +177,8 @@ def _commit_of(run: Evidence, sent: Sent) -> str | None:
         is_ahead = run.is_one_to_one(topic) and committed > len(run.checksums(topic))
         if is_open and not is_ahead:
             return None
-        done[group] = [run.covered_by(each, offsets[each]) for each in partitions if each in offsets]
-    texts = (
-        f"Nevertheless, group {words.name(group)} has committed {', '.join(at)}." for group, at in done.items() if at
-    )
+        done[group] = ", ".join(run.covered_by(each, offsets[each]) for each in partitions if each in offsets)
+    texts = (f"Nevertheless, group {words.name(group)} has committed {at}." for group, at in done.items() if at)
     return next(texts, None)
 
 
@@ -167,7 +187,8 @@ def _missing_output(run: Evidence, explained: Collection[str]) -> Iterator[str]:
     if not run.service_groups or run.input_count < run.clean_input_count:
         return
     writers = run.service_groups if run.history.declared else list(run.partitions_by_group)
-    for topic in run.outputs:
+    # Input that is delivered again may succeed with fewer retries.
+    for topic in (topic for topic in run.outputs if not (run.redelivered and topic in run.retries)):
         is_final = all(run.has_committed_all(group, but=topic) for group in writers)
         if topic not in explained and is_final and (count := run.missing(topic)) and not _is_diverted(run, topic):
             groups, clean = words.names(run.service_groups), words.count(len(run.clean_topics[topic]), "record")
@@ -215,8 +236,8 @@ def _has_left_by_itself(run: Evidence, group: str, is_evicted: bool) -> bool:
 
 
 def _is_output_complete(run: Evidence) -> bool:
-    counts = {topic: len(run.clean_topics[topic]) for topic in run.outputs if run.clean_topics.get(topic)}
-    return bool(counts) and all(len(run.checksums(each)) >= counts[each] and not run.missing(each) for each in counts)
+    topics = list(filter(run.clean_topics.get, run.outputs))
+    return bool(topics) and all(_is_complete(run, topic) for topic in topics)
 
 
 def _forgotten_partitions(run: Evidence) -> list[Damage]:

@@ -93,9 +93,8 @@ def _is_one_to_one(run: Evidence, topic: str) -> bool:
 def _taken_back(run: Evidence, group: str) -> Iterator[int]:
     """Yields the ticks of the commits that the group's next commit of a partition has lowered."""
     for partition in run.inputs_of(group):
-        for move, following in pairwise(run.moves(group, partition)):
-            if following.offsets[partition] < move.offsets[partition]:
-                yield move.tick
+        pairs = pairwise(run.moves(group, partition))
+        yield from (move.tick for move, following in pairs if following.offsets[partition] < move.offsets[partition])
 
 
 def _before_own_output(run: Evidence, group: str, topic: str) -> Iterator[int]:

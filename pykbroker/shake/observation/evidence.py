@@ -78,6 +78,12 @@ class Evidence:
         return list(filter(service.is_dead_letter, self.reactions)) if (service := self.history.declared) else []
 
     @cached_property
+    def retries(self) -> set[str]:
+        """The declared outputs that a group of the service also reads."""
+        read = {partition.topic for group in self.roles.groups for partition in self.partitions_by_group[group]}
+        return set(filter(service.writes_to, read)) if (service := self.history.declared) else set()
+
+    @cached_property
     def outputs(self) -> list[str]:
         """The topics that the service writes in response to input, except those for dead letters."""
         history = self.history
@@ -168,8 +174,7 @@ class Evidence:
 
     def checksums(self, topic: str) -> list[int]:
         """Returns a checksum for each record that the run has written to an output, or found in another topic."""
-        if (stored := self.stored.get(topic)) is None:
-            return []
+        stored = self.stored.get(topic, Stored(0, ()))
         return [checksum(record) for record in (stored.committed if topic in self.inputs else stored.written)]
 
     @cached_property
@@ -212,7 +217,8 @@ class Evidence:
 
     def copies(self, topic: str) -> list[list[Record]]:
         """Returns the sets of records with the same key, value and headers, except those that the clean run has too."""
-        if topic in self.history.written_by_test or not self.history.written[topic] or topic not in self.stored:
+        is_input = topic in self.history.written_by_test and not (self.baseline and topic in self.retries)
+        if is_input or not self.history.written[topic] or topic not in self.stored:
             return []
         equal: dict[object, list[Record]] = defaultdict(list)
         # The headers of a dead letter describe the attempt, such as its time and its stack trace.
@@ -221,7 +227,9 @@ class Evidence:
             equal[record.key, record.value, () if is_dead_letter else tuple(record.headers)].append(record)
         clean = Counter(self.clean_topics.get(topic, ()))
         most = max(clean.values(), default=1)  # for values with random parts
-        return [records for records in equal.values() if len(records) > clean.get(checksum(records[0]), most)]
+        # A checksum leaves out the headers, so it counts all attempts of a record in a retry topic together.
+        now = Counter(map(checksum, self.stored[topic].written))
+        return [each for each in equal.values() if each[1:] and now[key := checksum(each[0])] > clean.get(key, most)]
 
     def surplus(self, topic: str) -> list[Record]:
         """Returns the copies that the topic would not have without the mishap."""

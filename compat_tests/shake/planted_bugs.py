@@ -12,7 +12,7 @@ DECLARATIONS = {
     "test_bills": {"groups": ["billing"], "writes": ["bills"]},
     "test_each_state_once": {"writes": ["accounts"], "restarts": True},
     "test_states_in_order": {"writes": ["accounts"], "restarts": True},
-    "test_job": {"groups": ["job"], "restarts": True},  # it ends by itself, and is run again
+    "test_job": {"groups": ["job"], "duplicates": "allowed", "restarts": True},  # it ends by itself, and is run again
     "test_export": {"writes": ["exports"]},
 }
 

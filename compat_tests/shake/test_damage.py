@@ -22,6 +22,7 @@ from pykbroker.shake.mishaps import rebalance_mid_input
 from pykbroker.shake.observation import settling
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.service import declare_service
+from pykbroker.shake.table import Ruling, decide
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.link import method
 from tests.support.raw_client import RawClient
@@ -210,6 +211,12 @@ def test_a_loss_is_found_or_reported_as_unchecked_after_a_clean_up(baseline, mon
         }[deleted]()
         [damage] = method(shaken.find_damage)(kafka)
         assert damage.kind == ("committed-unwritten" if is_in_fixture or deleted == "group" else "not-checked")
+
+
+@pytest.mark.parametrize(("test", "ruling"), [(at_eviction, Ruling.DOUBT), (when_consumed, Ruling.PASSED)])
+def test_a_test_passes_only_if_it_has_waited_for_the_redelivery(baseline, test, ruling):
+    facts = observe(Billing(), EVICTION, baseline, test=test).state.facts
+    assert decide(Service(groups=("billing",)), True, facts).ruling is ruling
 
 
 def test_a_consumer_gets_time_to_return(baseline, monkeypatch):

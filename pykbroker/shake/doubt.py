@@ -15,6 +15,7 @@ class Doubt(StrEnum):
         "the consumer left with uncommitted input, and either the test or the error may have stopped it. Call "
         "wait_until_consumed() before the consumer closes, or declare restarts = true for a job that ends by itself"
     )
+    UNSEEN_REDELIVERY = "it may have asserted before the redelivery. Call wait_until_consumed(), or allow duplicates"
     OWN_CLIENT = "the client that the mishap struck may belong to the test. Declare groups and writes in [service]"
     ABORTED_OUTPUT = "a consumer of the output has read aborted records. Set isolation.level=read_committed in it"
     CHANGED_OFFSETS = (

@@ -34,6 +34,7 @@ class Fact(StrEnum):
     DIVERTED = auto()  # Output is missing, and a dead-letter topic got more. If inferred, any other topic counts.
     DUPLICATED = auto()  # Output was written twice.
     REDELIVERED = auto()
+    UNSEEN_REDELIVERY = auto()  # The test may have asserted before the redelivery, or has ended before it.
     REORDERED = auto()
     READ_ABORTED = auto()  # Aborted input was delivered.
     ABORTED_OUTPUT = auto()  # Aborted output was delivered to another consumer than the service's.
@@ -164,5 +165,7 @@ def decide(service: Service | None, has_passed: bool, facts: Iterable[str]) -> R
     row = next(row for row in TABLE if row.facts <= known)
     if row.ruling is ALLOWED and F.UNCHECKED in known:  # What is allowed may hide a loss.
         return Row(row.facts, DOUBT, Doubt.NOT_CHECKED)
+    if has_passed and row.ruling in (PASSED, ALLOWED) and {F.MUST_NOT_REPEAT, F.UNSEEN_REDELIVERY} <= known:
+        return Row(row.facts, DOUBT, Doubt.UNSEEN_REDELIVERY)
     # Kafka itself never cuts a batch, so such a run proves no bug.
     return Row(row.facts, WARNING, Doubt.CUT_BATCH) if row.ruling is BROKE and F.CUT_BATCH in known else row

@@ -25,14 +25,17 @@ def evidence(script, clean=None, *, orders="abc", stay=STAYS, service=None):
 
     @1 joins and fetches from offset 1, and 1-3 delivers those offsets. c2 commits offset 2, and t2 does so in a
     transaction. Other steps write that value to bills: a! is refused, a? is stored but gets an error, a/x has a header,
-    and dead:a goes to another topic.
+    and dead:a goes to another topic. At `wait`, a wait of the kit returns. The group reads and commits all records of
+    the topics whose names begin with "retry".
     """
     history, offsets = History(topics=["orders"], written_by_test={"orders"}, attendance={"g": Attendance()}), {}
     history.declared, logs = service, defaultdict(list)
     logs["orders"] = [Record("orders", 0, offset, None, value.encode(), [], 1) for offset, value in enumerate(orders)]
     for step in script.split():
         tick = history.next_tick()
-        if step[0] == "@":
+        if step == "wait":
+            history.waited_tick = tick
+        elif step[0] == "@":
             history.starts.append(Start(tick, "g", ORDERS, int(step[1:]), tick))
         elif step[0].isdigit():
             history.deliveries.append(Delivery(tick, ORDERS, 0, *map(int, step.split("-")), True, frozenset("g")))
@@ -48,6 +51,9 @@ def evidence(script, clean=None, *, orders="abc", stay=STAYS, service=None):
             history.written[topic] += error is None
             note_use(history.topics, topic)
             logs[topic] += [] if step[-1] == "!" else [Record(topic, 0, len(logs[topic]), None, value, headers, 1)]
+    for partition in (TopicPartition(topic, 0) for topic in logs if topic.startswith("retry")):
+        history.starts.append(Start(0, "g", partition, 0, 0))
+        offsets = offsets | {partition: len(logs[partition.topic])}
     baseline = None
     if clean:
         run = evidence(clean, orders=orders, service=service)

@@ -45,9 +45,9 @@ CASES = {  # with the rulings without a declaration, with the strict one and wit
     "dead letter": (FAILED_WRITE, "@0 0-3 a! parked:a b c c3", "doubt/doubt broke/broke passed/allowed"),
     "not committed yet": (FAILED_WRITE, "@0 0-3 a! b c", "doubt/doubt doubt/broke doubt/doubt"),
     "written twice": (EVICTION, "@0 0-3 a @0 0-3 a b c c3", "warning/broke broke/broke allowed/allowed"),
-    "charged twice": (EVICTION, "@0 0-3 a @0 0-3 b c c3", "passed/warning passed/broke passed/allowed"),
+    "charged twice": (EVICTION, "@0 0-3 a @0 0-3 b c c3 wait", "passed/warning passed/broke passed/allowed"),
     "written twice and lost": (EVICTION, "@0 0-3 a @0 0-3 a c c3", "warning/broke broke/broke broke/broke"),
-    "other values": (EVICTION, "@0 0-3 a @0 0-3 x c c3", "passed/broke passed/broke passed/doubt"),
+    "other values": (EVICTION, "@0 0-3 a @0 0-3 x c c3 wait", "passed/broke passed/broke passed/doubt"),
     "no damage": (Strike("small-fetches"), CLEAN, "passed/broke passed/broke passed/broke"),
 }
 
@@ -225,7 +225,7 @@ def test_no_failure_is_allowed_if_the_records_could_not_be_checked():
 @pytest.mark.parametrize(("again", "expected"), [("parked:a/2", "broke/broke"), ("", "passed/broke")])
 def test_a_dead_letter_that_is_written_twice_is_a_duplicate(rest, again, expected):
     service = STRICT._replace(dead_letters=("parked",))
-    run = evidence(f"@0 0-3 parked:a/1 @0 0-3 {again} {rest}", f"@0 0-3 parked:a/0 {rest}", service=service)
+    run = evidence(f"@0 0-3 parked:a/1 @0 0-3 {again} {rest} wait", f"@0 0-3 parked:a/0 {rest}", service=service)
     assert rulings(run, EVICTION) == expected
 
 
@@ -234,3 +234,80 @@ def test_a_commit_is_tried_for_each_declared_output(service, expected):
     history = evidence("@0 0-4 parked:a c1 b c2 c c3 parked:d c4", orders="abcd", service=service).history
     history.groups, history.commits = ["g"], history.moves
     assert [options["nth"] for options in EvictBeforeCommit.plan(history)] == expected
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize(
+    ("script", "expected"),
+    [
+        pytest.param("@0 0-3 wait", "doubt", id="never delivered again"),
+        pytest.param("@0 0-3 wait @0 0-3 c3", "doubt", id="delivered again after the last wait"),
+        pytest.param("@0 0-3 x @0 0-3 c3", "doubt", id="no wait"),
+        pytest.param("@0 0-3 wait @0 0-3 c3 wait", "passed", id="delivered again before a wait returned"),
+        pytest.param("@0 0-3 wait c3", "passed", id="nothing is left to repeat"),
+    ],
+)
+def test_an_assertion_that_may_precede_a_forbidden_redelivery_is_a_doubt(script, expected, restarts):
+    services = (STRICT._replace(restarts=restarts), LENIENT, None)
+    found = [rulings(evidence(script, "@0 0-3 c3", service=service), EVICTION).split("/")[0] for service in services]
+    assert found == [expected, "passed", "passed"]
+
+
+def test_a_restart_does_not_allow_a_redelivery_that_the_test_has_not_seen():
+    assert rulings(after_leaving("@0 0-3 a", STRICT._replace(restarts=True)), EVICTION) == "doubt/allowed"
+
+
+@pytest.mark.parametrize(("tick", "expected"), [(3, "doubt"), (9, "passed")])
+def test_a_test_that_reads_the_later_output_has_waited_for_the_redelivery(tick, expected):
+    run = evidence("@0 0-3 a @0 0-3 b c c3", CLEAN, service=STRICT)
+    run.history.deliveries.append(Delivery(tick, TopicPartition("bills", 0), 5, 0, 1, True))
+    assert rulings(run, EVICTION).startswith(expected)
+
+
+RETRYING = LENIENT._replace(writes=("bills", "retry*"))
+
+
+@pytest.mark.parametrize(
+    ("script", "clean", "expected"),
+    [
+        pytest.param("parked:b! 1-3 c3", "parked:b c3", "passed", id="read again"),
+        pytest.param("a parked:b! 1-3 b c c3", "a parked:b c c3", "passed", id="read again, with output"),
+        pytest.param("parked:b! c1 1-3 c3", "parked:b c3", "passed", id="commits the earlier input first"),
+        pytest.param("parked:x! 1-3 c3", "parked:x c3", "passed", id="the dead letter has another value"),
+        pytest.param("a retry:b! 1-3 b c c3", "a retry:b c c3 b", "passed", id="a retry topic"),
+        pytest.param("parked:b! 1-3 c1", "parked:b c3", "doubt", id="read again, but not committed"),
+        pytest.param("parked:b! c3", "parked:b c3", "broke", id="not read again"),
+        pytest.param("retry:b! c3", "retry:b c3", "broke", id="a retry topic, not read again"),
+        pytest.param("parked:b! 2-3 c3", "parked:b c3", "broke", id="seeks past it"),
+        pytest.param("parked:x! c2 2-3 c3", "parked:x c3", "broke", id="commits it and starts again"),
+        pytest.param("parked:b! 1-3 parked:b! c3", "parked:b c3", "broke", id="gives up at the second failure"),
+        pytest.param("a parked:b! 1-3 c c3", "a parked:b c c3", "broke", id="read again, but skipped"),
+    ],
+)
+def test_a_dead_letter_is_not_lost_if_its_input_is_read_again(script, clean, expected):
+    run = evidence(f"@0 0-3 {script}", f"@0 0-3 {clean}", service=RETRYING)
+    assert rulings(run, FAILED_WRITE).startswith(expected)
+
+
+@pytest.mark.parametrize(
+    ("strike", "script", "clean"),
+    [
+        (Strike("write-unconfirmed", 3), "retry:a/1? retry:a/1 retry:a/2", "retry:a/1 retry:a/2"),
+        (EVICTION, "retry:a/1 @0 0-3 retry:a/1 retry:a/2", "retry:a/1 retry:a/2"),
+        (EVICTION, "retry:a/noon @0 0-3 retry:a/night", "retry:a/morning"),
+        (EVICTION, "retry:a1 @0 0-3 retry:a1", "retry:a1 retry:a2"),
+    ],
+    ids=["a repeated write", "repeated input", "with a time in a header", "with the attempt in the value"],
+)
+@pytest.mark.parametrize("is_also_written_by_test", [False, True])
+def test_a_copy_in_a_retry_topic_is_a_duplicate(strike, script, clean, is_also_written_by_test):
+    for duplicates, expected in [("allowed", "allowed/allowed"), ("forbidden", "broke/broke")]:
+        run = evidence(f"@0 0-3 {script} c3", f"@0 0-3 {clean} c3", service=RETRYING._replace(duplicates=duplicates))
+        run.history.written_by_test |= {"retry"} if is_also_written_by_test else set()
+        assert rulings(run, strike) == expected
+
+
+@pytest.mark.parametrize("clean", [None, "@0 0-3 retry:a/1 b c c3 a"])
+def test_a_further_attempt_after_a_failed_write_is_no_duplicate(clean):
+    run = evidence("@0 0-3 retry:a/1 1-3 b c c3 a! retry:a/2 a", clean, service=RETRYING)
+    assert damage_under_mishap(run) == []

@@ -10,6 +10,7 @@ from pykbroker.project.service import Service
 from pykbroker.shake.observation import damage as checks
 from pykbroker.shake.observation.evidence import Evidence
 from pykbroker.shake.observation.findings import never_delivered, reordered, uncommitted_delivered
+from pykbroker.shake.observation.history import Commit, Start
 from pykbroker.shake.table import Fact, Ruling, decide
 
 # A client that gives up after waiting this long may have a timeout of the test. Sooner, it takes a pause for the end.
@@ -65,6 +66,7 @@ def facts_of(run: Evidence, strike: Strike, damage: Sequence[checks.Damage]) -> 
         Fact.PENDING: bool(checks.given_up(run)) and not facts & {Fact.LOST, Fact.DROPPED},
         Fact.DIVERTED: checks.has_diverted(run),
         Fact.REDELIVERED: run.redelivered > own_retries,
+        Fact.UNSEEN_REDELIVERY: strike.name == "evict-before-commit" and _may_have_asserted_early(run, strike),
         Fact.REORDERED: is_reordered,
         Fact.READ_ABORTED: any(uncommitted_delivered(run, run.inputs)),
         Fact.ABORTED_OUTPUT: any(uncommitted_delivered(run, run.stored.keys() - run.inputs)),
@@ -88,10 +90,17 @@ def reportable(service: Service | None, damage: Sequence[checks.Damage], facts: 
     return [each for each, row in rows if row.ruling in (Ruling.WARNING, Ruling.BROKE)]
 
 
-def _not_resumed(run: Evidence, strike: Strike) -> set[str]:
+def _not_resumed(run: Evidence, strike: Strike, until_tick: float = inf) -> set[str]:
     """Returns the evicted groups that have neither fetched nor committed since."""
-    fetched = {start.group for start in run.history.starts if start.tick > strike.tick}
-    return set(strike.evicted_groups) - fetched - {move.group for move in run.history.moves if move.tick > strike.tick}
+    events: list[Start | Commit] = [*run.history.starts, *run.history.moves]
+    return set(strike.evicted_groups) - {each.group for each in events if strike.tick < each.tick <= until_tick}
+
+
+def _may_have_asserted_early(run: Evidence, strike: Strike) -> bool:
+    """Returns whether input is repeated only after the test has last used a wait of the kit or read output."""
+    reads = (each.tick for each in run.history.deliveries if each.partition.topic in {*run.outputs} - {*run.inputs})
+    is_repeated = run.redelivered > 0 or not all(map(run.has_committed_all, run.service_groups))
+    return is_repeated and bool(_not_resumed(run, strike, max([run.history.waited_tick, *reads])))
 
 
 def _has_idled(run: Evidence, strike: Strike, group: str) -> bool:

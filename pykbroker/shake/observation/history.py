@@ -141,6 +141,7 @@ class History:
     sets_partitions: bool = False  # the test has set num.partitions
     is_complete: bool = True  # false if there were too many records to keep
     tick: int = 0
+    waited_tick: int = 0  # when a wait of the kit last returned to the test
 
     def next_tick(self) -> int:
         self.tick += 1

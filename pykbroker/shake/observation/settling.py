@@ -96,6 +96,8 @@ async def note_absences(recorder: Recorder) -> None:
         with trio.move_on_after(QUIET_SECONDS):
             await recorder.kit.nodes.changes.until(lambda: not any(each.is_present for each in attendance) or None)
     recorder.history.absent_in_waits.update(await absent_groups(recorder))
+    if recorder.ended_at is None:
+        recorder.history.waited_tick = recorder.history.tick
 
 
 async def absent_groups(recorder: Recorder) -> dict[str, float]:

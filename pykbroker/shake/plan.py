@@ -19,6 +19,7 @@ from pykbroker.text.words import listed
 
 NO_CLIENT = "it uses no client"
 ALL_LEFT_OUT = "all its mishaps are left out"
+_DECLARE_WRITES = "If the service makes them, declare them in `writes` of [service]"
 _ALSO = "--kafka-shake-also {0} (run: --shake-also {0})"
 
 
@@ -93,7 +94,9 @@ async def plan_mishaps(
             if issubclass(kind, WriteMishap) and (feeder := feeder_of(history, options["topic"])):
                 doubts[named.text] = Feeder(feeder.topic, is_likely=False) if name in also else feeder
     impossible = [_left_out(names, reason) for reason, names in obstacles.items()]
-    plan = plan._replace(left_out=left_out_lines(objections) + impossible + _undeclared(history), doubts=doubts)
+    if topics := listed(undeclared_topics(history)):
+        impossible.append(f"the writes to {topics} were not shaken. {_DECLARE_WRITES}")
+    plan = plan._replace(left_out=left_out_lines(objections) + impossible, doubts=doubts)
     if plan.mishaps:
         return plan._replace(accepts_redelivery=any(each.name == "evict-before-commit" for each in exceptions))
     if history.declared and not plan.used_names:
@@ -114,14 +117,12 @@ def _left_out(names: Sequence[str], reason: str) -> str:
     return f"{listed(names)} {'were' if names[1:] else 'was'} left out, because {reason}"
 
 
-def _undeclared(history: History) -> list[str]:
-    """Names the topics that may be missing from `writes`."""
+def undeclared_topics(history: History) -> list[str]:
+    """Returns the topics that may be missing from `writes`."""
     run = Evidence(history, {})
     producers = {each for topic in run.roles.outputs for each in history.producers(topic)}
     others = (topic for topic in run.reactions if history.declared and topic not in run.roles.outputs)
-    topics = [topic for topic in others if topic not in run.inputs or producers & history.producers(topic)]
-    advice = "If the service makes them, declare them in `writes` of [service]"
-    return [f"the writes to {listed(topics)} were not shaken. {advice}"] if topics else []
+    return [topic for topic in others if topic not in run.inputs or producers & history.producers(topic)]
 
 
 def used_names(service: Service, history: History) -> list[str]:

@@ -186,3 +186,74 @@ def test_without_arguments():
     assert "bills" in broker.topics()
 """
     run(module, *NO_ASYNC).assert_outcomes(passed=1)
+
+
+def test_writes_that_were_not_tried_because_of_a_misspelled_name_are_a_warning(run, pytester):
+    module = f"""{MODULE}
+from confluent_kafka import Consumer
+
+@pytest.mark.kafka(service={{"groups": ["billing"], "writes": ["bils"]}})
+def test_bill(kafka):
+    kafka.produce("orders", "tea")
+    consumer = Consumer({{**kafka.client_config(), "group.id": "billing", "auto.offset.reset": "earliest"}})
+    consumer.subscribe(["orders"])
+    assert consumer.poll(10)
+    write(kafka, retries=0)
+    consumer.close()
+"""
+    run(module, *SHAKE, "--kafka-shake-only", "write-failed,coordinator-loading").assert_outcomes(passed=1)
+    assert verdicts(pytester) == {"test_bill": "warned"}
+    result = run(module, *SHAKE, "--kafka-shake-only", "write-failed,coordinator-loading", "--kafka-shake-strict")
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["*No write was shaken, because `writes` of ?service? does not match bills."])
+
+
+def test_a_kafka_error_that_a_delivery_callback_raises_fails_only_its_test(run, pytester):
+    module = f"""{MODULE}
+from confluent_kafka import Producer
+
+def on_delivery(error, _):
+    if error:
+        raise error
+
+@pytest.mark.kafka(service={{"writes": ["bills"]}})
+def test_bill(kafka):
+    producer = Producer(kafka.client_config())
+    producer.produce("bills", b"1", on_delivery=on_delivery)
+    producer.flush()
+
+def test_later():
+    print("captured")
+"""
+    result = run(module, *SHAKE, "--kafka-shake-only", "write-failed")
+    result.assert_outcomes(failed=1, passed=1)
+    result.stdout.fnmatch_lines(["*KafkaError{code=UNKNOWN*", "*in test_bill"])
+    result.stdout.no_fnmatch_line("*captured")
+
+
+def test_the_objects_of_a_failed_run_are_released_while_its_broker_runs(run, pytester):
+    module = f"""{MODULE}
+import socket
+
+class Client:
+    def __init__(self, kafka):
+        self.cycle, self.address = self, tuple(kafka.bootstrap_servers.split(":"))
+    def __del__(self):
+        if self.has_failed:
+            with socket.create_connection(self.address), open("closed.txt", "a") as file:
+                file.write("x")
+
+@pytest.fixture
+def client(kafka):
+    return Client(kafka)
+
+@pytest.mark.kafka(service={{"writes": ["bills"]}})
+def test_bill(kafka, client):
+    own = Client(kafka)
+    kafka.create_topic("bills")
+    write(kafka, retries=3)
+    own.has_failed = client.has_failed = len(kafka.records("bills")) > 1
+    assert not own.has_failed
+"""
+    run(module, *ONLY).assert_outcomes(failed=1)
+    assert (pytester.path / "closed.txt").read_text() == "xx" * 3

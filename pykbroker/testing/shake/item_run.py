@@ -48,7 +48,7 @@ class ItemRun:
         self.reports: dict[Phase, pytest.TestReport] = {}
         self.calls: dict[Phase, pytest.CallInfo[None]] = {}
         self.warnings: list[str] = []
-        self.has_subtests = self.has_fixed_port = False
+        self.has_subtests = self.has_fixed_port = self.is_replay = False
         self.old_listeners: list[dict[str, str]] = []  # the next brokers that start get these ports
         self.cause: str | None = None  # the type and the place of the first exception
         self._exceptions: list[str] = []  # the messages of all, without the source that a traceback quotes
@@ -130,6 +130,9 @@ class ItemRun:
 
     def release_frames(self) -> None:
         """Frees the variables of a failed run. Its unclosed clients would otherwise reconnect during later runs."""
+        if self.passed or self.is_first or self.is_replay:  # pytest shows the last two, and may debug them
+            return
+        self.item.funcargs = {}
         self.calls.clear()
         for name in ("last_type", "last_value", "last_traceback", "last_exc"):  # pytest sets them for debuggers
             vars(sys).pop(name, None)
@@ -198,9 +201,16 @@ class ItemRun:
             except trio.TrioInternalError:
                 if not self._is_ending_trio:
                     raise
+                failure = self._hanging
+            except BaseException:
+                raise
+            except:  # noqa: E722  # confluent-kafka's KafkaError is no BaseException, so pytest cannot catch it
+                _, error, frames = sys.exc_info()
+                failure = "".join([f"{error}\n", *traceback.format_tb(frames, -3)])
+                traceback.clear_frames(frames)  # ends the hook wrappers of pytest, which have missed it too
             else:
                 return
-            self._fail_as_hanging()
+            pytest.fail(failure, pytrace=False)
 
         self._phase, self._why_stuck = phase, None
         call = pytest.CallInfo[None].from_call(limited, phase, reraise=(pytest.exit.Exception, KeyboardInterrupt))

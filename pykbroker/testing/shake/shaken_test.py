@@ -256,7 +256,7 @@ class ShakenTest:
 
     def _run(self, step: Step | None, limit: float, stuck: float = inf, *, is_replay: bool = False) -> ItemRun:
         run = ItemRun(self._template.copy(), RunBrokers(self._selection, step, self._baselines), limit, stuck)
-        self._more_runs += 1
+        self._more_runs, run.is_replay = self._more_runs + 1, is_replay
         run.old_listeners = list(self._listeners) if self._has_same_ports else []
         threads, self._stage.survivors.crash = set(threading.enumerate()), None
         # pytest would list the warnings once for each run.
@@ -274,12 +274,11 @@ class ShakenTest:
                 # The mishap may have ended a consumer of the module, which the next run needs.
                 run.tear_down_more(self._template.copy(), self._template.keeping(1))
         run.warnings = [f"{warning.category.__name__}: {warning.message}" for warning in caught or ()]
-        if not is_replay:
-            if not run.passed:
-                run.cause = self._stage.survivors.crash or run.cause  # the test fails only after its thread
-                run.release_frames()
-            if not self._kept:  # otherwise the threads may belong to wider fixtures, which are still in use
-                self._note = self._stage.survivors.check(threads, is_port_fixed=run.has_fixed_port) or self._note
+        if not run.passed:
+            run.cause = self._stage.survivors.crash or run.cause  # the test fails only after its thread
+        run.release_frames()
+        if not (is_replay or self._kept):  # otherwise the threads may belong to wider fixtures, which are still in use
+            self._note = self._stage.survivors.check(threads, is_port_fixed=run.has_fixed_port) or self._note
         return run
 
     def _depths_to_close(self, brokers: Iterable[Face]) -> Iterator[int]:

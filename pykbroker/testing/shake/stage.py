@@ -85,3 +85,4 @@ class Stage:
     def on_close(self, broker: Face) -> None:
         if run := self.run:
             run.brokers.remove(broker)
+            run.release_frames()  # Once the broker is gone, a consumer's close() can block for minutes.

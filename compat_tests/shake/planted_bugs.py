@@ -38,7 +38,7 @@ class Bug(NamedTuple):
 CONFLUENT, KAFKA_PYTHON, AIOKAFKA = "on_confluent_kafka.py", "on_kafka_python.py", "on_aiokafka.py"
 NO_IDEMPOTENCE = {'"enable.idempotence": True, "linger.ms"': '"linger.ms"'}
 GIVES_UP_EARLY = {'{"acks": "all"}': '{"delivery.timeout.ms": 1500}'}
-IGNORES_REPORTS = {"if errors != [None]:": "if not errors:"}
+IGNORES_REPORTS = {"if not errors or errors[0]:": "if not errors:"}
 NEXT_LINE = "\n" + " " * 12
 UNTIL_THE_END = "while any(consumer.position(partition) < end for partition, end in ends.items()):"
 

@@ -139,7 +139,8 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
     if isinstance(mishap, LossCheck):
         is_lost, records = mishap.result(run)
         result = [Fact.UNCHECKED] if run.gap else [Fact.LOST] * is_lost
-        return state._replace(records=records, facts=[*map(str, result), *used_names(mishap.service, run.history)])
+        names = [*map(str, result), *used_names(mishap.service, run.history)]
+        return state._replace(records=records, facts=names, remedy=mishap.remedy * is_lost)
     damage, facts = examine(mishap, run)
     found = Findings([run.gap], []) if run.gap else findings(run, checks.groups_that_left(run, mishap.evicted_groups))
     others = [each.text for each in damage if not each.text.startswith(tuple(found.damage))]

@@ -44,7 +44,7 @@ def write(producer, topic, value):
     errors = []
     producer.produce(topic, value, on_delivery=lambda error, _: errors.append(error))
     producer.flush()
-    if errors != [None]:
+    if not errors or errors[0]:
         raise KafkaException(*errors)
 
 

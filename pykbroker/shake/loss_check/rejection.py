@@ -1,4 +1,4 @@
-"""Rejects the service's writes to one topic for a whole run, and ends the run when the service has reacted."""
+"""Rejects the service's writes to one topic for a whole run, and watches how it reacts."""
 
 from math import inf
 from typing import Any
@@ -11,17 +11,17 @@ from pykbroker.admin.faults.rules import Serve
 from pykbroker.admin.shaken_waits import ShakenWaits
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.project.service import Service
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.shake.loss_check.ending import MAX_WAITS, RETRYING, Activity, may_react, why_over
 from pykbroker.shake.loss_check.proof import find_proof, input_deliveries
-from pykbroker.shake.mishaps.write_failed import ERROR, WriteFailed
 from pykbroker.shake.mishaps.writes import WriteMishap
 from pykbroker.shake.observation.evidence import Evidence
 from pykbroker.shake.observation.inspection import gather_evidence
 from pykbroker.shake.observation.recorder import produced
-from pykbroker.text import words
 
-STOPPED_SECONDS = 1.0  # the time for an application to replace a consumer that it has closed
-MAX_WAITS = 5  # A run ends at the latest after this many times `wait_seconds`.
-_BACKOFF_FACTOR = 2.5  # The next pause between two attempts may be twice the last one, plus jitter.
+# No client retries it, and it does not blame the record, which a program might rightly drop. Kafka Streams would keep
+# UNKNOWN_SERVER_ERROR from its production exception handler.
+ERROR = ErrorCode.INVALID_REQUEST
 _CHECK_SECONDS = 0.1
 
 
@@ -29,7 +29,7 @@ class LossCheck(WriteMishap):
     """Begins at the topic's first write after the service has received input."""
 
     OPTIONS = ("topic",)
-    WHY = WriteFailed.WHY
+    WHY = "Any write can fail for good, for example after a long outage."
     REMEDY = "Commit input only after its output was written. If an outbox keeps the output, declare outbox = true."
     MISSED = "the topic was not written after a group of [service] had received input"
 
@@ -72,34 +72,27 @@ class LossCheck(WriteMishap):
             return False, [run.gap]
         requests, obstacle = find_proof(run, self.service, self.topic or "")
         retrying = f". It was still retrying after wait_seconds = {self.service.wait_seconds}" * self._is_retrying
-        return bool(requests), list(requests) or [f"the writes to {self.topic} were rejected, and {obstacle}{retrying}"]
+        return bool(requests), list(requests) or [
+            f"held: writes to {self.topic} were rejected, and {obstacle}{retrying}"
+        ]
 
     async def _end_run(self) -> None:
-        """Times only decide how long the service is watched. They are no part of the proof."""
         while not self.is_lifted:
-            if ending := await self._ending():
-                self._waits.end(f"the loss check has ended this run, because {ending}")
+            activity, wait = self._activity(), self.service.wait_seconds
+            if (reason := why_over(activity, wait)) and not await self._may_prevent_loss(activity):
+                self._is_retrying = reason == RETRYING
+                self._waits.end(f"the loss check has ended this run, because the service {reason}")
                 self.kit.nodes.changes.happened()
                 return
             await trio.sleep(_CHECK_SECONDS)
 
-    async def _ending(self) -> str | None:
-        wait, now = self.service.wait_seconds, MACHINE.monotonic()
-        idle = now - max(self._rejected_at, self.recorder.active_at)
-        members = [each for group, each in self.history.attendance.items() if self.service.has_group(group)]
-        left_at = max((each.left_at or inf for each in members), default=inf)
-        is_overdue = now > self.reached_at + self.seconds
-        if min(idle, now - left_at) >= STOPPED_SECONDS:
-            ending = "the service has stopped"
-        elif idle >= wait:
-            ending = f"the service has been idle for {words.duration(wait)}"
-        elif self._rejected_at > self.reached_at + wait or is_overdue:
-            ending = "the service keeps retrying"
-        else:
-            return None
-        # A service that has committed may still read the input again, or write a dead letter after its last retry.
-        may_react = idle < max(wait, _BACKOFF_FACTOR * self._longest_pause) and self.recorder.has_connections
-        if may_react and not is_overdue and self.result(await gather_evidence(self.recorder, None))[0]:
-            return None
-        self._is_retrying = idle < wait and left_at == inf
-        return ending
+    async def _may_prevent_loss(self, activity: Activity) -> bool:
+        """A service that has committed may still read the input again, or write a dead letter after its last retry."""
+        is_alive = self.recorder.has_connections and may_react(activity, self.service.wait_seconds)
+        return is_alive and self.result(await gather_evidence(self.recorder, None))[0]
+
+    def _activity(self) -> Activity:
+        now, attendance = MACHINE.monotonic(), self.history.attendance
+        departures = [attendance[group].left_at or inf for group in filter(self.service.has_group, attendance)]
+        idle, retrying = now - max(self._rejected_at, self.recorder.active_at), self._rejected_at - self.reached_at
+        return Activity(now - self.reached_at, idle, now - max(departures, default=inf), retrying, self._longest_pause)

@@ -45,7 +45,7 @@ def _reasons(tally: Tally) -> list[str]:
     label = NOT_APPLICABLE if tally.is_exempt else NOT_CHECKED
     reasons = [_reworded(line) for line in (tally.not_shaken, *tally.left_out) if line]
     return [
-        *(f"{HELD}: {line}" for line in tally.allowed),
+        *tally.allowed,
         *(f"{label}: {line}" for line in reasons),
         *(f"warning: {note}" for note in tally.notes),
     ]

@@ -1,0 +1,121 @@
+"""The loss check fails exactly the services that lose input, under pytest and under `pykbroker run`."""
+
+import re
+import shlex
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from compat_tests.java.tools import OPTIONS
+from compat_tests.shake.planted_bugs import DECLARATIONS, IN_PYTHON, SERVICES
+from compat_tests.shake.shaking import TIMEOUT, run
+from compat_tests.shake.test_python_services import write_test
+from tools.oracle.jars import jars
+
+pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(2 * TIMEOUT)]
+
+CHECK = ("pytest", "--kafka-loss-check")
+PARALLEL = "-n4"  # the runs mostly wait
+PLANTED_LOSSES = {"confluent_ignores_delivery_reports", "aiokafka_commits_before_processing"}
+BILLING = '[service]\ngroups = ["billing"]\nwrites = ["bills"]\n'
+
+
+@pytest.fixture
+def project(tmp_path: Path) -> Path:
+    return shutil.copytree(SERVICES, tmp_path / "services")
+
+
+def failed(output: str) -> set[str]:
+    return set(re.findall(r"^FAILED (\S+)", output, re.MULTILINE))
+
+
+def test_each_reaction_to_a_failed_write_gets_its_result(project: Path) -> None:
+    output = run(project, *CHECK, PARALLEL, "test_losses.py", expect=1)
+    tests = re.findall(r"^def (test_\w+)", (project / "test_losses.py").read_text(), re.MULTILINE)
+    assert failed(output) == {f"test_losses.py::{test}" for test in tests if test.startswith("test_lost")}
+    for test in (test for test in tests if not test.startswith("test_lost")):
+        result = re.match("test_(held|not_applicable|not_checked)", test)[1].replace("_", " ")
+        assert re.search(rf"::{test}\b.*: {result}: ", output), test
+    assert "kafka-loss-check: 18 tests, 7 lost, 5 held, 2 not applicable, 4 not checked\n" in output
+    assert "No test used" not in output
+    assert "It was still retrying after wait_seconds = 1" in output
+    for report in re.findall(r"Input was lost\.(?:.*\n)+?To replay it", output):
+        assert report.count("\n") == 6
+
+
+def test_only_the_planted_losses_fail_among_all_services_that_write(project: Path) -> None:
+    writers = {test for test, keys in DECLARATIONS.items() if keys.keys() >= {"groups", "writes"}}
+    bugs = {name: bug for name, bug in IN_PYTHON.items() if bug.test in writers}
+    for name, bug in bugs.items():
+        (project / f"{name}.py").write_text(bug.source, encoding="utf-8")
+    files = [write_test(project, name, "", is_declared=True) for name in bugs]
+    (project / "pykbroker.toml").write_text('[service]\ngroups = ["*ing"]\nwrites = ["shipments", "parcels", "bills"]')
+    output = run(project, *CHECK, PARALLEL, *files, *(f"test_services.py::{test}" for test in writers), expect=1)
+    assert failed(output) == {f"test_{name}.py::test" for name in PLANTED_LOSSES}
+    assert f"{len(files) + 10} tests, 2 lost, {len(files) + 8} held, 0 not applicable, 0 not checked\n" in output
+
+
+def test_the_replay_shows_the_same_requests(project: Path) -> None:
+    test = "test_losses.py::test_lost_by_the_commit_of_close"
+    output = run(project, *CHECK, test, expect=1)
+    [marker] = re.findall(r"^To replay it:  (.+)", output, re.MULTILINE)
+    file = project / "test_losses.py"
+    file.write_text(file.read_text().replace("def test_lost_by_the_commit", f"{marker}\ndef test_lost_by_the_commit"))
+    requests = re.compile(r"^  (?:Fetch|Produce|OffsetCommit): .*", re.MULTILINE)
+    assert requests.findall(run(project, "pytest", test, expect=1))[:3] == requests.findall(output)[:3] != []
+
+
+def test_the_declaration_that_is_printed_can_be_pasted(project: Path) -> None:
+    test = "test_services.py::test_shipments[aiokafka]"
+    output = run(project, *CHECK, test, expect=2)
+    (project / "pykbroker.toml").write_text(re.search(r"^\[service\]\n(.+\n)+", output, re.MULTILINE)[0])
+    assert "1 test, 0 lost, 1 held" in run(project, *CHECK, test, expect=0)
+
+
+@pytest.mark.parametrize(
+    ("declaration", "test", "code", "message"),
+    [
+        ('groups = "shipping"\nwrites = ["shipments", "bils"]', "shipments", 1, 'writes of [service]: ["bils"]'),
+        ('groups = "shipping"\nwrites = "shipments"\ndead_letters = "ded"', "shipments", 1, '["ded"]. Correct'),
+        ('groups = "shiping"\nwrites = "shipments"', "shipments", 1, 'groups of [service]: ["shiping"]'),
+        ('groups = "shipping"', "shipments", 1, "No test was checked"),
+        ('groups = "mailer"', "mails", 0, "warning: Nothing was checked"),
+    ],
+    ids=["writes", "dead letters", "groups", "no writes", "nothing to check"],
+)
+def test_a_check_that_has_missed_the_service_says_so(project, declaration, test, code, message) -> None:
+    (project / "pykbroker.toml").write_text(f"[service]\n{declaration}")
+    assert message in run(project, *CHECK, f"test_services.py::test_{test}[aiokafka]", expect=code)
+
+
+def java(folder: Path, name: str, *arguments: str) -> list[str]:
+    subprocess.run(["javac", "-proc:none", "-cp", f"{jars()}/*:.", f"{name}.java"], cwd=folder, check=True)
+    return ["--", "java", *OPTIONS, "-cp", f"{jars()}/*:.", name, *arguments]
+
+
+@pytest.mark.java
+def test_a_command_needs_a_declaration_and_its_transactions_hold(project: Path) -> None:
+    command = java(project, "Billing", "consumer")
+    assert 'writes = ["bills"]' in run(project, "pykbroker", "run", "--loss-check", *command, expect=2)
+    (project / "pykbroker.toml").write_text(f"{BILLING}wait_seconds = 2")
+    assert "1 test, 0 lost, 1 held" in run(project, "pykbroker", "run", "--loss-check", *command, expect=0)
+
+
+@pytest.mark.java
+@pytest.mark.parametrize(
+    ("handler", "guarantee", "protocol", "is_lost"),
+    [
+        ("resume", "at_least_once", "streams", True),
+        ("fail", "at_least_once", "classic", False),
+        ("resume", "exactly_once_v2", "classic", False),
+    ],
+)
+def test_kafka_streams_loses_input_only_if_its_handler_drops_records(project, handler, guarantee, protocol, is_lost):
+    (project / "pykbroker.toml").write_text(f"{BILLING}wait_seconds = 2")
+    command = java(project, "StreamsBilling", handler, guarantee, protocol)
+    output = run(project, "pykbroker", "run", "--loss-check", *command, expect=is_lost)
+    assert f"1 test, {is_lost:d} lost, {not is_lost:d} held" in output
+    for option in re.findall(r"^To replay it:  (.+)", output, re.MULTILINE):
+        assert "OffsetCommit: group" in run(project, "pykbroker", "run", *shlex.split(option), *command, expect=1)

@@ -1,0 +1,124 @@
+"""The proof of the loss check on histories, and the end of its runs."""
+
+from math import inf
+
+import pytest
+
+from pykbroker.ids import TopicPartition
+from pykbroker.project.service import Service
+from pykbroker.shake.loss_check.ending import Activity, may_react, why_over
+from pykbroker.shake.loss_check.proof import find_proof
+from pykbroker.shake.observation.history import Start
+from tests.admin.test_shake_damage import ORDERS, evidence
+
+SERVICE = Service(("g",), ("bills", "audit"), ("dead",), retries=("retry",))
+UNCOMMITTED, AGAIN = "group g has not committed", "the input was delivered again"
+
+
+def proof_of(run, topic="bills"):
+    return find_proof(run, run.history.declared, topic)
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        pytest.param("0-3 a! b! c! c3", id="ignores the errors"),
+        pytest.param("0-3 c3 a!", id="commits first"),
+        pytest.param("0-3 a! t3", id="commits in a transaction"),
+        pytest.param("0-1 a! 0-1 a! 0-1 a! c1", id="commits after its last retry"),
+        pytest.param("0-1 a! c1 1-3 b!", id="commits only the first record"),
+        pytest.param("0-1 a! c1 1-3 1-3", id="reads only later input again"),
+        pytest.param("0-3 dead:a b! c3", id="has written a dead letter before"),
+        pytest.param("0-1 a! dead:a c1 1-2 b! c2", id="writes a dead letter only for the first record"),
+        pytest.param("0-3 a! dead:a! c3", id="fails to write the dead letter"),
+        pytest.param("0-3 a! audit:a c3", id="writes another output"),
+    ],
+)
+def test_a_loss_is_proven(script):
+    assert proof_of(evidence(script, service=SERVICE)).requests
+
+
+@pytest.mark.parametrize(
+    ("script", "obstacle"),
+    [
+        pytest.param("0-3 a!", UNCOMMITTED, id="stops"),
+        pytest.param("0-3 c1 b! b! b!", UNCOMMITTED, id="commits only the record that needs no output"),
+        pytest.param("0-1 c1 1-2 b!", UNCOMMITTED, id="has committed earlier input"),
+        pytest.param("0-3 c3 a! c0", UNCOMMITTED, id="takes its commit back"),
+        pytest.param("0-3 a! 0-3 a!", UNCOMMITTED, id="seeks back"),
+        pytest.param("0-3 c3 a! 0-3", AGAIN, id="commits first and seeks back"),
+        pytest.param("0-3 b! 1-3 c3", AGAIN, id="needs no output at the second attempt"),
+        pytest.param("0-3 a! dead:a b! dead:b c3", "the service wrote to dead instead", id="writes dead letters"),
+        pytest.param("0-3 a! retry:a c3", "the service wrote to retry instead", id="writes to a retry topic"),
+        pytest.param("0-1 a! dead:a x! c1", "the service wrote to dead instead", id="reports its dead letter"),
+        pytest.param("a! 0-3 c3", "the service had received no input", id="writes before any input"),
+    ],
+)
+def test_a_missing_step_is_named(script, obstacle):
+    proof = proof_of(evidence(script, service=SERVICE))
+    assert not proof.requests
+    assert proof.obstacle.startswith(obstacle)
+
+
+def test_the_requests_are_listed_in_their_order():
+    fetch, commit, produce, _ = proof_of(evidence("0-3 c3 a!", service=SERVICE)).requests
+    assert fetch == "Fetch: group g received offsets 0 to 2 of orders."
+    assert commit == "OffsetCommit: group g committed orders through the record at offset 2."
+    assert produce == "Produce: the write of 1 record to bills was rejected with E."
+
+
+def test_a_rejected_dead_letter_is_no_alternative_to_itself():
+    assert proof_of(evidence("0-1 retry:a dead:a! c1", service=SERVICE), "dead").requests
+
+
+def test_the_offsets_of_an_aborted_transaction_do_not_count():
+    run = evidence("0-3 a! t3", service=SERVICE)
+    run.offsets = {}
+    assert proof_of(run).obstacle.startswith(UNCOMMITTED)
+
+
+def test_an_offset_from_before_the_run_does_not_count():
+    run = evidence("0-3 a!", service=SERVICE)
+    run.offsets = {"g": {ORDERS: 3}}
+    assert proof_of(run).obstacle.startswith(UNCOMMITTED)
+
+
+def test_a_transaction_marker_after_the_input_needs_no_commit():
+    assert proof_of(evidence("0-4 a! c3", service=SERVICE)).requests
+
+
+def test_an_output_that_the_service_reads_is_a_retry_topic():
+    run = evidence("0-3 a! audit:a c3", service=SERVICE)
+    run.history.starts.append(Start(0, "g", TopicPartition("audit", 0), 0, 0))
+    assert proof_of(run).obstacle == "the service wrote to audit instead"
+
+
+@pytest.mark.parametrize(("groups", "is_lost"), [({"test"}, True), ({"test", "g"}, False), (set(), False)])
+def test_a_delivery_counts_unless_it_went_to_another_group(groups, is_lost):
+    run = evidence("0-3 a! c3 0-3", service=SERVICE)
+    run.history.deliveries[-1] = run.history.deliveries[-1]._replace(groups=frozenset(groups))
+    assert bool(proof_of(run).requests) is is_lost
+
+
+def test_every_group_of_the_service_must_have_committed():
+    run = evidence("0-3 0-3 a! c3", service=SERVICE._replace(groups=("*",)))
+    run.history.deliveries[0] = run.history.deliveries[0]._replace(groups=frozenset(["writer"]))
+    assert proof_of(run).obstacle.startswith("group writer has not committed")
+
+
+@pytest.mark.parametrize(
+    ("activity", "reason", "is_watched_if_committed"),
+    [
+        pytest.param(Activity(0.5, 0.5, 0.5, 0, 0), None, True, id="may replace its consumer"),
+        pytest.param(Activity(1, 1, 1, 0, 0), "has stopped", True, id="has left its group"),
+        pytest.param(Activity(5.5, 5.5, -inf, 0, 0), None, True, id="may commit automatically"),
+        pytest.param(Activity(6, 6, -inf, 0, 0), "is idle", False, id="is idle"),
+        pytest.param(Activity(9, 5, -inf, 4, 1), None, True, id="may commit after its last retry"),
+        pytest.param(Activity(7, 0, -inf, 7, 1), "keeps retrying", True, id="retries"),
+        pytest.param(Activity(14, 7, -inf, 7, 4), "is idle", True, id="doubles its backoff"),
+        pytest.param(Activity(31, 0, -inf, 31, 1), "keeps retrying", False, id="retries for ever"),
+    ],
+)
+def test_the_end_of_a_run(activity, reason, is_watched_if_committed):
+    assert why_over(activity, 6) == reason
+    assert may_react(activity, 6) is is_watched_if_committed

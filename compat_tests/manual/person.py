@@ -28,7 +28,7 @@ INHERITED = ("JAVA_HOME", "SSL_CERT_FILE", "PIP_", "UV_OFFLINE", "UV_FIND_LINKS"
 # Maps each prompt to the reply that is typed and to the exit code that follows.
 REPLIES = {"[y/N] ": ("y\n", 0), "demo> ": ("quit\n", 0), "Ctrl-C ends it.": ("\x03", 130)}
 # Commands that the pages show in a situation where they do not exit with 0.
-EXIT_CODES = {"pykbroker why": 1, "pytest --kafka-shake": 1}
+EXIT_CODES = {"pykbroker why": 1, "pytest --kafka-shake": 1, "pytest --kafka-loss-check": 1}
 # Runs its arguments. A test run in the background ignores SIGINT; its children must not.
 _INTERRUPTIBLE = "import os, signal, sys; signal.signal(2, signal.SIG_DFL); os.execvp(sys.argv[1], sys.argv[1:])"
 # Also makes standard input the controlling terminal.

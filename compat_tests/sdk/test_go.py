@@ -125,3 +125,8 @@ def test_shaking_names_exactly_the_tests_with_planted_bugs(module: Project, pack
     [replay] = re.findall(r"^To replay it:  (.*write-unconfirmed.*)", output, re.MULTILINE)
     output = module.run("pykbroker", "run", *shlex.split(replay), *command, expect=1)
     assert re.findall(r"--- FAIL: (\S+)", output) == ["TestFirst", "TestFirst/it's_a_subtest"]
+
+
+def test_the_loss_check_fails_only_the_careless_service(module: Project, package: Path) -> None:
+    add_suite(module, package, "billing")
+    assert module.check_losses("go", "test", ".", held=2) == ["example.com/shop.TestCareless"]

@@ -66,7 +66,7 @@ def build(tmp_path_factory: pytest.TempPathFactory) -> Build:
 
 @pytest.fixture(scope="module")
 def junit(build: Build) -> tuple[str, ...]:
-    return build.compile(JUNIT, "junit", "shop")
+    return build.compile(JUNIT, "junit", "shop", "billing")
 
 
 class FakeServer(ThreadingHTTPServer):
@@ -256,3 +256,7 @@ def test_shaking_names_exactly_the_tests_with_planted_bugs(project: Project, jun
     tests = json.loads((project.folder / "report.json").read_text("utf-8"))["tests"]
     assert {test["id"] for test in tests if test["verdict"] == "broke"} == set(PLANTED_BUGS)
     assert [test["verdict"] for test in tests if test["id"] not in PLANTED_BUGS] == ["passed"] * 2
+
+
+def test_the_loss_check_fails_only_the_careless_service(project: Project, junit: tuple[str, ...]) -> None:
+    assert project.check_losses(*junit, "billing.BillingTest", held=1) == ["billing.BillingTest#careless"]

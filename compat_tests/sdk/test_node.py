@@ -297,3 +297,8 @@ def test_shaking_names_exactly_the_two_tests_with_a_bug(linked: Project) -> None
     ]
     assert re.search(r"4 tests, \d+ runs, 2 broke, 1 unstable, .* 0 tests not shaken, 2 doubts", output)
     assert "doubt: write-failed topic=orders" in output  # the broker cannot see that checkout reports the error
+
+
+def test_the_loss_check_fails_only_the_careless_service(linked: Project) -> None:
+    linked.copy(SOURCE / "billing")
+    assert linked.check_losses(*NODE_TEST, held=1) == ["billing.test.js > careless"]

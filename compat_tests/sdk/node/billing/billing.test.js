@@ -1,0 +1,24 @@
+// Both tests pass on a healthy Kafka. The careless service ignores a failed write.
+const { afterEach, test } = require("node:test");
+const { Kafka, logLevel } = require("kafkajs");
+const { useKafka } = require("pykbroker");
+
+const kafka = useKafka({ topics: { orders: 1, bills: 1 }, settings: { "group.initial.rebalance.delay.ms": 0 } });
+let clients = [];
+afterEach(() => Promise.all(clients.map((client) => client.disconnect())));
+
+const bills = (onError) => async () => {
+  await kafka.produce("orders", "tea");
+  const client = new Kafka({ brokers: kafka.brokers, logLevel: logLevel.NOTHING });
+  const consumer = client.consumer({ groupId: "billing", maxWaitTimeInMs: 50 });
+  const producer = client.producer();
+  clients = [consumer, producer];
+  await producer.connect();
+  await consumer.subscribe({ topic: "orders", fromBeginning: true });
+  const bill = ({ value }) => producer.send({ topic: "bills", messages: [{ value }] });
+  await consumer.run({ eachMessage: ({ message }) => bill(message).catch(onError) });
+  await kafka.waitForRecords("bills", 1);
+};
+
+test("careful", bills((error) => Promise.reject(error)));
+test("careless", bills(console.error));

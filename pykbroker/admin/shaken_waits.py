@@ -14,6 +14,8 @@ from pykbroker.pending import eventually
 
 T = TypeVar("T")
 RECOVERY_SECONDS = 5.0  # the time that clients get to recover after a mishap has ended
+# After the loss check, a test is interrupted unless it uses a wait this soon, and then stops its clients this soon.
+_NOTICE_SECONDS, _CLEAN_UP_SECONDS = 0.5, 4.0
 _IS_SETTLING = ContextVar("IS_SETTLING", default=False)  # true for the waits that settle() itself calls
 
 
@@ -29,14 +31,15 @@ class ShakenWaits:
         self.on_return: Callable[[], Awaitable[None]] | None = None  # called by settle(), also in the clean run
         self.copies: Callable[[str], Awaitable[list[tuple[int, int]]]] | None = None  # see unexpected_copies()
         self.ending: str | None = None  # why the loss check has ended the run
-        self.ended_at = inf  # is reset when a wait has passed the ending on to the test
+        self.interrupt_at = self._clean_up_until = inf
 
     def end(self, reason: str) -> None:
-        self.ending, self.ended_at = reason, MACHINE.monotonic()
+        self.ending, now = reason, MACHINE.monotonic()
+        self.interrupt_at, self._clean_up_until = now + _NOTICE_SECONDS, now + _CLEAN_UP_SECONDS
 
     def raise_if_ended(self) -> None:
         if self.ending:
-            self.ended_at = inf
+            self.interrupt_at = self._clean_up_until
             raise TimeoutError(self.ending)
 
     def until_ended(self, find: Find[T]) -> Find[T]:

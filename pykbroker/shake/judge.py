@@ -125,9 +125,7 @@ class _Trial(Generic[R]):
 
     def steps(self, plans: Sequence[MishapPlan]) -> Generator[Step, R, Verdict[R]]:
         verdict = self._verdict
-        services = [plan.service for plan in plans if plan.service]
-        verdict.service = max(services, key=lambda each: len(each.groups) + len(each.writes), default=None)
-        verdict.used_names = [name for plan in plans for name in plan.used_names or ()]
+        verdict.note_plans(plans)
         self._accepts_redelivery = any(plan.accepts_redelivery for plan in plans)
         if damage := self._damage_of(self._clean):
             verdict.findings.append(ShakeFinding(self._warning, None, wording.damaged(damage, None), self._clean))

@@ -24,7 +24,6 @@ from pykbroker.shake.observation.findings import Findings, findings
 from pykbroker.shake.observation.inspection import gather_evidence
 from pykbroker.shake.observation.recorder import Recorder
 from pykbroker.shake.observation.settling import note_absences, wait_for_quiet, wait_for_reaction, wait_for_return
-from pykbroker.shake.plan import used_names
 from pykbroker.shake.service import kit_of
 from pykbroker.shake.table import Fact, Ruling, decide
 
@@ -137,10 +136,8 @@ def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
     if run is None:
         return state._replace(is_name_unused=mishap.is_name_unused)
     if isinstance(mishap, LossCheck):
-        is_lost, records = mishap.result(run)
-        result = [Fact.UNCHECKED] if run.gap else [Fact.LOST] * is_lost
-        names = [*map(str, result), *used_names(mishap.service, run.history)]
-        return state._replace(records=records, facts=names, remedy=mishap.remedy * is_lost)
+        records, names = mishap.result(run)
+        return state._replace(records=records, facts=names)
     damage, facts = examine(mishap, run)
     found = Findings([run.gap], []) if run.gap else findings(run, checks.groups_that_left(run, mishap.evicted_groups))
     others = [each.text for each in damage if not each.text.startswith(tuple(found.damage))]

@@ -31,7 +31,6 @@ from pykbroker.text import words
 
 # A test's own deadline gives a better message. The usual one is 10 s, and the kit's waits add RECOVERY_SECONDS.
 IDLE_SECONDS = 11.0 + RECOVERY_SECONDS
-_OWN_ENDING_SECONDS = 0.5  # the time for a test to end by itself when the loss check is over
 
 
 @operation(public=False)
@@ -60,9 +59,9 @@ async def _finish_loss_check(cluster: Cluster) -> None:
 
 @operation(public=False)
 async def why_to_end(cluster: Cluster) -> str | None:
-    """Returns a reason if the loss check is over, and no wait of the kit has told the test."""
+    """Returns a reason if the loss check is over, and the test has not ended by itself."""
     waits = cluster.part(ShakenWaits)
-    return waits.ending if MACHINE.monotonic() > waits.ended_at + _OWN_ENDING_SECONDS else None
+    return waits.ending if MACHINE.monotonic() > waits.interrupt_at else None
 
 
 @operation(public=False)
@@ -111,7 +110,7 @@ async def find_damage(cluster: Cluster) -> list[Damage]:
     if (mishap := shaken.mishap) is None:
         if recorder.own_disturbance():
             return []  # The test expects whatever its own faults cause.
-    elif mishap.what is None:
+    elif mishap.what is None or isinstance(mishap, LossCheck):
         return []
     if (run := await gather_evidence(recorder, shaken.baseline)).gap:
         return [Damage(checks.NOT_CHECKED, run.gap, "Only the test's own assertions were checked.")]
@@ -120,9 +119,6 @@ async def find_damage(cluster: Cluster) -> list[Damage]:
         is_misspelled = topics and service.writes and not any(map(service.writes_to, run.history.written))
         texts = [f"No write was shaken, because `writes` of [service] does not match {topics}."] * bool(is_misspelled)
         return damage_in_clean_run(run) + checks.damage_of("untried-writes", texts, "Check the spelling.")
-    if isinstance(mishap, LossCheck):
-        is_lost, lines = mishap.result(run)
-        return [Damage(checks.COMMITTED_UNWRITTEN, line, mishap.remedy) for line in lines if is_lost]
     damage, facts = examine(mishap, run)
     damage += [] if Fact.LOST in facts else early_commits(run)
     return reportable(run.history.declared, damage, facts)

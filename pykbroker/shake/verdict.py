@@ -8,6 +8,7 @@ from pykbroker.project.service import Service
 from pykbroker.shake import loss_check
 from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
+from pykbroker.shake.plan import MishapPlan
 from pykbroker.shake.target import name_of, with_test
 
 Level = Literal["failure", "warning"]
@@ -92,6 +93,11 @@ class Verdict(Generic[R]):
     allowed: list[str] = field(default_factory=list)
     service: Service | None = None
     used_names: list[str] = field(default_factory=list)
+
+    def note_plans(self, plans: Sequence[MishapPlan]) -> None:
+        services = [plan.service for plan in plans if plan.service]
+        self.service = max(services, key=lambda each: len(each.groups) + len(each.writes), default=None)
+        self.used_names = [name for plan in plans for name in plan.used_names or ()]
 
     @property
     def failures(self) -> list[ShakeFinding[R]]:

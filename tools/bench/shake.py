@@ -35,7 +35,8 @@ def _shake(test: str) -> float:
 
 
 def _check_losses() -> dict[str, float]:
-    figures, shares = {}, []
+    figures: dict[str, float] = {}
+    shares = []
     with tempfile.TemporaryDirectory() as folder:
         (project := Path(folder, "pykbroker.toml")).write_text('[service]\ngroups = "*ing"\nwrites = "*s"\n')
         for test in LOSS_TESTS:

@@ -12,9 +12,10 @@ from pykbroker.cli.run.reported import Expected
 from pykbroker.cli.run.shake import Choices
 from pykbroker.cli.run.shaken_run import Run
 from pykbroker.cli.run.suite import start_of
-from pykbroker.shake import report
+from pykbroker.shake import loss_check, report
 from pykbroker.shake.judge import judge_replay
-from pykbroker.shake.target import split_broker, split_test
+from pykbroker.shake.loss_check.judge import note_result
+from pykbroker.shake.target import name_of, split_broker, split_test
 from pykbroker.shake.verdict import Result, Verdict
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.text.escaping import one_line
@@ -42,6 +43,8 @@ def replay(command: Sequence[str], setup: Setup, text: str, choices: Choices) ->
         printing.print_lines(finding.lines)
     for line in (*verdict.doubts, *verdict.allowed):
         _say(line)
+    if verdict.reached and name_of(text) == loss_check.NAME:  # The test's own result means nothing.
+        outcome = outcome._replace(exit_code=0, diagnoses=None)
     return outcome, BROKEN if verdict.not_shaken or verdict.failures or not is_written else 0
 
 
@@ -92,6 +95,8 @@ class _Replay:
         return Run(run_once(self._command, self._setup._replace(observer=kits)))
 
     def _verdict(self, run: Result, kits: ShakenKits) -> Verdict[Result]:
+        if name_of(self._text) == loss_check.NAME and (verdict := note_result(Verdict(), self._text, run)).reached:
+            return verdict
         return judge_replay(self._text, run, kits.judged.service if kits.judged else None, is_strict=self._is_strict)
 
 

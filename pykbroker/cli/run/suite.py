@@ -71,17 +71,15 @@ class Suite:
 
     def _trial(self, name: str) -> Trial:
         kits = self._kits[name]
-        if self._judging.is_loss_check:
-            return judge_loss([kit.plan for kit in kits])
         clean: Result = Reported(damage=[damage for kit in kits for damage in kit.damage])
-        return judge([kit.plan for kit in kits], clean, name, self._judging)
+        plans = [kit.plan for kit in kits]
+        return judge_loss(plans) if self._judging.is_loss_check else judge(plans, clean, name, self._judging)
 
     def _are_related(self, one: str, other: str) -> bool:
         """A test may use the kits of two names, and a Go test fails with its subtests."""
-        if self._judging.is_loss_check:
-            return False
         is_nested = one.startswith(f"{other}/") or other.startswith(f"{one}/")
-        return is_nested or not self._expected[one].tests.isdisjoint(self._expected[other].tests)
+        is_related = is_nested or not self._expected[one].tests.isdisjoint(self._expected[other].tests)
+        return is_related and not self._judging.is_loss_check
 
     def _start(self, steps: Round, progress: str) -> Start:
         def observer_for(name: str) -> ShakenKits | None:

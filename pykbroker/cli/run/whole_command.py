@@ -34,9 +34,8 @@ class WholeCommand:
     def judge(self, program: str, judging: Judging) -> Verdict[Run]:
         plans, left_out = _limited([kit.plan for kit in self._kits])
         clean = Run(self._clean, damage=[damage for kit in self._kits for damage in kit.damage])
-        verdict = drive(
-            judge_loss(plans) if judging.is_loss_check else judge(plans, clean, program, judging), self._run
-        )
+        steps = judge_loss(plans) if judging.is_loss_check else judge(plans, clean, program, judging)
+        verdict = drive(steps, self._run)
         verdict.runs += self._repeats
         verdict.left_out += left_out
         if judging.is_loss_check and self._was_ended:

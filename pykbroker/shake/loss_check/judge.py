@@ -2,6 +2,7 @@
 
 from collections.abc import Generator, Sequence
 
+from pykbroker.shake import wording
 from pykbroker.shake.judge import Abandoned, Step, why_not_shaken
 from pykbroker.shake.loss_check.plan import NOT_APPLICABLE
 from pykbroker.shake.plan import MishapPlan
@@ -16,9 +17,7 @@ def judge_loss(plans: Sequence[MishapPlan], verdict: Verdict[R] | None = None) -
     A loss is a failure of the verdict. `allowed` has the topics that held, and `left_out` those that were not checked.
     """
     verdict = verdict or Verdict()
-    services = [plan.service for plan in plans if plan.service]
-    verdict.service = max(services, key=lambda each: len(each.groups) + len(each.writes), default=None)
-    verdict.used_names = [name for plan in plans for name in plan.used_names]
+    verdict.note_plans(plans)
     verdict.left_out += [line for plan in plans for line in plan.left_out]
     try:
         for broker, plan in enumerate(plans):
@@ -40,10 +39,15 @@ def _check(verdict: Verdict[R], broker: int, named: str, numbered: str) -> Gener
         result = yield Step(mishap, text, broker)
         if not ((state := result.state) and state.is_name_unused):
             break
-    facts = (state and state.facts) or []
+    note_result(verdict, text, result)
+
+
+def note_result(verdict: Verdict[R], text: str, result: R) -> Verdict[R]:
+    """Adds one run to the verdict. A replay has no other."""
+    facts = ((state := result.state) and state.facts) or []
     verdict.used_names += [fact for fact in facts if "=" in fact]
     if not (state and state.reached):
-        verdict.left_out.append(f"{with_broker(named, broker)} rejected nothing, because that write was not repeated")
+        verdict.left_out.append(f"{text}: {wording.why_not_reached(state)}")
     elif Fact.UNCHECKED in facts:
         verdict.left_out += state.records
     elif Fact.LOST in facts:
@@ -53,3 +57,4 @@ def _check(verdict: Verdict[R], broker: int, named: str, numbered: str) -> Gener
     else:
         verdict.reached += 1
         verdict.allowed += state.records
+    return verdict

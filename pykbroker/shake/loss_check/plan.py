@@ -1,5 +1,7 @@
 """Chooses the topics whose writes the loss check rejects, from the history of a clean run."""
 
+from math import inf
+
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.operation import operation
 from pykbroker.project.service import Service, matches
@@ -11,12 +13,12 @@ from pykbroker.shake.mishaps.spec import Spec, address_of
 from pykbroker.shake.observation.history import History
 from pykbroker.shake.plan import NO_CLIENT, MishapPlan, used_names
 from pykbroker.shake.service import recorder_of, service_of
+from pykbroker.text import words
 
 _OUTBOX = "the service declares an outbox"
 _NO_INPUT = "no group of [service] received input"
 _NO_OUTPUT = "the service wrote nothing in response to its input"
 NOT_APPLICABLE = (NO_CLIENT, _OUTBOX, _NO_INPUT, _NO_OUTPUT)
-NOT_DECLARED = "no service is declared"
 
 
 @operation(public=False)
@@ -31,14 +33,14 @@ async def plan_loss_check(cluster: Cluster) -> MishapPlan:
     known = [f"{key}={pattern}" for key, pattern in spare if any(matches(topic, [pattern]) for topic in topics)]
     plan = plan._replace(used_names=[*plan.used_names, *known])
     if not history.has_client or service.is_inferred or service.outbox:
-        reason = NOT_DECLARED if service.is_inferred else _OUTBOX
+        reason = "no service is declared" if service.is_inferred else _OUTBOX
         return plan._replace(not_shaken=reason if history.has_client else NO_CLIENT)
-    if (disturbance := recorder.own_disturbance()) or not deliveries:
-        return plan._replace(not_shaken=disturbance or _NO_INPUT)
-    inputs = {each.partition.topic for each in deliveries}
-    early = {write.partition.topic for write in history.writes if write.tick < deliveries[0].tick}
+    if disturbance := recorder.own_disturbance():
+        return plan._replace(not_shaken=disturbance)
+    inputs, began = {each.partition.topic for each in deliveries}, deliveries[0].tick if deliveries else inf
+    early = {write.partition.topic for write in history.writes if write.tick < began}
     used = LossCheck.used_names(history, "topic")
-    for topic in dict.fromkeys(write.partition.topic for write in history.writes if write.tick > deliveries[0].tick):
+    for topic in dict.fromkeys(write.partition.topic for write in history.writes if write.tick > began):
         if topic in inputs and (topic in early or not is_output_of(service, topic)):
             continue
         if obstacle := _obstacle(history, service, topic, inputs, early):
@@ -46,7 +48,14 @@ async def plan_loss_check(cluster: Cluster) -> MishapPlan:
         else:
             plan.mishaps.append(Spec(NAME, address_of(topic, used, by_position=False)).text)
             plan.numbered.append(Spec(NAME, address_of(topic, used, by_position=True)).text)
-    return plan if plan.mishaps or plan.left_out else plan._replace(not_shaken=_NO_OUTPUT)
+    if plan.mishaps or plan.left_out:
+        return plan
+    # The declaration may lack the service's group, and then this test is no producer without input.
+    last = max((write.tick for write in history.writes if is_output_of(service, write.partition.topic)), default=0)
+    read = (each for each in history.deliveries if each.tick < last and not is_output_of(service, each.partition.topic))
+    if others := {group for each in read for group in each.groups if not service.has_group(group)}:
+        return plan._replace(not_shaken=f"group {words.names(others)} read before the writes, but is not in `groups`")
+    return plan._replace(not_shaken=_NO_OUTPUT if deliveries else _NO_INPUT)
 
 
 def _obstacle(history: History, service: Service, topic: str, inputs: set[str], early: set[str]) -> str | None:
@@ -55,10 +64,10 @@ def _obstacle(history: History, service: Service, topic: str, inputs: set[str], 
         return "is written, but not declared. If the service writes it, add it to `writes` of [service]"
     if topic in early:
         return "was written before the service had input. Let the test fill it with the kit's produce()"
-    if topic not in inputs or service.may_divert_to(topic, is_read=False):
-        return None
     fed = inputs & (early | history.written_by_test) - {topic}
-    patterns = [pattern for pattern in service.writes if not any(matches(each, [pattern]) for each in fed)]
-    if not matches(topic, patterns) or any(history.producers(topic) & history.producers(each) for each in fed):
-        return "is also input, which the test may have written. If it is a retry topic, declare it in `retries`"
+    declared = (*service.writes, *service.dead_letters, *service.retries)
+    patterns = [pattern for pattern in declared if not any(matches(each, [pattern]) for each in fed)]
+    is_shared = any(history.producers(topic) & history.producers(each) for each in fed)
+    if topic in inputs and (is_shared or not matches(topic, patterns)):
+        return "is also input, and the test may have written it. Let the test use the kit's produce(), and narrow globs"
     return None

@@ -12,6 +12,7 @@ from pykbroker.shake.observation.history import Commit, Delivery, History, Write
 from pykbroker.text import words
 
 Input = tuple[str, TopicPartition]  # a group, and a partition that it reads
+_IN_PART = ". It has committed earlier input, which may be lost. To find out, let the test send one record"
 
 
 class Proof(NamedTuple):
@@ -58,6 +59,8 @@ def find_proof(run: Evidence, service: Service, topic: str) -> Proof:
             # After a dead letter, further writes for the same input cannot lose it.
             if event.error and received and not (suspect or is_diverted):
                 suspect, before, has_rejected = event, dict(received), True
+            elif suspect and not event.error:
+                suspect, obstacle = None, "the service kept retrying until the check ended"
         elif has_rejected and not event.error and service.may_divert_to(name, is_read=name in read):
             suspect, obstacle, is_diverted = None, f"the service wrote to {name} instead", True
     return _with_commits(run, suspect, before) if suspect else Proof(obstacle=obstacle)
@@ -68,10 +71,14 @@ def _with_commits(run: Evidence, write: Write, received: dict[Input, range]) -> 
     covered: list[tuple[Commit, TopicPartition, list[int]]] = []
     for (group, partition), delivered in received.items():
         if offsets := sorted(offset for offset in run.readable[partition] if offset in delivered):
-            commit = next((each for each in run.moves(group, partition) if each.offsets[partition] > offsets[-1]), None)
+            # A commit from outside a group that has members is that of a tool, such as the test's clean-up.
+            has_members, moves = group in run.history.attendance, run.moves(group, partition)
+            own = (each for each in moves if each.is_by_member or each.is_transactional or not has_members)
+            commit = next((each for each in own if each.offsets[partition] > offsets[-1]), None)
+            stored = run.offsets.get(group, {}).get(partition, 0)
             # The stored offset decides, because a transaction may abort and a later commit may lower the offset.
-            if commit is None or run.offsets.get(group, {}).get(partition, 0) <= offsets[-1]:
-                last = run.records_at(partition, offsets[-1:])
+            if commit is None or stored <= offsets[-1]:
+                last = run.records_at(partition, offsets[-1:]) + _IN_PART * (offsets[0] < stored <= offsets[-1])
                 return Proof(obstacle=f"group {words.name(group)} has not committed {last}")
             covered.append((commit, partition, offsets))
     if not covered:
@@ -87,4 +94,6 @@ def _with_commits(run: Evidence, write: Write, received: dict[Input, range]) -> 
     }
     fetch = f"Fetch: group {group} received {run.at(partition, offsets)}{others}."
     rest = "That input was not delivered again, and nothing went to a declared dead letter or retry topic instead."
+    if later := {each.partition.topic for each in run.history.writes if each.tick > write.tick and not each.error}:
+        rest += f" If {words.names(later)} is such a topic, declare it in `dead_letters` or `retries`."
     return Proof([fetch, *(steps[tick] for tick in sorted(steps)), rest])

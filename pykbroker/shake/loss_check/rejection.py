@@ -18,6 +18,8 @@ from pykbroker.shake.mishaps.writes import WriteMishap
 from pykbroker.shake.observation.evidence import Evidence
 from pykbroker.shake.observation.inspection import gather_evidence
 from pykbroker.shake.observation.recorder import produced
+from pykbroker.shake.plan import used_names
+from pykbroker.shake.table import Fact
 
 # No client retries it, and it does not blame the record, which a program might rightly drop. Kafka Streams would keep
 # UNKNOWN_SERVER_ERROR from its production exception handler.
@@ -31,7 +33,7 @@ class LossCheck(WriteMishap):
     OPTIONS = ("topic",)
     WHY = "Any write can fail for good, for example after a long outage."
     REMEDY = "Commit input only after its output was written. If an outbox keeps the output, declare outbox = true."
-    MISSED = "the topic was not written after a group of [service] had received input"
+    MISSED = "the topic was not written while the service had input, and before the test had waited for its commit"
 
     def install(self, **arguments: Any) -> None:
         super().install(**arguments)
@@ -39,17 +41,20 @@ class LossCheck(WriteMishap):
         self.seconds = MAX_WAITS * self.service.wait_seconds
         self._waits = self.kit.part(ShakenWaits)
         self._rejected_at, self._longest_pause = inf, 0.0
-        self._is_retrying = False  # whether the run has ended while the service was still writing
+        self._is_accepting = False  # After the end of the run, a service that retries for ever must be able to stop.
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
-        return self._topic_in(exchange, request) is not None
+        return not self._is_accepting and self._topic_in(exchange, request) is not None
 
     def _topic_in(self, exchange: LoggedExchange, request: Any) -> str | None:
         names = [partition.topic for partition, _ in produced(exchange, request)]
         if self.topic is not None:
             return self.topic if self.topic in names else None
-        topic = next((name for name in names if self.is_addressed("topic", name)), None)
-        return topic if topic and input_deliveries(self.history) else None
+        history, topic = self.history, next((name for name in names if self.is_addressed("topic", name)), None)
+        if not (topic and (deliveries := input_deliveries(history))):
+            return None
+        # A test that has waited for the commit may be writing the topic itself.
+        return None if any(deliveries[-1].tick < move.tick <= history.waited_tick for move in history.moves) else topic
 
     async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
         if self.topic is None:
@@ -66,30 +71,26 @@ class LossCheck(WriteMishap):
     def awaits_retry(self) -> bool:
         return self.topic is not None and self._waits.ending is None and self.recorder.has_connections
 
-    def result(self, run: Evidence) -> tuple[bool, list[str]]:
-        """Returns whether input was lost, and the lines that say why."""
+    def result(self, run: Evidence) -> tuple[list[str], list[str]]:
+        """Returns the lines that explain the run, and its facts, which include the declared names that it has used."""
         if run.gap:
-            return False, [run.gap]
+            return [run.gap], [Fact.UNCHECKED.value]
         requests, obstacle = find_proof(run, self.service, self.topic or "")
-        retrying = f". It was still retrying after wait_seconds = {self.service.wait_seconds}" * self._is_retrying
-        return bool(requests), list(requests) or [
-            f"held: writes to {self.topic} were rejected, and {obstacle}{retrying}"
-        ]
+        retrying = f". A service that gives up after {self.service.wait_seconds} s needs a higher wait_seconds"
+        held = f"held: writes to {self.topic} were rejected, and {obstacle}{retrying * self._is_accepting}"
+        return list(requests) or [held], [Fact.LOST.value] * bool(requests) + used_names(self.service, run.history)
 
     async def _end_run(self) -> None:
-        while not self.is_lifted:
-            activity, wait = self._activity(), self.service.wait_seconds
-            if (reason := why_over(activity, wait)) and not await self._may_prevent_loss(activity):
-                self._is_retrying = reason == RETRYING
-                self._waits.end(f"the loss check has ended this run, because the service {reason}")
-                self.kit.nodes.changes.happened()
-                return
+        wait = self.service.wait_seconds
+        while not (self.is_lifted or self._waits.ending):
             await trio.sleep(_CHECK_SECONDS)
-
-    async def _may_prevent_loss(self, activity: Activity) -> bool:
-        """A service that has committed may still read the input again, or write a dead letter after its last retry."""
-        is_alive = self.recorder.has_connections and may_react(activity, self.service.wait_seconds)
-        return is_alive and self.result(await gather_evidence(self.recorder, None))[0]
+            if reason := why_over(activity := self._activity(), wait):
+                is_lost = Fact.LOST in self.result(await gather_evidence(self.recorder, None))[1]
+                # A service that has committed may still read the input again, or write a dead letter.
+                if not (is_lost and self.recorder.has_connections and may_react(activity, wait)):
+                    self._is_accepting = reason == RETRYING and not is_lost
+                    self._waits.end(f"the loss check has ended this run, because the service {reason}")
+                    self.kit.nodes.changes.happened()
 
     def _activity(self) -> Activity:
         now, attendance = MACHINE.monotonic(), self.history.attendance

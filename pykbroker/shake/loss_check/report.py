@@ -11,6 +11,7 @@ from pykbroker.system.exit_codes import BROKEN, MISUSED
 from pykbroker.text.words import count
 
 RESULTS = LOST, HELD, NOT_APPLICABLE, NOT_CHECKED = "lost", "held", "not applicable", "not checked"
+_NEEDS_DECLARATION = "The loss check needs that table. Put topics for failed records into `dead_letters` or `retries`."
 
 
 def conclude(tallies: Mapping[str, Tally]) -> tuple[list[str], int]:
@@ -18,7 +19,7 @@ def conclude(tallies: Mapping[str, Tally]) -> tuple[list[str], int]:
     results = Counter(map(_result, tallies.values()))
     lines = [f"{report.some_tests(tests)}: {line}" for line, tests in report.tests_by(_reasons, tallies).items()]
     problems = [
-        f"No test used these {key} of [service]: {json.dumps(names, ensure_ascii=False)}. Correct or remove them."
+        f"No test used these {key} of [service]: {json.dumps(names, ensure_ascii=False)}. Check the spelling."
         for key, names in report.unused_names(tallies).items()
     ]
     if not (results[LOST] or results[HELD]):
@@ -26,7 +27,7 @@ def conclude(tallies: Mapping[str, Tally]) -> tuple[list[str], int]:
         if has_service and not results[NOT_CHECKED]:
             lines.append("warning: Nothing was checked, because the loss check applies to no test.")
         elif not has_service and (declaration := report.declaration_lines(tallies)):
-            return ["The loss check needs a declaration of the service.", *declaration], MISUSED
+            return [*declaration, _NEEDS_DECLARATION], MISUSED
         else:
             problems.append("No test was checked, so the exit code is not 0.")
     counts = [count(len(tallies), "test"), *(f"{results[result]} {result}" for result in RESULTS)]
@@ -43,12 +44,8 @@ def _result(tally: Tally) -> str:
 
 def _reasons(tally: Tally) -> list[str]:
     label = NOT_APPLICABLE if tally.is_exempt else NOT_CHECKED
-    reasons = [_reworded(line) for line in (tally.not_shaken, *tally.left_out) if line]
-    return [
-        *tally.allowed,
-        *(f"{label}: {line}" for line in reasons),
-        *(f"warning: {note}" for note in tally.notes),
-    ]
+    reasons = (f"{label}: {_reworded(line)}" for line in (tally.not_shaken, *tally.left_out) if line)
+    return [*tally.allowed, *reasons, *(f"warning: {note}" for note in tally.notes)]
 
 
 def _reworded(reason: str) -> str:

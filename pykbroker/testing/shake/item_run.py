@@ -229,13 +229,11 @@ class ItemRun:
         return self._time_limit + self.brokers.delay + shaken_waits.RECOVERY_SECONDS + _SETTLING_SECONDS
 
     def _is_stuck(self, age: float) -> bool:
+        is_old = self._phase == "call" and age >= self._stuck_after + self.brokers.delay
         if self._phase != "teardown" and (reason := self.brokers.why_to_end()):
             self._why_stuck = reason
-            return True
-        if self._phase != "call" or age < self._stuck_after + self.brokers.delay:
-            return False
-        reason = self.brokers.why_stuck()
-        self._why_stuck = reason and f"the run was ended because no client made progress: {reason}"
+        elif is_old and (reason := self.brokers.why_stuck()):
+            self._why_stuck = f"the run was ended because no client made progress: {reason}"
         return self._why_stuck is not None
 
     def _end(self) -> None:

@@ -5,8 +5,9 @@ from copy import copy
 
 import pytest
 
-from pykbroker.shake import wording
+from pykbroker.shake import loss_check, wording
 from pykbroker.shake.judge import judge_replay
+from pykbroker.shake.loss_check.judge import note_result
 from pykbroker.shake.target import name_of
 from pykbroker.shake.verdict import ShakeFinding, Verdict
 from pykbroker.testing.shake.internals import explain
@@ -19,9 +20,7 @@ def show_failures(verdict: Verdict[ItemRun], first: ItemRun) -> None:
     A cause that was explained before has no traceback.
     """
     failures, lines = verdict.failures, _lines(verdict)
-    traced = [
-        (each, failure) for each in failures if not (each.same_as or each.is_loss) and (failure := each.run.failure)
-    ]
+    traced = [(each, each.run.failure) for each in failures if each.run.failure and not (each.same_as or each.is_loss)]
     call = first.reports["call"]
     call.outcome = "failed"
     if failures[0].is_loss:  # The service's log of the rejected writes says more than that of the clean run.
@@ -72,6 +71,9 @@ def _advice(finding: ShakeFinding[ItemRun], names: list[str]) -> list[str]:
 def show_replay(run: ItemRun, mishap: str, *, is_strict: bool) -> Verdict[ItemRun]:
     """Explains the outcome of a replay in its reports. The test fails if the mishap was not reached."""
     state, call = run.state, run.reports.get("call")
+    if name_of(mishap) == loss_check.NAME and call and (verdict := note_result(Verdict(), mishap, run)).reached:
+        call.outcome, call.longrepr = ("failed", "\n".join(_lines(verdict))) if verdict.failures else ("passed", None)
+        return verdict
     verdict = Verdict[ItemRun](reached=int(bool(state and state.reached)))
     if (failure := run.failure) and state:
         if state.reached:

@@ -207,9 +207,8 @@ class _Trial(Generic[R]):
         if not ((state := result.state) and state.reached):
             return
         row = self._row(result, state)
-        damage = {
-            (each.kind, each.advice): each for each in self._damage_of(result) if each.kind not in self._usual_damage
-        }
+        unusual = (each for each in self._damage_of(result) if each.kind not in self._usual_damage)
+        damage = {(each.kind, each.advice): each for each in unusual}
         _list_if_excused(self._verdict, row, text, result, state)
         is_accepted = row.ruling is Ruling.ALLOWED and not row.facts
         if not (is_accepted or self._feeder) and (result.passed or row.ruling is Ruling.ALLOWED):
@@ -296,9 +295,8 @@ def _cause_of(result: R) -> Hashable | None:
 
 def why_not_shaken(plans: Sequence[MishapPlan]) -> str:
     reasons = dict.fromkeys(plan.not_shaken or "no mishap applies to its requests" for plan in plans)
-    return " and ".join(reason for reason in reasons if reason != NO_CLIENT) or (
-        NO_CLIENT if plans else "it started no broker"
-    )
+    default = NO_CLIENT if plans else "it started no broker"
+    return " and ".join(reason for reason in reasons if reason != NO_CLIENT) or default
 
 
 def _left_out(plans: Sequence[MishapPlan], *, is_shaken: bool) -> list[str]:

@@ -3,6 +3,7 @@
 import json
 import os
 from collections.abc import Callable, Iterable, Mapping
+from itertools import compress
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
@@ -104,9 +105,8 @@ def summary(
         lines.append(f"No test used these {key} of [service]: {json.dumps(names, ensure_ascii=False)}. {advice}.")
     lines += declaration_lines(tallies)
     if is_nothing_shaken(tallies):
-        lines.append(
-            NOTHING_SHAKEN if is_stopped or has_failed_to_shake(tallies, is_strict=is_strict) else NOTHING_TO_SHAKE
-        )
+        is_error = is_stopped or has_failed_to_shake(tallies, is_strict=is_strict)
+        lines.append(NOTHING_SHAKEN if is_error else NOTHING_TO_SHAKE)
     return [*lines, _summary_line(list(tallies.values()), is_verbose)]
 
 
@@ -127,11 +127,8 @@ def _names(tallies: Mapping[str, Tally], *, is_inferred: bool) -> dict[str, list
 def unused_names(tallies: Mapping[str, Tally]) -> dict[str, list[str]]:
     used = {name for tally in tallies.values() if not tally.service.get("is_inferred") for name in tally.used_names}
     declared = _names(tallies, is_inferred=False)
-    return {
-        key: unused
-        for key, names in declared.items()
-        if (unused := [name for name in names if f"{key}={name}" not in used])
-    }
+    unused = {key: [name for name in names if f"{key}={name}" not in used] for key, names in declared.items()}
+    return {key: names for key, names in unused.items() if names}
 
 
 def _inferred_declaration(tallies: Mapping[str, Tally]) -> str | None:
@@ -145,9 +142,7 @@ def declaration_lines(tallies: Mapping[str, Tally]) -> list[str]:
 
 
 def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
-    unstable = sum(
-        tally.verdict == "unstable" or (bool(tally.unstable) and tally.verdict != "broke") for tally in tests
-    )
+    unstable = sum(each.verdict == "unstable" or (bool(each.unstable) and each.verdict != "broke") for each in tests)
     not_reached = sum(len(tally.not_reached) for tally in tests)
     not_shaken = sum(tally.verdict == "not-shaken" for tally in tests)
     counts = [
@@ -159,15 +154,11 @@ def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
         f"{count(not_shaken, 'test')} not shaken",
     ]
     # Tools may read the line, so these are added after its released text.
-    additions = []
-    if warnings := sum(finding["level"] == "warning" for tally in tests for finding in tally.findings):
-        additions.append(count(warnings, "warning"))
-    if partly := sum(bool(tally.left_out or tally.not_shaken) and tally.verdict != "not-shaken" for tally in tests):
-        additions.append(f"{count(partly, 'test')} shaken only in part")
-    if doubts := sum(len(tally.doubts) for tally in tests):
-        additions.append(count(doubts, "doubt"))
-    if allowed := sum(len(tally.allowed) for tally in tests):
-        additions.append(f"{allowed} allowed")
+    warnings = sum(finding["level"] == "warning" for tally in tests for finding in tally.findings)
+    partly = sum(bool(tally.left_out or tally.not_shaken) and tally.verdict != "not-shaken" for tally in tests)
+    doubts, allowed = sum(len(tally.doubts) for tally in tests), sum(len(tally.allowed) for tally in tests)
+    texts = count(warnings, "warning"), f"{count(partly, 'test')} shaken only in part", count(doubts, "doubt")
+    additions = compress([*texts, f"{allowed} allowed"], [warnings, partly, doubts, allowed])
     hint = " (-v lists them)" if not is_verbose and (unstable or not_reached or not_shaken) else ""
     return ", ".join([f"kafka-shake: {', '.join(counts)}{hint}", *additions])
 

@@ -66,7 +66,7 @@ class ShakeFinding(NamedTuple, Generic[R]):
     @property
     def is_loss(self) -> bool:
         """Whether the loss check has found it. The test's own result then means nothing."""
-        return name_of(self.mishap or "-") == loss_check.NAME
+        return self.mishap is not None and name_of(self.mishap) == loss_check.NAME
 
     @property
     def text(self) -> str:

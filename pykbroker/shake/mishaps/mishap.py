@@ -79,9 +79,8 @@ class Mishap(Rule):
         if option == "group":
             return service.has_group(name)
         has_group = any(service.has_group(group) for each, group in history.transaction_groups if each == name)
-        return has_group or any(
-            is_output_of(service, topic) for each, topic in history.transaction_topics if each == name
-        )
+        has_output = any(is_output_of(service, topic) for each, topic in history.transaction_topics if each == name)
+        return has_group or has_output
 
     @classmethod
     def used_names(cls, history: History, option: str) -> list[str]:
@@ -120,9 +119,8 @@ class Mishap(Rule):
         )
 
     def applies_to(self, exchange: LoggedExchange) -> bool:
-        if exchange.key not in self.KEYS or (request := exchange.request) is None:
-            return False
-        return self.is_target(exchange, request)
+        request = exchange.request if exchange.key in self.KEYS else None
+        return request is not None and self.is_target(exchange, request)
 
     def takes(self, exchange: LoggedExchange) -> bool:
         return self.applies_to(exchange)

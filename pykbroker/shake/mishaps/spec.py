@@ -24,12 +24,8 @@ class Spec(NamedTuple):
 
     @property
     def text(self) -> str:
-        options = [
-            f"{option}={_shown(value)}"
-            for option, value in self._asdict().items()
-            if option != "name" and value is not None
-        ]
-        return " ".join([self.name, *options])
+        _, *options = self._asdict().items()
+        return " ".join([self.name, *(f"{option}={_shown(value)}" for option, value in options if value is not None)])
 
 
 def _shown(value: str | float) -> str:

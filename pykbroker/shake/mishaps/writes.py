@@ -19,6 +19,7 @@ from pykbroker.shake.observation.recorder import Recorder, batch_headers, produc
 
 ACKS_ALL = -1
 _MAX_BACKOFF_SECONDS = 5.0
+_Writer = tuple[TopicPartition, int, int]  # with the producer's id and epoch
 
 
 def confirmed_topics(history: History) -> list[str]:
@@ -57,8 +58,7 @@ class WriteMishap(Mishap, Fail):
     def install(self, **arguments: Any) -> None:
         super().install(**arguments)
         self.topic: str | None = None  # set when the mishap begins
-        # By partition, producer id and epoch: the lowest rejected sequence that has not been sent again.
-        self._gaps: dict[tuple[TopicPartition, int, int], int] = {}
+        self._gaps: dict[_Writer, int] = {}  # the lowest rejected sequence that has not been sent again
 
     def due_topic(self, exchange: LoggedExchange, request: Any) -> str | None:
         """Returns the topic at which the mishap begins with this request."""
@@ -97,9 +97,7 @@ class WriteMishap(Mishap, Fail):
     def has_topic(self, exchange: LoggedExchange, request: Any) -> bool:
         return bool(request.acks) and any(partition.topic == self.topic for partition, _ in produced(exchange, request))
 
-    def _sequences(
-        self, exchange: LoggedExchange, request: Any
-    ) -> Iterator[tuple[tuple[TopicPartition, int, int], int]]:
+    def _sequences(self, exchange: LoggedExchange, request: Any) -> Iterator[tuple[_Writer, int]]:
         for partition, data in produced(exchange, request):
             for header in batch_headers(data)[:1]:
                 if partition.topic == self.topic and header.has_producer_id:

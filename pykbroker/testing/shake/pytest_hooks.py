@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Generator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -31,9 +31,6 @@ from pykbroker.testing.shake.run_brokers import Selection
 from pykbroker.testing.shake.shaken_test import NOT_SHAKEN, TIMEOUT, ShakenTest, stop_timer
 from pykbroker.testing.shake.stage import Stage
 from pykbroker.testing.shake.termination import Termination
-
-if TYPE_CHECKING:
-    from pytest import TerminalReporter  # noqa: PT013  # only pytest 8.4 and later export it
 
 _PROBLEM = pytest.StashKey[str]()  # why the test cannot run
 _REPEATED = pytest.StashKey[ShakenTest]()  # a test that has failed, and that another plugin runs again
@@ -253,9 +250,7 @@ class Shaker:
             session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)
-    def pytest_terminal_summary(
-        self, terminalreporter: "TerminalReporter", exitstatus: int
-    ) -> Generator[None, Any, None]:
+    def pytest_terminal_summary(self, terminalreporter: Any, exitstatus: int) -> Generator[None, Any, None]:
         yield
         if self._has_summary and self._is_loss_check:
             lines, _ = conclude(self._tallies)
@@ -264,9 +259,7 @@ class Shaker:
             lines = summary(self._tallies, is_verbose=is_verbose, is_strict=self._is_strict, is_stopped=is_stopped)
         else:
             lines = warnings_of(self._tallies)
-        if self._report_error:
-            terminalreporter.write_line(self._report_error)
-        for line in lines:
+        for line in [self._report_error, *lines] if self._report_error else lines:
             terminalreporter.write_line(line)
 
 

@@ -38,9 +38,10 @@ def test_each_reaction_to_a_failed_write_gets_its_result(project: Path) -> None:
     for test in (test for test in tests if not test.startswith("test_lost")):
         result = re.match("test_(held|not_applicable|not_checked)", test)[1].replace("_", " ")
         assert re.search(rf"::{test}\b.*: {result}: ", output), test
-    assert "kafka-loss-check: 18 tests, 7 lost, 5 held, 2 not applicable, 4 not checked\n" in output
+    assert "kafka-loss-check: 22 tests, 7 lost, 6 held, 2 not applicable, 7 not checked\n" in output
     assert "No test used" not in output
-    assert "It was still retrying after wait_seconds = 1" in output
+    assert "A service that gives up after 1 s needs a higher wait_seconds" in output
+    assert "threads outlived" not in output
     for report in re.findall(r"Input was lost\.(?:.*\n)+?To replay it", output):
         assert report.count("\n") == 6
 
@@ -57,7 +58,7 @@ def test_only_the_planted_losses_fail_among_all_services_that_write(project: Pat
     assert f"{len(files) + 10} tests, 2 lost, {len(files) + 8} held, 0 not applicable, 0 not checked\n" in output
 
 
-def test_the_replay_shows_the_same_requests(project: Path) -> None:
+def test_the_replay_shows_the_same_requests_and_passes_after_the_fix(project: Path) -> None:
     test = "test_losses.py::test_lost_by_the_commit_of_close"
     output = run(project, *CHECK, test, expect=1)
     [marker] = re.findall(r"^To replay it:  (.+)", output, re.MULTILINE)
@@ -65,6 +66,8 @@ def test_the_replay_shows_the_same_requests(project: Path) -> None:
     file.write_text(file.read_text().replace("def test_lost_by_the_commit", f"{marker}\ndef test_lost_by_the_commit"))
     requests = re.compile(r"^  (?:Fetch|Produce|OffsetCommit): .*", re.MULTILINE)
     assert requests.findall(run(project, "pytest", test, expect=1))[:3] == requests.findall(output)[:3] != []
+    file.write_text(file.read_text().replace("order.value()), auto_commit=True", "order.value())"))
+    run(project, "pytest", test, expect=0)
 
 
 def test_the_declaration_that_is_printed_can_be_pasted(project: Path) -> None:
@@ -78,7 +81,7 @@ def test_the_declaration_that_is_printed_can_be_pasted(project: Path) -> None:
     ("declaration", "test", "code", "message"),
     [
         ('groups = "shipping"\nwrites = ["shipments", "bils"]', "shipments", 1, 'writes of [service]: ["bils"]'),
-        ('groups = "shipping"\nwrites = "shipments"\ndead_letters = "ded"', "shipments", 1, '["ded"]. Correct'),
+        ('groups = "shipping"\nwrites = "shipments"\ndead_letters = "ded"', "shipments", 1, '["ded"]. Check'),
         ('groups = "shiping"\nwrites = "shipments"', "shipments", 1, 'groups of [service]: ["shiping"]'),
         ('groups = "shipping"', "shipments", 1, "No test was checked"),
         ('groups = "mailer"', "mails", 0, "warning: Nothing was checked"),
@@ -117,5 +120,7 @@ def test_kafka_streams_loses_input_only_if_its_handler_drops_records(project, ha
     command = java(project, "StreamsBilling", handler, guarantee, protocol)
     output = run(project, "pykbroker", "run", "--loss-check", *command, expect=is_lost)
     assert f"1 test, {is_lost:d} lost, {not is_lost:d} held" in output
-    for option in re.findall(r"^To replay it:  (.+)", output, re.MULTILINE):
-        assert "OffsetCommit: group" in run(project, "pykbroker", "run", *shlex.split(option), *command, expect=1)
+    if is_lost:
+        replay = "pykbroker", "run", *shlex.split(re.search(r"^To replay it:  (.+)", output, re.MULTILINE)[1])
+        assert "OffsetCommit: group" in run(project, *replay, *command, expect=1)
+        assert "held: " in run(project, *replay, *command[:-3], "fail", guarantee, protocol, expect=0)

@@ -51,6 +51,7 @@ def test_a_loss_is_proven(script):
         pytest.param("0-3 a! dead:a b! dead:b c3", "the service wrote to dead instead", id="writes dead letters"),
         pytest.param("0-3 a! retry:a c3", "the service wrote to retry instead", id="writes to a retry topic"),
         pytest.param("0-1 a! dead:a x! c1", "the service wrote to dead instead", id="reports its dead letter"),
+        pytest.param("0-3 a! a! a c3", "the service kept retrying", id="succeeds after the end of the run"),
         pytest.param("a! 0-3 c3", "the service had received no input", id="writes before any input"),
     ],
 )
@@ -81,6 +82,23 @@ def test_an_offset_from_before_the_run_does_not_count():
     run = evidence("0-3 a!", service=SERVICE)
     run.offsets = {"g": {ORDERS: 3}}
     assert proof_of(run).obstacle.startswith(UNCOMMITTED)
+
+
+def test_a_commit_from_outside_the_group_counts_only_if_it_has_no_members():
+    run = evidence("0-3 a! c3", service=SERVICE)
+    run.history.moves[0] = run.history.moves[0]._replace(is_by_member=False)
+    assert proof_of(run).obstacle.startswith(UNCOMMITTED)
+    run.history.attendance.clear()
+    assert proof_of(run).requests
+
+
+def test_a_partial_commit_is_named_as_a_possible_loss():
+    assert "may be lost" in proof_of(evidence("0-3 a! c1", service=SERVICE)).obstacle
+    assert "may be lost" not in proof_of(evidence("0-3 a!", service=SERVICE)).obstacle
+
+
+def test_a_topic_that_may_be_an_undeclared_dead_letter_topic_is_named():
+    assert "If errors is such a topic" in proof_of(evidence("0-3 a! errors:a c3", service=SERVICE)).requests[-1]
 
 
 def test_a_transaction_marker_after_the_input_needs_no_commit():

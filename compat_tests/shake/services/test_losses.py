@@ -199,3 +199,34 @@ def test_not_checked_if_the_output_is_not_declared(kafka):
 def test_not_checked_if_the_test_injects_faults(kafka):
     kafka.fail("Produce", "NOT_LEADER_OR_FOLLOWER", times=1)
     check(kafka, careless)
+
+
+def test_not_checked_if_the_test_writes_an_end_marker(kafka):
+    kafka.produce("orders", "needs no bill")
+    with serving(kafka, lambda consumer, _, order: commit(consumer, order)):
+        kafka.wait_until_consumed("billing", "orders")
+        write(producer_for(kafka.client_config(), {}), "bills", "end")
+
+
+@declared(writes=[], retries=["retry"])
+def test_not_checked_if_the_test_feeds_the_retry_topic(kafka):
+    producer = producer_for(kafka.client_config(), {})
+    with serving(kafka, lambda consumer, _, order: commit(consumer, order), topics=["orders", "retry"]):
+        for topic in ("orders", "retry"):
+            write(producer, topic, "tea")
+            kafka.wait_until_consumed("billing", topic)
+
+
+@declared(groups=[])
+def test_not_checked_if_the_group_is_not_declared(kafka):
+    check(kafka, careless)
+
+
+@declared(wait_seconds=1)
+def test_held_by_a_retry_that_only_success_ends(kafka):
+    def handle(consumer, producer, order):
+        while not writes(producer, "bills", order):
+            consumer.committed(consumer.assignment())  # a round trip as the pause
+        commit(consumer, order)
+
+    check(kafka, handle)

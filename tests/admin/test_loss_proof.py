@@ -51,6 +51,7 @@ def test_a_loss_is_proven(script):
         pytest.param("0-3 a! dead:a b! dead:b c3", "the service wrote to dead instead", id="writes dead letters"),
         pytest.param("0-3 a! retry:a c3", "the service wrote to retry instead", id="writes to a retry topic"),
         pytest.param("0-1 a! dead:a x! c1", "the service wrote to dead instead", id="reports its dead letter"),
+        pytest.param("0-1 dead:a x! c1", "the service wrote to dead instead", id="writes the dead letter first"),
         pytest.param("0-3 a! a! a c3", "the service kept retrying", id="succeeds after the end of the run"),
         pytest.param("a! 0-3 c3", "the service had received no input", id="writes before any input"),
     ],

@@ -3,8 +3,7 @@
 plan       the topics to check after a clean run
 rejection  rejects the writes to one topic; ending decides when that run is over
 proof      decides from the requests of that run whether input was lost
-judge      makes one run for each topic
-report     the summary and the exit code
+judge      makes one run for each topic; report has the summary and the exit code
 """
 
 NAME = "loss-check"  # in the text that replays a run

@@ -43,13 +43,13 @@ def find_proof(run: Evidence, service: Service, topic: str) -> Proof:
     history, read = run.history, set().union(*run.history.topics_by_group.values())
     received: dict[Input, range] = {}
     before: dict[Input, range] = {}  # what had been received before `suspect`
-    suspect: Write | None = None
+    suspect, remaining = None, 0
     obstacle, has_rejected, is_diverted = "the service had received no input before its write", False, False
     events: list[Sequence[Delivery | Write]] = [input_deliveries(history), history.writes]
     for event in merge(*events, key=attrgetter("tick")):
         name = event.partition.topic
         if isinstance(event, Delivery):
-            is_diverted = False
+            is_diverted, remaining = False, event.end - event.start
             for key in ((group, event.partition) for group in event.groups):
                 if suspect and key in before and event.start < before[key].stop:
                     suspect, obstacle = None, "the input was delivered again after the rejection"
@@ -61,8 +61,10 @@ def find_proof(run: Evidence, service: Service, topic: str) -> Proof:
                 suspect, before, has_rejected = event, dict(received), True
             elif suspect and not event.error:
                 suspect, obstacle = None, "the service kept retrying until the check ended"
-        elif has_rejected and not event.error and service.may_divert_to(name, is_read=name in read):
-            suspect, obstacle, is_diverted = None, f"the service wrote to {name} instead", True
+        elif received and not event.error and service.may_divert_to(name, is_read=name in read):
+            remaining -= event.record_count if service.is_dead_letter(name) else 0
+            if has_rejected or remaining <= 0:  # Earlier dead letters count if they account for the whole delivery.
+                suspect, obstacle, is_diverted = None, f"the service wrote to {name} instead", True
     return _with_commits(run, suspect, before) if suspect else Proof(obstacle=obstacle)
 
 

@@ -11,7 +11,7 @@ from pykbroker.shake.observation.damage import damage_under_mishap
 from pykbroker.shake.observation.facts import Strike, facts_of, reportable
 from pykbroker.shake.observation.history import Attendance, Commit, Delivery, Start
 from pykbroker.shake.operations import MishapState
-from pykbroker.shake.plan import _undeclared
+from pykbroker.shake.plan import undeclared_topics
 from pykbroker.shake.program_errors import with_program_errors
 from pykbroker.shake.table import TABLE, Fact, Ruling, decide
 from tests.admin.test_shake_damage import CLEAN, ORDERS, STAYS, evidence, kinds
@@ -159,8 +159,7 @@ def test_a_group_with_a_random_name_is_recognized_although_the_tests_reader_neve
 
 
 def test_an_output_that_is_not_declared_is_named():
-    [line] = _undeclared(evidence("setup:a @0 0-3 a audit:a parked:b", service=LENIENT).history)
-    assert line.startswith("the writes to audit were not shaken")
+    assert undeclared_topics(evidence("setup:a @0 0-3 a audit:a parked:b", service=LENIENT).history) == ["audit"]
 
 
 def test_a_retry_that_the_clean_run_has_too_allows_no_failure():

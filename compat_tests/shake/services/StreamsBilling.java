@@ -36,6 +36,7 @@ public class StreamsBilling {
         builder.stream("orders").to("bills");
         // By default, Streams commits only every 30 s, so this test sees the commit of close().
         try (var streams = new KafkaStreams(builder.build(), settings)) {
+            Runtime.getRuntime().addShutdownHook(new Thread(streams::close));
             streams.start();
             Billing.kit("wait_for_records", Map.of("topic", "bills", "timeout", 60));
         }

@@ -41,7 +41,7 @@ class LossCheck(WriteMishap):
         self.seconds = MAX_WAITS * self.service.wait_seconds
         self._waits = self.kit.part(ShakenWaits)
         self._rejected_at, self._longest_pause = inf, 0.0
-        self._is_accepting = False  # After the end of the run, a service that retries for ever must be able to stop.
+        self._is_accepting, self._reason = False, ""  # After the run, a service that retries must be able to finish.
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         return not self._is_accepting and self._topic_in(exchange, request) is not None
@@ -77,7 +77,7 @@ class LossCheck(WriteMishap):
             return [run.gap], [Fact.UNCHECKED.value]
         requests, obstacle = find_proof(run, self.service, self.topic or "")
         retrying = f". A service that gives up after {self.service.wait_seconds} s needs a higher wait_seconds"
-        held = f"held: writes to {self.topic} were rejected, and {obstacle}{retrying * self._is_accepting}"
+        held = f"held: writes to {self.topic} were rejected, and {obstacle}{retrying * (self._reason == RETRYING)}"
         return list(requests) or [held], [Fact.LOST.value] * bool(requests) + used_names(self.service, run.history)
 
     async def _end_run(self) -> None:
@@ -88,7 +88,7 @@ class LossCheck(WriteMishap):
                 is_lost = Fact.LOST in self.result(await gather_evidence(self.recorder, None))[1]
                 # A service that has committed may still read the input again, or write a dead letter.
                 if not (is_lost and self.recorder.has_connections and may_react(activity, wait)):
-                    self._is_accepting = reason == RETRYING and not is_lost
+                    self._is_accepting, self._reason = not is_lost, reason
                     self._waits.end(f"the loss check has ended this run, because the service {reason}")
                     self.kit.nodes.changes.happened()
 

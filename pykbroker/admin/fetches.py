@@ -27,7 +27,7 @@ _NOTED_AT_START = (ApiKey.FETCH, ApiKey.SHARE_FETCH, ApiKey.LIST_OFFSETS)
 _NOTED_AT_END = (ApiKey.SHARE_FETCH, ApiKey.JOIN_GROUP, ApiKey.SYNC_GROUP, ApiKey.CONSUMER_GROUP_HEARTBEAT)
 _MAX_MEMBERS = 1_000  # members that are remembered per client id
 _MAX_CONNECTIONS = 100  # connections that are remembered per client id and partition
-_FIRST_FETCH_SECONDS = 2.0  # how long a member usually needs to fetch from a partition that it has got
+FIRST_FETCH_SECONDS = 2.0  # how long a member usually needs to fetch from a partition that it has got
 
 
 class Tenure(NamedTuple):
@@ -180,8 +180,13 @@ async def activity_of(cluster: Cluster, group: Group) -> dict[str, Activity]:
     return merged
 
 
-def unfetched(group: Group, groups: Iterable[Group], activities: Mapping[str, Activity]) -> Iterator[TopicPartition]:
-    """Yields the assigned partitions that their member has not fetched since it got them. `groups` has all groups."""
+def unfetched(
+    group: Group, groups: Iterable[Group], activities: Mapping[str, Activity], delay: float = FIRST_FETCH_SECONDS
+) -> Iterator[TopicPartition]:
+    """Yields the assigned partitions that their member has not fetched since it got them. `groups` has all groups.
+
+    A connection that is older than the assignment counts as the member's after `delay` seconds.
+    """
     others = [
         member
         for other in groups
@@ -195,13 +200,13 @@ def unfetched(group: Group, groups: Iterable[Group], activities: Mapping[str, Ac
                 is_fetched = member.id in activity.sharing
             else:
                 rivals = [other for other in others if other.client == member.client and partition in other.partitions]
-                is_fetched = _is_fetched(group, member, partition, rivals, activity)
+                is_fetched = _is_fetched(group, member, partition, rivals, activity, delay)
             if not is_fetched:
                 yield partition
 
 
 def _is_fetched(
-    group: Group, member: Member, partition: TopicPartition, rivals: list[Member], activity: Activity
+    group: Group, member: Member, partition: TopicPartition, rivals: list[Member], activity: Activity, delay: float
 ) -> bool:
     """`rivals` are the members of other groups with this client id and partition. Each needs its own connection."""
     name, tenure = str(partition), activity.tenures.get(member.id)
@@ -216,7 +221,7 @@ def _is_fetched(
         # A consumer may have fetched the partition before it joined. Once the member's position is settled, by a commit
         # or by a lookup of the offset, such an older connection counts too. A seek sends no request, so the
         # connection also counts once the member has had time to fetch.
-        is_settled = has_commit or got < listed < last or last > got + _FIRST_FETCH_SECONDS
+        is_settled = has_commit or got < listed < last or last > got + delay
         if last > got and (first > since or is_settled):
             candidates += 1
             if candidates > bisect_left(waiting, first):

@@ -1,7 +1,7 @@
 """Waits until groups are assigned or have consumed, or until the brokers are idle. Explains each timeout."""
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.fetches import activity_of, unfetched
+from pykbroker.admin.fetches import FIRST_FETCH_SECONDS, activity_of, unfetched
 from pykbroker.admin.groups import coordinator_hint, describe_group, describe_groups
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
@@ -73,7 +73,7 @@ async def _are_fetched(cluster: Cluster, name: str, late: list[PartitionProgress
 async def wait_until_assigned(cluster: Cluster, group: str, members: int = 1, timeout: float | None = None) -> None:
     """Waits until the group has at least `members` members, which have their partitions and fetch from them."""
 
-    async def obstacle() -> str | None:
+    async def obstacle(delay: float = FIRST_FETCH_SECONDS) -> str | None:
         described = await describe_group(cluster, group, share_offsets=False)
         if described is None or len(described.members) < members:
             return f"{len(described.members) if described else 0} of {members} members"
@@ -82,7 +82,7 @@ async def wait_until_assigned(cluster: Cluster, group: str, members: int = 1, ti
         if not any(member.partitions or member.tasks.get("active") for member in described.members):
             return "no member has a partition"
         groups = await describe_groups(cluster) | {group: described}
-        idle = list(map(str, unfetched(described, groups.values(), await activity_of(cluster, described))))
+        idle = list(map(str, unfetched(described, groups.values(), await activity_of(cluster, described), delay)))
         return f"no consumer fetches from {', '.join(shortened(idle))}" if idle else None
 
     async def is_assigned() -> bool | None:
@@ -93,7 +93,11 @@ async def wait_until_assigned(cluster: Cluster, group: str, members: int = 1, ti
             return hint
         return f"group {group}: {', '.join(filter(None, [await obstacle(), *await about_members(cluster, group)]))}"
 
-    await wait_for(cluster, is_assigned, missing, timeout)
+    try:
+        await wait_for(cluster, is_assigned, missing, timeout)
+    except TimeoutError:
+        if timeout == 0 or await obstacle(delay=0):  # That delay alone must not make a short timeout expire.
+            raise
 
 
 @operation

@@ -156,3 +156,13 @@ def test_a_consumer_that_has_fetched_before_it_joins_and_then_seeks_counts_after
         return is_assigned(kafka)
 
     eventually(fetches_and_counts)
+
+
+def test_a_timeout_that_is_shorter_than_that_delay_does_not_expire(kafka, consumers):
+    member, _ = consumers
+    member.fetch()
+    member.join("g")
+    with pytest.raises(TimeoutError):
+        kafka.wait_until_assigned("g", timeout=0.01)
+    member.fetch()
+    kafka.wait_until_assigned("g", timeout=0.01)

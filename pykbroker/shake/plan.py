@@ -19,7 +19,7 @@ from pykbroker.text.words import listed
 
 NO_CLIENT = "it uses no client"
 ALL_LEFT_OUT = "all its mishaps are left out"
-_DECLARE_WRITES = "If the service makes them, declare them in `writes` of [service]"
+DECLARE_WRITES = "If the service makes them, declare them in `writes` of [service]"
 _ALSO = "--kafka-shake-also {0} (run: --shake-also {0})"
 
 
@@ -95,7 +95,7 @@ async def plan_mishaps(
                 doubts[named.text] = Feeder(feeder.topic, is_likely=False) if name in also else feeder
     impossible = [_left_out(names, reason) for reason, names in obstacles.items()]
     if topics := listed(undeclared_topics(history)):
-        impossible.append(f"the writes to {topics} were not shaken. {_DECLARE_WRITES}")
+        impossible.append(f"the writes to {topics} were not shaken. {DECLARE_WRITES}")
     plan = plan._replace(left_out=left_out_lines(objections) + impossible, doubts=doubts)
     if plan.mishaps:
         return plan._replace(accepts_redelivery=any(each.name == "evict-before-commit" for each in exceptions))

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
 from pykbroker.project.service import NAME_KEYS, Service
+from pykbroker.shake.plan import DECLARE_WRITES
 from pykbroker.shake.target import name_of
 from pykbroker.shake.verdict import Verdict
 from pykbroker.text.escaping import escape_json
@@ -17,6 +18,7 @@ NOTHING_SHAKEN = "Nothing was shaken, so the exit code is not 0."
 NOTHING_TO_SHAKE = "warning: Nothing was shaken, because no test uses a client, or those that do opt out."
 _INFERRED = "The service was inferred. Remove the tests' own groups and topics, and paste this into pykbroker.toml:"
 _CHECK_NAMES = "They were not shaken, so check the spelling"
+_UNTRIED = "warning: No write was shaken, because no test used `writes` of [service]."
 _MAX_NAMED_TESTS = 3
 T = TypeVar("T")
 
@@ -81,11 +83,20 @@ def is_nothing_shaken(tallies: Mapping[str, Tally]) -> bool:
 
 
 def has_failed_to_shake(tallies: Mapping[str, Tally], *, is_strict: bool) -> bool:
-    """Returns whether the exit code must not be 0, because nothing was shaken.
+    """Returns whether the exit code must not be 0, because nothing was shaken, or in strict mode no write.
 
     If there was nothing to shake, as in some shards of a CI job, that is only a warning.
     """
-    return is_nothing_shaken(tallies) and (is_strict or not all(tally.is_exempt for tally in tallies.values()))
+    if is_strict:
+        return is_nothing_shaken(tallies) or bool(_with_untried_writes(tallies))
+    return is_nothing_shaken(tallies) and not all(tally.is_exempt for tally in tallies.values())
+
+
+def _with_untried_writes(tallies: Mapping[str, Tally]) -> list[str]:
+    """Returns the tests that wrote an undeclared topic, while no test at all has used their `writes`."""
+    unused = set(unused_names(tallies).get("writes", ()))
+    undeclared = (test for test, tally in tallies.items() if any(DECLARE_WRITES in line for line in tally.left_out))
+    return [test for test in undeclared if (writes := tallies[test].service["writes"]) and unused.issuperset(writes)]
 
 
 def summary(
@@ -95,7 +106,7 @@ def summary(
 
     The keys are the tests' names. The caller prints the failures.
     """
-    lines = warnings_of(tallies)
+    lines = [*warnings_of(tallies), *(f"{test}: {_UNTRIED}" for test in _with_untried_writes(tallies))]
     if is_verbose:
         lines += [f"{test}: {line}" for test, tally in tallies.items() for line in (*_details(tally), *_remarks(tally))]
     else:
@@ -238,10 +249,11 @@ def _is_other_file(file: Path) -> bool:
 
 def write_report(file: Path, tallies: Mapping[str, Tally]) -> None:
     """Writes the JSON for CI. Raises OSError."""
+    untried = _with_untried_writes(tallies)
     tests = [
         {
             "id": test,
-            "verdict": tally.verdict,
+            "verdict": "warned" if test in untried and tally.verdict in ("passed", "unstable") else tally.verdict,
             "findings": [_as_json(finding) for finding in tally.findings],
             "reasons": {
                 "unstable": tally.unstable,

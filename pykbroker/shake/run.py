@@ -24,7 +24,6 @@ from pykbroker.shake.operations import (
     use_shaken_waits,
     watch_for_mishaps,
 )
-from pykbroker.shake.plan import undeclared_topics
 from pykbroker.shake.service import recorder_of, service_of
 from pykbroker.shake.table import Fact
 from pykbroker.text import words
@@ -115,10 +114,7 @@ async def find_damage(cluster: Cluster) -> list[Damage]:
     if (run := await gather_evidence(recorder, shaken.baseline)).gap:
         return [Damage(checks.NOT_CHECKED, run.gap, "Only the test's own assertions were checked.")]
     if mishap is None:
-        service, topics = service_of(cluster), words.listed(undeclared_topics(run.history))
-        is_misspelled = topics and service.writes and not any(map(service.writes_to, run.history.written))
-        texts = [f"No write was shaken, because `writes` of [service] does not match {topics}."] * bool(is_misspelled)
-        return damage_in_clean_run(run) + checks.damage_of("untried-writes", texts, "Check the spelling.")
+        return damage_in_clean_run(run)
     damage, facts = examine(mishap, run)
     damage += [] if Fact.LOST in facts else early_commits(run)
     return reportable(run.history.declared, damage, facts)

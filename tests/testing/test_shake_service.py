@@ -203,9 +203,21 @@ def test_bill(kafka):
 """
     run(module, *SHAKE, "--kafka-shake-only", "write-failed,coordinator-loading").assert_outcomes(passed=1)
     assert verdicts(pytester) == {"test_bill": "warned"}
-    result = run(module, *SHAKE, "--kafka-shake-only", "write-failed,coordinator-loading", "--kafka-shake-strict")
-    result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["*No write was shaken, because `writes` of ?service? does not match bills."])
+    strict = *SHAKE, "--kafka-shake-only", "write-failed,coordinator-loading", "--kafka-shake-strict"
+    result = run(module, *strict)
+    assert result.ret == 1
+    result.stdout.fnmatch_lines(["*::test_bill: warning: No write was shaken, because no test used `writes`*"])
+
+    # The name is right if another test writes it. The first test then only has an output that is left out on purpose.
+    other = """
+@pytest.mark.kafka(service={"writes": ["bils"], "restarts": True})
+def test_other(kafka):
+    from confluent_kafka import Producer
+    (producer := Producer(kafka.client_config())).produce("bils", b"1")
+    producer.flush()
+"""
+    run(module + other, *SHAKE, "--kafka-shake-only", "coordinator-loading", "--kafka-shake-strict")
+    assert verdicts(pytester)["test_bill"] == "passed"
 
 
 def test_a_kafka_error_that_a_delivery_callback_raises_fails_only_its_test(run, pytester):

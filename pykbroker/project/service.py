@@ -35,9 +35,8 @@ class Service(NamedTuple):
     def is_dead_letter(self, topic: str) -> bool:
         return matches(topic, self.dead_letters)
 
-    def may_divert_to(self, topic: str, *, is_read: bool) -> bool:
-        """Returns whether it is a dead letter or retry topic. An output that the service reads is a retry topic too."""
-        return matches(topic, (*self.dead_letters, *self.retries, *(self.writes if is_read else ())))
+    def may_divert_to(self, topic: str) -> bool:
+        return matches(topic, (*self.dead_letters, *self.retries))
 
     def as_toml(self) -> str:
         """Returns the table for pykbroker.toml, without its empty lists."""

@@ -112,6 +112,12 @@ def test_an_output_that_the_service_reads_is_a_retry_topic():
     assert proof_of(run).obstacle == "the service wrote to audit instead"
 
 
+def test_an_output_that_only_the_test_reads_is_no_retry_topic():
+    run = evidence("0-3 a! audit:a c3", service=SERVICE)
+    run.history.starts.append(Start(0, "test", TopicPartition("audit", 0), 0, 0))
+    assert proof_of(run).requests
+
+
 @pytest.mark.parametrize(("groups", "is_lost"), [({"test"}, True), ({"test", "g"}, False), (set(), False)])
 def test_a_delivery_counts_unless_it_went_to_another_group(groups, is_lost):
     run = evidence("0-3 a! c3 0-3", service=SERVICE)

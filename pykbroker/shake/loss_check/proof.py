@@ -40,12 +40,11 @@ def find_proof(run: Evidence, service: Service, topic: str) -> Proof:
 
     No other write needs to be tried, because the service had received at least as much input before a later one.
     """
-    history, read = run.history, set().union(*run.history.topics_by_group.values())
     received: dict[Input, range] = {}
     before: dict[Input, range] = {}  # what had been received before `suspect`
     suspect, remaining = None, 0
     obstacle, has_rejected, is_diverted = "the service had received no input before its write", False, False
-    events: list[Sequence[Delivery | Write]] = [input_deliveries(history), history.writes]
+    events: list[Sequence[Delivery | Write]] = [input_deliveries(run.history), run.history.writes]
     for event in merge(*events, key=attrgetter("tick")):
         name = event.partition.topic
         if isinstance(event, Delivery):
@@ -61,7 +60,7 @@ def find_proof(run: Evidence, service: Service, topic: str) -> Proof:
                 suspect, before, has_rejected = event, dict(received), True
             elif suspect and not event.error:
                 suspect, obstacle = None, "the service kept retrying until the check ended"
-        elif received and not event.error and service.may_divert_to(name, is_read=name in read):
+        elif received and not event.error and (service.may_divert_to(name) or name in run.retries):
             remaining -= event.record_count if service.is_dead_letter(name) else 0
             if has_rejected or remaining <= 0:  # Earlier dead letters count if they account for the whole delivery.
                 suspect, obstacle, is_diverted = None, f"the service wrote to {name} instead", True

@@ -3,7 +3,6 @@
 import json
 import os
 from collections.abc import Callable, Iterable, Mapping
-from itertools import compress
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
@@ -165,11 +164,15 @@ def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
         f"{count(not_shaken, 'test')} not shaken",
     ]
     # Tools may read the line, so these are added after its released text.
-    warnings = sum(finding["level"] == "warning" for tally in tests for finding in tally.findings)
-    partly = sum(bool(tally.left_out or tally.not_shaken) and tally.verdict != "not-shaken" for tally in tests)
-    doubts, allowed = sum(len(tally.doubts) for tally in tests), sum(len(tally.allowed) for tally in tests)
-    texts = count(warnings, "warning"), f"{count(partly, 'test')} shaken only in part", count(doubts, "doubt")
-    additions = compress([*texts, f"{allowed} allowed"], [warnings, partly, doubts, allowed])
+    additions = []
+    if warnings := sum(finding["level"] == "warning" for tally in tests for finding in tally.findings):
+        additions.append(count(warnings, "warning"))
+    if partly := sum(bool(tally.left_out or tally.not_shaken) and tally.verdict != "not-shaken" for tally in tests):
+        additions.append(f"{count(partly, 'test')} shaken only in part")
+    if doubts := sum(len(tally.doubts) for tally in tests):
+        additions.append(count(doubts, "doubt"))
+    if allowed := sum(len(tally.allowed) for tally in tests):
+        additions.append(f"{allowed} allowed")
     hint = " (-v lists them)" if not is_verbose and (unstable or not_reached or not_shaken) else ""
     return ", ".join([f"kafka-shake: {', '.join(counts)}{hint}", *additions])
 

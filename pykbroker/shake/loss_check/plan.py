@@ -7,7 +7,7 @@ from pykbroker.admin.operation import operation
 from pykbroker.project.service import Service, matches
 from pykbroker.shake.inference import is_output_of
 from pykbroker.shake.loss_check import NAME
-from pykbroker.shake.loss_check.proof import input_deliveries
+from pykbroker.shake.loss_check.proof import deliveries_to_service
 from pykbroker.shake.loss_check.rejection import LossCheck
 from pykbroker.shake.mishaps.spec import Spec, address_of
 from pykbroker.shake.observation.history import History
@@ -25,7 +25,7 @@ NOT_APPLICABLE = (NO_CLIENT, _OUTBOX, _NO_INPUT, _NO_OUTPUT)
 async def plan_loss_check(cluster: Cluster) -> MishapPlan:
     """Returns a run for each topic that the service has written. `left_out` has the topics that cannot be checked."""
     recorder, service = recorder_of(cluster), service_of(cluster)
-    history, deliveries = recorder.history, input_deliveries(recorder.history)
+    history, deliveries = recorder.history, deliveries_to_service(recorder.history)
     plan = MishapPlan([], None, [], [], service=service, used_names=used_names(service, history))
     # A healthy run rarely writes a dead letter. If the topic exists, its name is at least not misspelled.
     topics = [topic.name for node in recorder.kit.nodes.serving() for topic in node.broker.image.topics]

@@ -22,7 +22,7 @@ class Proof(NamedTuple):
     obstacle: str = ""
 
 
-def input_deliveries(history: History) -> list[Delivery]:
+def deliveries_to_service(history: History) -> list[Delivery]:
     """Returns the deliveries that a declared group may have received, each with only those groups."""
     if (service := history.declared) is None:
         return []
@@ -42,9 +42,10 @@ def find_proof(run: Evidence, service: Service, topic: str) -> Proof:
     """
     received: dict[Input, range] = {}
     before: dict[Input, range] = {}  # what had been received before `suspect`
-    suspect, remaining = None, 0
+    suspect: Write | None = None
+    remaining = 0  # the records of the last delivery, minus the dead letters since then
     obstacle, has_rejected, is_diverted = "the service had received no input before its write", False, False
-    events: list[Sequence[Delivery | Write]] = [input_deliveries(run.history), run.history.writes]
+    events: list[Sequence[Delivery | Write]] = [deliveries_to_service(run.history), run.history.writes]
     for event in merge(*events, key=attrgetter("tick")):
         name = event.partition.topic
         if isinstance(event, Delivery):
@@ -79,8 +80,8 @@ def _with_commits(run: Evidence, write: Write, received: dict[Input, range]) -> 
             stored = run.offsets.get(group, {}).get(partition, 0)
             # The stored offset decides, because a transaction may abort and a later commit may lower the offset.
             if commit is None or stored <= offsets[-1]:
-                last = run.records_at(partition, offsets[-1:]) + _IN_PART * (offsets[0] < stored <= offsets[-1])
-                return Proof(obstacle=f"group {words.name(group)} has not committed {last}")
+                missing = f"group {words.name(group)} has not committed {run.records_at(partition, offsets[-1:])}"
+                return Proof(obstacle=missing + _IN_PART if offsets[0] < stored <= offsets[-1] else missing)
             covered.append((commit, partition, offsets))
     if not covered:
         return Proof(obstacle="the service had received no committed record before its write")

@@ -13,7 +13,7 @@ from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.project.service import Service
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.shake.loss_check.ending import MAX_WAITS, RETRYING, Activity, may_react, why_over
-from pykbroker.shake.loss_check.proof import find_proof, input_deliveries
+from pykbroker.shake.loss_check.proof import find_proof, deliveries_to_service
 from pykbroker.shake.mishaps.writes import WriteMishap
 from pykbroker.shake.observation.evidence import Evidence
 from pykbroker.shake.observation.inspection import gather_evidence
@@ -51,7 +51,7 @@ class LossCheck(WriteMishap):
         if self.topic is not None:
             return self.topic if self.topic in names else None
         history, topic = self.history, next((name for name in names if self.is_addressed("topic", name)), None)
-        if not (topic and (deliveries := input_deliveries(history))):
+        if not (topic and (deliveries := deliveries_to_service(history))):
             return None
         # A test that has waited for the commit may be writing the topic itself.
         return None if any(deliveries[-1].tick < move.tick <= history.waited_tick for move in history.moves) else topic
@@ -76,16 +76,20 @@ class LossCheck(WriteMishap):
         if run.gap:
             return [run.gap], [Fact.UNCHECKED.value]
         requests, obstacle = find_proof(run, self.service, self.topic or "")
-        retrying = f". A service that gives up after {self.service.wait_seconds} s needs a higher wait_seconds"
-        held = f"held: writes to {self.topic} were rejected, and {obstacle}{retrying * (self._reason == RETRYING)}"
-        return list(requests) or [held], [Fact.LOST.value] * bool(requests) + used_names(self.service, run.history)
+        names = used_names(self.service, run.history)
+        if requests:
+            return list(requests), [Fact.LOST.value, *names]
+        if self._reason == RETRYING:
+            obstacle += f". A service that gives up after {self.service.wait_seconds} s needs a higher wait_seconds"
+        return [f"held: writes to {self.topic} were rejected, and {obstacle}"], names
 
     async def _end_run(self) -> None:
         wait = self.service.wait_seconds
         while not (self.is_lifted or self._waits.ending):
             await trio.sleep(_CHECK_SECONDS)
             if reason := why_over(activity := self._activity(), wait):
-                is_lost = Fact.LOST in self.result(await gather_evidence(self.recorder, None))[1]
+                _, facts = self.result(await gather_evidence(self.recorder, None))
+                is_lost = Fact.LOST in facts
                 # A service that has committed may still read the input again, or write a dead letter.
                 if not (is_lost and self.recorder.has_connections and may_react(activity, wait)):
                     self._is_accepting, self._reason = not is_lost, reason

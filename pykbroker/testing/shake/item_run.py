@@ -202,7 +202,7 @@ class ItemRun:
                 if not self._is_ending_trio:
                     raise
                 failure = self._hanging
-            except BaseException:
+            except BaseException:  # keeps every real exception from the next clause
                 raise
             except:  # noqa: E722  # confluent-kafka's KafkaError is no BaseException, so pytest cannot catch it
                 _, error, frames = sys.exc_info()

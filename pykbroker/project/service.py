@@ -35,9 +35,6 @@ class Service(NamedTuple):
     def is_dead_letter(self, topic: str) -> bool:
         return matches(topic, self.dead_letters)
 
-    def may_divert_to(self, topic: str) -> bool:
-        return matches(topic, (*self.dead_letters, *self.retries))
-
     def as_toml(self) -> str:
         """Returns the table for pykbroker.toml, without its empty lists."""
         keys = [*(key for key in NAME_KEYS if getattr(self, key)), "duplicates", "restarts"]

@@ -26,12 +26,11 @@ async def plan_loss_check(cluster: Cluster) -> MishapPlan:
     """Returns a run for each topic that the service has written. `left_out` has the topics that cannot be checked."""
     recorder, service = recorder_of(cluster), service_of(cluster)
     history, deliveries = recorder.history, deliveries_to_service(recorder.history)
-    plan = MishapPlan([], None, [], [], service=service, used_names=used_names(service, history))
     # A healthy run rarely writes a dead letter. If the topic exists, its name is at least not misspelled.
     topics = [topic.name for node in recorder.kit.nodes.serving() for topic in node.broker.image.topics]
     spare = [(key, pattern) for key in ("dead_letters", "retries") for pattern in getattr(service, key)]
     known = [f"{key}={pattern}" for key, pattern in spare if any(matches(topic, [pattern]) for topic in topics)]
-    plan = plan._replace(used_names=[*plan.used_names, *known])
+    plan = MishapPlan([], None, [], [], service=service, used_names=[*used_names(service, history), *known])
     if not history.has_client or service.is_inferred or service.outbox:
         reason = "no service is declared" if service.is_inferred else _OUTBOX
         return plan._replace(not_shaken=reason if history.has_client else NO_CLIENT)

@@ -6,7 +6,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
-from pykbroker.project.service import Service
+from pykbroker.project.service import Service, matches
 from pykbroker.shake.observation.evidence import Evidence
 from pykbroker.shake.observation.history import Commit, Delivery, History, Write
 from pykbroker.text import words
@@ -40,6 +40,7 @@ def find_proof(run: Evidence, service: Service, topic: str) -> Proof:
 
     No other write needs to be tried, because the service had received at least as much input before a later one.
     """
+    alternatives = [*service.dead_letters, *service.retries, *run.retries]
     received: dict[Input, range] = {}
     before: dict[Input, range] = {}  # what had been received before `suspect`
     suspect: Write | None = None
@@ -61,7 +62,7 @@ def find_proof(run: Evidence, service: Service, topic: str) -> Proof:
                 suspect, before, has_rejected = event, dict(received), True
             elif suspect and not event.error:
                 suspect, obstacle = None, "the service kept retrying until the check ended"
-        elif received and not event.error and (service.may_divert_to(name) or name in run.retries):
+        elif received and not event.error and matches(name, alternatives):
             remaining -= event.record_count if service.is_dead_letter(name) else 0
             if has_rejected or remaining <= 0:  # Earlier dead letters count if they account for the whole delivery.
                 suspect, obstacle, is_diverted = None, f"the service wrote to {name} instead", True

@@ -13,7 +13,7 @@ from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.project.service import Service
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.shake.loss_check.ending import MAX_WAITS, RETRYING, Activity, may_react, why_over
-from pykbroker.shake.loss_check.proof import find_proof, deliveries_to_service
+from pykbroker.shake.loss_check.proof import deliveries_to_service, find_proof
 from pykbroker.shake.mishaps.writes import WriteMishap
 from pykbroker.shake.observation.evidence import Evidence
 from pykbroker.shake.observation.inspection import gather_evidence

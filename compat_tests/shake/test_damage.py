@@ -70,7 +70,7 @@ class Billing:
         except KafkaException:
             if not self.keeps_buffer:
                 self.billed.add(order.offset() + 1)
-            consumer.unassign()  # The other records of this response are delivered again after the rebalance.
+            # The client drops its buffered records by itself. After unassign(), close() can hang (librdkafka#4041).
             return self.survives_eviction
         return self.writes_first or self.write(order)
 

@@ -69,34 +69,40 @@ async def _are_fetched(cluster: Cluster, name: str, late: list[PartitionProgress
     return all(at.offsets is not None and reached.get(at.partition, -1) >= at.offsets.records_end for at in late)
 
 
+async def why_not_assigned(
+    cluster: Cluster, group: str, members: int, delay: float = FIRST_FETCH_SECONDS
+) -> str | None:
+    """Returns what wait_until_assigned() still waits for, or None. unfetched() describes `delay`."""
+    described = await describe_group(cluster, group, share_offsets=False)
+    if described is None or len(described.members) < members:
+        return f"{len(described.members) if described else 0} of {members} members"
+    if described.state != "Stable":
+        return "it is rebalancing"
+    if not any(member.partitions or member.tasks.get("active") for member in described.members):
+        return "no member has a partition"
+    groups = await describe_groups(cluster) | {group: described}
+    idle = list(map(str, unfetched(described, groups.values(), await activity_of(cluster, described), delay)))
+    return f"no consumer fetches from {', '.join(shortened(idle))}" if idle else None
+
+
 @operation
 async def wait_until_assigned(cluster: Cluster, group: str, members: int = 1, timeout: float | None = None) -> None:
     """Waits until the group has at least `members` members, which have their partitions and fetch from them."""
 
-    async def obstacle(delay: float = FIRST_FETCH_SECONDS) -> str | None:
-        described = await describe_group(cluster, group, share_offsets=False)
-        if described is None or len(described.members) < members:
-            return f"{len(described.members) if described else 0} of {members} members"
-        if described.state != "Stable":
-            return "it is rebalancing"
-        if not any(member.partitions or member.tasks.get("active") for member in described.members):
-            return "no member has a partition"
-        groups = await describe_groups(cluster) | {group: described}
-        idle = list(map(str, unfetched(described, groups.values(), await activity_of(cluster, described), delay)))
-        return f"no consumer fetches from {', '.join(shortened(idle))}" if idle else None
-
     async def is_assigned() -> bool | None:
-        return None if await obstacle() else True
+        return None if await why_not_assigned(cluster, group, members) else True
 
     async def missing() -> str:
         if hint := await coordinator_hint(cluster, group):
             return hint
-        return f"group {group}: {', '.join(filter(None, [await obstacle(), *await about_members(cluster, group)]))}"
+        obstacle = await why_not_assigned(cluster, group, members)
+        return f"group {group}: {', '.join(filter(None, [obstacle, *await about_members(cluster, group)]))}"
 
     try:
         await wait_for(cluster, is_assigned, missing, timeout)
     except TimeoutError:
-        if timeout == 0 or await obstacle(delay=0):  # That delay alone must not make a short timeout expire.
+        # The delay for a consumer that seeks must not make a short timeout expire.
+        if await why_not_assigned(cluster, group, members, delay=0):
             raise
 
 

@@ -4,6 +4,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from pykbroker.admin.waits import why_not_assigned
 from pykbroker.protocol.messages import consumer_group_heartbeat as heartbeats
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
@@ -12,6 +13,7 @@ from pykbroker.protocol.messages.leave_group import LeaveGroupRequest
 from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
 from pykbroker.protocol.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
 from pykbroker.testing import KafkaBroker
+from pykbroker.testing.link import method
 from tests.support.raw_client import RawClient
 from tests.support.waiting import eventually
 
@@ -75,12 +77,9 @@ def consumers(kafka):
 
 
 def is_assigned(kafka, group="g", members=1):
-    try:
-        kafka.wait_until_assigned(group, members, timeout=0)
-    except TimeoutError as error:
-        assert "no consumer fetches from t-" in str(error)  # noqa: PT017  # both outcomes are valid here
-        return False
-    return True
+    obstacle = method(why_not_assigned)(kafka, group, members)
+    assert obstacle is None or obstacle.startswith("no consumer fetches from t-")
+    return obstacle is None
 
 
 def test_the_fetches_of_a_consumer_without_a_group_do_not_count(kafka, consumers):
@@ -158,11 +157,12 @@ def test_a_consumer_that_has_fetched_before_it_joins_and_then_seeks_counts_after
     eventually(fetches_and_counts)
 
 
-def test_a_timeout_that_is_shorter_than_that_delay_does_not_expire(kafka, consumers):
+@pytest.mark.parametrize("timeout", [0, 0.01])
+def test_a_timeout_that_is_shorter_than_that_delay_does_not_expire(kafka, consumers, timeout):
     member, _ = consumers
     member.fetch()
     member.join("g")
     with pytest.raises(TimeoutError):
-        kafka.wait_until_assigned("g", timeout=0.01)
+        kafka.wait_until_assigned("g", timeout=timeout)
     member.fetch()
-    kafka.wait_until_assigned("g", timeout=0.01)
+    kafka.wait_until_assigned("g", timeout=timeout)

@@ -86,6 +86,29 @@ def test_a_failed_step_is_reported_with_its_output(run):
     assert failure == "the check exited with code 1. Its last output:\n    | no such file"
 
 
+HANGS_IN_A_THREAD = """
+import faulthandler, threading
+
+def deadlock():
+    faulthandler.dump_traceback_later(0.01, exit=True)
+    threading.Event().wait()
+
+def descend(depth):
+    if depth:
+        descend(depth - 1)
+    threading.Thread(target=deadlock).start()
+    threading.Event().wait()
+
+descend(60)
+"""
+
+
+def test_the_report_of_a_hang_shows_every_thread(run):
+    (failure,) = runner.step("the check", "-c", HANGS_IN_A_THREAD).failed
+    assert "in deadlock" in failure
+    assert "in descend" in failure
+
+
 @pytest.mark.linux
 def test_a_step_runs_at_a_lower_priority_than_a_test(run):
     own = os.nice(0)

@@ -2,6 +2,7 @@
 
 import codecs
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -15,6 +16,8 @@ from tools.testrun.summary import Summary
 
 OK, TESTS_FAILED, NO_TESTS = 0, 1, 5
 MAX_REASON_LINES = 40
+# faulthandler prints the innermost frames of each thread first.
+_OUTER_FRAMES = re.compile(r"(\(most recent call first\):\r?\n(?:  File .*\n){5})(?:  File .*\n)+")
 
 
 def step(name: str, *arguments: str) -> Summary:
@@ -89,5 +92,6 @@ def _wait(process: subprocess.Popen[bytes], seconds: float | None) -> int | None
 
 def _failure(name: str, code: int, output: str) -> str:
     ending = f"was ended by signal {-code}" if code < 0 else f"exited with code {code}"
+    output = _OUTER_FRAMES.sub(r"\1  ...\n", output)  # Otherwise the main thread's stack hides the thread that hangs.
     last_lines = "\n".join(output.splitlines()[-MAX_REASON_LINES:]) or "(none)"
     return f"{name} {ending}. Its last output:\n{textwrap.indent(last_lines, '    | ')}"

@@ -9,11 +9,12 @@ from contextlib import closing, contextmanager
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka.admin import AclBinding, AdminClient
 
 from pykbroker.cli.main import main
 from pykbroker.discovery.http_client import Client, RequestFailed
 from pykbroker.discovery.running import running
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker
 SMALL = {"message.max.bytes": "1000", "num.partitions": "2", "offsets.topic.num.partitions": "1"}
@@ -152,6 +153,21 @@ def test_the_http_port_needs_no_runtime_folder_and_outlives_a_restart(serve, why
         assert api.ask("/events") == []
         assert {"get", "post"} <= api.ask("/openapi.json")["paths"]["/api/events"].keys()
         broker.communicate(timeout=60)
+
+
+def test_a_failed_query_to_another_broker_gives_a_note(serve, why):
+    authorizer = "--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    denial = AclBinding("topic", "__consumer_offsets", "literal", "User:*", "*", "all", "deny")
+    with serve("--brokers=2", authorizer, "--set=allow.everyone.if.no.acl.found=true") as (_, addresses):
+        admin = AdminClient({"bootstrap.servers": addresses})
+        admin.create_acls([denial])[denial].result(60)
+        produce(addresses, 10, [0, 1])  # Each broker leads a partition, so one of them must ask for the group.
+        settings = {"group.id": "billing", "auto.offset.reset": "earliest"}
+        with closing(Consumer({"bootstrap.servers": addresses, **settings})) as consumer:
+            consumer.subscribe(["orders"])
+            assert len(consumer.consume(2, 60)) == 2
+            code, text = eventually(lambda: why("billing"), lambda result: "may have missed a problem" in result[1])
+    assert (code, "is well" in text, "The last error was TOPIC_AUTHORIZATION_FAILED" in text) == (0, False, True)
 
 
 def test_cluster_reports_each_problem_once(serve, why):

@@ -169,6 +169,10 @@ class Why:
         episodes = [] if self._diagnosis is None else self._diagnosis.episodes.open()
         return [self._event(episode) for episode in episodes if episode.id or episode.count >= episode.finding.times]
 
+    def query_errors(self, since: float) -> list[str]:
+        """Returns why queries to other brokers have failed, the newest last. Their rules have reported nothing."""
+        return [] if self._diagnosis is None else self._diagnosis.facts.errors(since)
+
     def _event(self, episode: "Episode") -> Event:
         clock, finding = self._broker.clock, episode.finding
         began = round(clock.wall_ms() / 1000 - (clock.monotonic() - episode.first), 3)

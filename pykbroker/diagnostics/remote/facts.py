@@ -76,10 +76,11 @@ class Keys(Query[frozenset[bytes]]):
 
 
 class Result(NamedTuple, Generic[T]):
-    """`at` is a time before the requests were sent. `value` is None if the query has failed."""
+    """`at` is a time before the requests were sent. If the query has failed, `value` is None and `error` says why."""
 
     at: float
     value: T | None
+    error: str | None = None
 
 
 class CheckResults:
@@ -90,6 +91,7 @@ class Facts:
     def __init__(self) -> None:
         self.queries: Recent[Query[Any], None] = Recent(_MAX_QUERIES)  # the queries that must be sent
         self._results: Recent[Query[Any], Result[Any]] = Recent(_MAX_RESULTS)
+        self._failures: Recent[Query[Any], Result[Any]] = Recent(_MAX_QUERIES)  # forget() keeps these
 
     def get(self, query: Query[T], since: float) -> Result[T] | None:
         """Returns a result that is not older than `since`. Otherwise requests one, and returns None."""
@@ -109,3 +111,11 @@ class Facts:
     def store(self, query: Query[T], result: Result[T]) -> None:
         self._results[query] = result
         self.queries.pop(query, None)
+        if result.error is None:
+            self._failures.pop(query, None)
+        else:
+            self._failures[query] = result
+
+    def errors(self, since: float) -> list[str]:
+        """Returns the errors of the queries that have failed from `since` on and have not succeeded later."""
+        return [result.error for result in self._failures.values() if result.error and result.at >= since]

@@ -16,6 +16,7 @@ from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.metadata.topics import NO_LEADER
 from pykbroker.pending import Turn
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.message_classes import error_of
 from pykbroker.protocol.messages.consumer_group_describe import ConsumerGroupDescribeRequest
 from pykbroker.protocol.messages.describe_groups import DescribeGroupsRequest
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
@@ -59,14 +60,16 @@ class Querier:
         """Runs the queries that are due, and stores their results."""
         self._unreachable.clear()
         for query in list(known.queries):
-            at, value = self._broker.clock.monotonic(), None
+            at = self._broker.clock.monotonic()
             try:
-                value = await self._value(query)
+                result = Result(at, await self._value(query))
             except (NodeUnreachable, MalformedFrame, KafkaError) as error:
                 LOG.debug("The query %s has failed: %s", query, error)
-            except Exception:  # a bug in diagnostics must not stop the broker
+                result = Result(at, None, str(error))
+            except Exception as error:  # a bug in diagnostics must not stop the broker
                 LOG.exception("The query %s has a bug", query)
-            known.store(query, Result(at, value))
+                result = Result(at, None, repr(error))
+            known.store(query, result)
 
     async def _value(self, query: Query[Any]) -> object:
         if isinstance(query, facts.Committed):
@@ -247,7 +250,7 @@ class Querier:
 def _checked(response: Any) -> Any:
     """Returns a response or one of its entries. Raises KafkaError if it has an error code."""
     if code := getattr(response, "error_code", 0):
-        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"{type(response).__name__} has error {code}")
+        raise KafkaError(error_of(code))
     return response
 
 

@@ -1,6 +1,6 @@
 """The notes of `pykbroker why`. A note is not a problem, so it is no event and does not change the exit code.
 
-A note suggests --kafka-timing if a member has just missed its group's short first rebalance.
+One note suggests --kafka-timing if a member has just missed its group's short first rebalance.
 """
 
 import os
@@ -45,6 +45,17 @@ def early_rebalance_note(groups: list[str]) -> str:
         f"{'Group' if len(groups) == 1 else 'Groups'} {words.names(groups)} rebalanced again for a member that Kafka's "
         "initial delay would have included in the first rebalance. If commits failed or records were repeated, use "
         "--kafka-timing (test kit: kafka_timing=True)."
+    )
+
+
+@broker_call(timeout=10.0)
+async def failed_queries(local: LocalBroker) -> str | None:
+    """Reports that rules could not get the facts of another broker, because their silence then proves nothing."""
+    if not (errors := local.broker.why.query_errors(local.broker.clock.monotonic() - _RECENT_SECONDS)):
+        return None
+    return (
+        f"Broker {local.broker.node_id} may have missed a problem, because {len(errors)} of its queries about groups "
+        f"and topics failed in the last {words.duration(_RECENT_SECONDS)}. The last error was {errors[-1]}."
     )
 
 

@@ -20,6 +20,7 @@ from pykbroker.supervisor.merging import EventFields, Merger
 from pykbroker.web.diagnostics.cluster_state import ClusterState, cluster_state
 from pykbroker.web.diagnostics.notes import (
     early_rebalance_note,
+    failed_queries,
     rebalanced_early,
     saved_metadata,
     stray_partitions,
@@ -135,17 +136,18 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
     ]
     events.sort(key=lambda event: _LEVELS.index(event["level"]))
     obstacles = fault_notes(cluster) + ([] if absent else await group_notes(cluster, name))
+    # An absent broker would delay each further call by another timeout.
+    unchecked = [] if absent else list(filter(None, (await cluster.brokers.call_all(failed_queries)).values()))
     about: list[str] = []
     similar: list[str] = []
     if name is not None:
-        may_be_well = not (absent or obstacles) and "no_controller" not in state.problems
+        may_be_well = not (absent or obstacles or unchecked) and "no_controller" not in state.problems
         events, about, similar = await status(cluster, name, events, may_be_well=may_be_well)
     reported = {event["rule"] for event in events}
     problems = [text for rule, text in state.problems.items() if rule not in reported]
     result = {"events": events, "about": about, "absent_brokers": absent, "similar": similar, "cluster": problems}
-    # An absent broker would delay the response by another timeout.
     by_coordinator = {} if absent else await cluster.brokers.call_all(rebalanced_early, name)
-    notes = [*obstacles, unused_volume()]
+    notes = [*obstacles, *unchecked, unused_volume()]
     if early := [group for groups in by_coordinator.values() for group in groups]:
         notes.append(early_rebalance_note(early))
     if set(absent).isdisjoint(cluster.brokers.ids):

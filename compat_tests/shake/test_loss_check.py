@@ -39,7 +39,7 @@ def test_each_reaction_to_a_failed_write_gets_its_result(project: Path) -> None:
         result = re.match("test_(held|not_applicable|not_checked)", test)[1].replace("_", " ")
         assert re.search(rf"::{test}\b.*: {result}: ", output), test
     assert "kafka-loss-check: 22 tests, 7 lost, 6 held, 2 not applicable, 7 not checked\n" in output
-    assert "No test used" not in output
+    assert "No selected test used" not in output
     assert "A service that gives up after 1 s needs a higher wait_seconds" in output
     assert "threads outlived" not in output
     for report in re.findall(r"Input was lost\.(?:.*\n)+?To replay it", output):

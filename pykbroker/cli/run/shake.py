@@ -123,7 +123,7 @@ class _Shaking:
             code = after_signal(self._signals[0]) if self._signals else run.outcome.exit_code
             self.stopped = run.outcome._replace(exit_code=code, diagnoses=None)
             raise Abandoned(_STOPPED)
-        if run.has_lingered and not self._has_lingered:
+        if run.has_lingered and not (self._has_lingered or self._choices.is_loss_check):  # That check ends runs itself.
             self._has_lingered = True
             printing.print_lines([_LINGERED])
         return run

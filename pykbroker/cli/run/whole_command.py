@@ -39,7 +39,7 @@ class WholeCommand:
         verdict.runs += self._repeats
         verdict.left_out += left_out
         if judging.is_loss_check and self._was_ended:
-            verdict.left_out.append(f"any later test, because the command was ended. If it has more, {SEPARATE_TESTS}")
+            verdict.left_out.append(f"later or parallel tests on the same kit. If there are any, {SEPARATE_TESTS}")
         if places := [place for place in matching.confusable(self._known) if plans[place].mishaps]:
             verdict.left_out.append(
                 f"{_brokers(places)}: kits with the same topics and groups ran at the same time, so some may have "

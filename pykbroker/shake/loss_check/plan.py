@@ -62,11 +62,11 @@ def _obstacle(history: History, service: Service, topic: str, inputs: set[str], 
     if not is_output_of(service, topic):
         return "is written, but not declared. If the service writes it, add it to `writes` of [service]"
     if topic in early:
-        return "was written before the service had input. Let the test fill it with the kit's produce()"
+        return "was written before the service had input. Select one test, or fill it with the kit's produce()"
     fed = inputs & (early | history.written_by_test) - {topic}
     declared = (*service.writes, *service.dead_letters, *service.retries)
     patterns = [pattern for pattern in declared if not any(matches(each, [pattern]) for each in fed)]
     is_shared = any(history.producers(topic) & history.producers(each) for each in fed)
     if topic in inputs and (is_shared or not matches(topic, patterns)):
-        return "is also input, and the test may have written it. Let the test use the kit's produce(), and narrow globs"
+        return "is also input, so the test may write it. Send all input with the kit's produce(), and narrow globs"
     return None

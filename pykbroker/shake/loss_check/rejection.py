@@ -32,7 +32,7 @@ class LossCheck(WriteMishap):
 
     OPTIONS = ("topic",)
     WHY = "Any write can fail for good, for example after a long outage."
-    REMEDY = "Commit input only after its output was written. If an outbox keeps the output, declare outbox = true."
+    REMEDY = "Commit input only after its output was acknowledged. If an outbox keeps it, declare outbox = true."
     MISSED = "the topic was written only before any input, after the test had waited for the commit, or not at all"
 
     def install(self, **arguments: Any) -> None:

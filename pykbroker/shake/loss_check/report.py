@@ -19,7 +19,7 @@ def conclude(tallies: Mapping[str, Tally]) -> tuple[list[str], int]:
     results = Counter(map(_result, tallies.values()))
     lines = [f"{report.some_tests(tests)}: {line}" for line, tests in report.tests_by(_reasons, tallies).items()]
     problems = [
-        f"No test used these {key} of [service]: {json.dumps(names, ensure_ascii=False)}. Check the spelling."
+        f"No selected test used these {key} of [service]: {json.dumps(names, ensure_ascii=False)}. Check the spelling."
         for key, names in report.unused_names(tallies).items()
     ]
     if not (results[LOST] or results[HELD]):

@@ -70,7 +70,7 @@ def parser() -> Parser:
 
 def add_options(result: Parser, *, has_stdin: bool = True) -> None:
     """Adds the options that `serve` and `up` share."""
-    # `up` sets these: what it remembers about this start, and the ports that --brokers N --port 0 got before.
+    # `up` sets these: what it remembers about this start, and the ports for --brokers N --port 0.
     result.set_defaults(remembered=None, kept_ports=())
     result.add_argument(
         "--port", type=parse_port, help=f"listen on this port, 0 for a free one (default: {DEFAULT_PORT})"

@@ -47,8 +47,8 @@ class Plan(NamedTuple):
     """A cluster on this machine.
 
     `port` is that of broker 1, or 0 for free ports. `protocol` applies to all listeners, and is also the client
-    listener's name. `security` has the settings for that protocol. `kept_ports` are the free ports that the first
-    brokers got at an earlier start.
+    listener's name. `security` has the settings for that protocol. `kept_ports` are the ports that `pykbroker up`
+    has chosen for the brokers.
     """
 
     directory: str

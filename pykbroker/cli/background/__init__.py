@@ -3,6 +3,7 @@
 commands    up, down, reset, status, logs and env
 folder      the files of that folder, and its locks
 remembered  the options and ports that `up` remembers
+kept_ports  chooses the ports for --port 0
 control     starts and stops the broker's process
 holding     the broker's side: it holds the folder's lock, and publishes its addresses
 wiping      deletes the data for `reset`

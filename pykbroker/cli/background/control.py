@@ -9,7 +9,6 @@ import os
 import re
 import sys
 import time
-from argparse import Namespace
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
@@ -121,24 +120,14 @@ def _reason(lines: list[str], code: int, remembered: Remembered) -> str:
 
 def be_broker() -> int:
     """Runs the broker in the process that start() has created, and returns its exit code."""
+    from pykbroker.cli.background.kept_ports import use_kept_ports  # only the broker needs the network's modules
+
     fields, once = json.load(sys.stdin)
     remembered = Remembered(*fields)
     options = serve.parser().parse_args([*remembered.options, *once])
     options.remembered = remembered
-    _use_kept_ports(options, remembered)
+    use_kept_ports(options, remembered)
     return serve.start(options)
-
-
-def _use_kept_ports(options: Namespace, remembered: Remembered) -> None:
-    if options.http_port in (None, 0):
-        options.http_port = remembered.http_port or (0 if options.port == 0 else options.http_port)
-    if options.registry_port == 0:
-        options.registry_port = remembered.registry_port or 0
-    if options.port == 0 and remembered.kafka_ports:
-        if options.brokers is None:
-            options.port = remembered.kafka_ports[0]
-        else:
-            options.kept_ports = tuple(remembered.kafka_ports)
 
 
 def wait_until_ready(folder: Folder) -> State | None:

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from pykbroker.cli.background import control
+from pykbroker.cli.background import control, kept_ports
 from pykbroker.cli.background.folder import Folder, State
 from pykbroker.discovery.projects import project_brokers
 from pykbroker.text.addresses import port_of
@@ -95,6 +95,7 @@ def test_worktrees_run_side_by_side_and_never_use_each_others_broker(cli, make_p
 
 def test_it_survives_a_move_and_a_kill(cli, make_project, tmp_path):
     first = cli.json(shop := make_project(text=""), "up --port 0")
+    assert port_of(first["bootstrap_servers"]) in kept_ports.PORTS
     moved = shop.rename(tmp_path / "moved, again")
     cli(moved, "produce later orders.csv")
     assert not shop.exists()

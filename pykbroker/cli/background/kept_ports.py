@@ -1,0 +1,45 @@
+"""Replaces each port 0 of `pykbroker up` with the port of the last start, or with one that it can keep."""
+
+from argparse import Namespace
+from collections.abc import Collection, Iterator
+from itertools import chain, repeat
+from random import sample
+
+from pykbroker.cli.background.remembered import Remembered
+from pykbroker.network.listener import BindError, bind
+
+# The system gives its own choices, from 32768 on, to other sockets while the broker is down.
+PORTS = range(11_000, 19_000)
+_MAX_ATTEMPTS = 200
+
+
+def use_kept_ports(options: Namespace, remembered: Remembered) -> None:
+    new = _free_ports(remembered.ports)
+    if options.http_port in (None, 0):
+        needs_port = 0 in (options.http_port, options.port)
+        options.http_port = remembered.http_port or (next(new) if needs_port else None)
+    if options.registry_port == 0:
+        options.registry_port = remembered.registry_port or next(new)
+    if options.port == 0:
+        ports = chain(remembered.kafka_ports, new)
+        if options.brokers is None:
+            options.port = next(ports)
+        else:
+            options.kept_ports = tuple(next(ports) for _ in range(options.brokers))
+
+
+def _free_ports(kept: Collection[int]) -> Iterator[int]:
+    """Yields distinct free ports, and then 0, so that the start chooses a port or reports why it cannot listen."""
+    for port in sample(PORTS, min(_MAX_ATTEMPTS, len(PORTS))):
+        if port not in kept and _is_free(port):
+            yield port
+    yield from repeat(0)
+
+
+def _is_free(port: int) -> bool:
+    try:
+        for listener in bind("localhost", port):
+            listener.close()
+    except BindError:
+        return False
+    return True

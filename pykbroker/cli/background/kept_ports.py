@@ -3,7 +3,7 @@
 from argparse import Namespace
 from collections.abc import Collection, Iterator
 from itertools import chain, repeat
-from random import sample
+from random import Random
 
 from pykbroker.cli.background.remembered import Remembered
 from pykbroker.network.listener import BindError, bind
@@ -30,7 +30,7 @@ def use_kept_ports(options: Namespace, remembered: Remembered) -> None:
 
 def _free_ports(kept: Collection[int]) -> Iterator[int]:
     """Yields distinct free ports, and then 0, so that the start chooses a port or reports why it cannot listen."""
-    for port in sample(PORTS, min(_MAX_ATTEMPTS, len(PORTS))):
+    for port in Random().sample(PORTS, min(_MAX_ATTEMPTS, len(PORTS))):
         if port not in kept and _is_free(port):
             yield port
     yield from repeat(0)

@@ -82,17 +82,18 @@ def is_nothing_shaken(tallies: Mapping[str, Tally]) -> bool:
 
 
 def has_failed_to_shake(tallies: Mapping[str, Tally], *, is_strict: bool) -> bool:
-    """Returns whether the exit code must not be 0, because nothing was shaken, or in strict mode no write.
+    """Returns whether the exit code must not be 0, because nothing was shaken.
 
     If there was nothing to shake, as in some shards of a CI job, that is only a warning.
     """
-    if is_strict:
-        return is_nothing_shaken(tallies) or bool(_with_untried_writes(tallies))
-    return is_nothing_shaken(tallies) and not all(tally.is_exempt for tally in tallies.values())
+    return is_nothing_shaken(tallies) and (is_strict or not all(tally.is_exempt for tally in tallies.values()))
 
 
 def _with_untried_writes(tallies: Mapping[str, Tally]) -> list[str]:
-    """Returns the tests that wrote an undeclared topic, while no test at all has used their `writes`."""
+    """Returns the tests that wrote an undeclared topic, while no test at all has used their `writes`.
+
+    They do not fail even in strict mode, because the tests that use `writes` may only be deselected.
+    """
     unused = set(unused_names(tallies).get("writes", ()))
     undeclared = (test for test, tally in tallies.items() if any(DECLARE_WRITES in line for line in tally.left_out))
     return [test for test in undeclared if (writes := tallies[test].service["writes"]) and unused.issuperset(writes)]

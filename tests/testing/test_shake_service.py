@@ -205,7 +205,7 @@ def test_bill(kafka):
     assert verdicts(pytester) == {"test_bill": "warned"}
     strict = *SHAKE, "--kafka-shake-only", "write-failed,coordinator-loading", "--kafka-shake-strict"
     result = run(module, *strict)
-    assert result.ret == 1
+    assert (result.ret, verdicts(pytester)) == (0, {"test_bill": "warned"})  # The name may be right for other tests.
     result.stdout.fnmatch_lines(["*::test_bill: warning: No write was shaken, because no test used `writes`*"])
 
     # The name is right if another test writes it. The first test then only has an output that is left out on purpose.

@@ -8,7 +8,7 @@ from random import Random
 from pykbroker.cli.background.remembered import Remembered
 from pykbroker.network.listener import BindError, bind
 
-# The system gives its own choices, from 32768 on, to other sockets while the broker is down.
+# Ephemeral ports begin at 32768 or above, and any socket may get one while the broker is down.
 PORTS = range(11_000, 19_000)
 _MAX_ATTEMPTS = 200
 
@@ -30,7 +30,7 @@ def use_kept_ports(options: Namespace, remembered: Remembered) -> None:
 
 def _free_ports(kept: Collection[int]) -> Iterator[int]:
     """Yields distinct free ports, and then 0, so that the start chooses a port or reports why it cannot listen."""
-    for port in Random().sample(PORTS, min(_MAX_ATTEMPTS, len(PORTS))):
+    for port in Random().sample(PORTS, _MAX_ATTEMPTS):
         if port not in kept and _is_free(port):
             yield port
     yield from repeat(0)

@@ -29,6 +29,7 @@ def test_kept_and_given_ports_stay():
 
 
 def test_a_further_broker_gets_neither_a_kept_port_nor_one_in_use(monkeypatch):
+    monkeypatch.setattr(kept_ports, "_MAX_ATTEMPTS", 1)
     with socket.create_server(("127.0.0.1", 0)) as other:
         monkeypatch.setattr(kept_ports, "PORTS", [other.getsockname()[1]])
         assert chosen("--port=0 --brokers=2", kafka_ports=[7], http_port=8) == [7, 0, 8, None]

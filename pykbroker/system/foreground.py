@@ -75,7 +75,7 @@ if sys.platform == "win32":
     class _Relay:
         """Does nothing, because the console sends Ctrl-C and Ctrl-Break to the command too."""
 
-        def __init__(self, stack: ExitStack, latest: Mapping[int, float]) -> None: ...
+        def __init__(self, stack: ExitStack) -> None: ...
         def unblock(self) -> None: ...
         def pass_on(self, pid: int, number: int, received_at: float, *, is_early: bool, is_ignored: bool) -> None: ...
         def wait_for_cleanup(self) -> None: ...
@@ -126,14 +126,20 @@ else:
         The command stays in this process group, so that the terminal and job control treat it as without a wrapper.
         """
 
-        def __init__(self, stack: ExitStack, latest: Mapping[int, float]) -> None:
-            """`latest` has the time at which each signal last arrived."""
+        def __init__(self, stack: ExitStack) -> None:
             # If SIGCHLD is ignored, the system discards the exit code, and subprocess reports 0.
             if signal.getsignal(signal.SIGCHLD) == signal.SIG_IGN:
                 stack.callback(signal.signal, signal.SIGCHLD, signal.signal(signal.SIGCHLD, signal.SIG_DFL))
             self._witness = stack.enter_context(closing(GroupWitness(_SIGNALS)))
             self._earlier = {*process_tree.group_members()}
-            self._stack, self._latest = stack, latest
+            self._stack = stack
+            # Python calls the handlers of pending signals in numeric order. Only its wakeup pipe has the real order.
+            self._arrivals, writing = os.pipe()
+            for descriptor in (self._arrivals, writing):
+                stack.callback(os.close, descriptor)
+                os.set_blocking(descriptor, False)
+            stack.callback(signal.set_wakeup_fd, signal.set_wakeup_fd(writing, warn_on_full_buffer=False))
+            self._superseded: int | None = None
 
         def unblock(self) -> None:
             """Unblocks the signals, once the command has inherited the original mask."""
@@ -147,15 +153,22 @@ else:
             """
             was_sent_to_group = self._witness.has_seen(number, received_at)
             # The system discards a pending SIGTSTP when SIGCONT arrives, and the reverse, also for the witness.
-            if number in _OPPOSITES and self._latest.get(_OPPOSITES[number], received_at) > received_at:
+            if self._is_superseded(number):
                 return
             with suppress(ProcessLookupError):  # the command has exited
                 if is_early or not was_sent_to_group or os.getpgid(pid) != os.getpgrp():
                     process_tree.send([pid] if number in _PRIVATE_SIGNALS else process_tree.tree([pid]), number)
-            if number == signal.SIGTSTP and not is_ignored and self._latest.get(signal.SIGCONT, 0) <= received_at:
+            if number == signal.SIGTSTP and not is_ignored and not self._is_superseded(number):
                 handler = signal.signal(number, signal.SIG_DFL)
                 signal.raise_signal(number)  # returns after SIGCONT
                 signal.signal(number, handler)
+
+        def _is_superseded(self, number: int) -> bool:
+            """Returns whether `number` is SIGTSTP and SIGCONT has arrived after it, or the reverse."""
+            with suppress(BlockingIOError):  # the pipe is empty
+                while arrived := os.read(self._arrivals, 1):
+                    self._superseded = _OPPOSITES.get(arrived[0], self._superseded)
+            return number == self._superseded
 
         def wait_for_cleanup(self) -> None:
             """Waits for the command's children, because `sh -c` dies of a signal before they have cleaned up."""
@@ -219,15 +232,15 @@ def run(
     `on_start` gets the process id. Raises OSError if the command cannot be started.
     """
     events: SimpleQueue[tuple[int, float] | None] = SimpleQueue()  # a signal and its time, or None for the exit
-    latest: dict[int, float] = {}
+    received: set[int] = set()
     has_timed_out = False
     streams: dict[str, Any] = {}
     if unattended:
         streams = {"stdin": subprocess.DEVNULL, "stdout": unattended.output, "stderr": subprocess.STDOUT}
 
     def on_signal(number: int, _: object) -> None:
-        latest[number] = time.monotonic()
-        events.put((number, latest[number]))
+        received.add(number)
+        events.put((number, time.monotonic()))
 
     def wait_for_exit() -> None:
         process.wait()
@@ -250,7 +263,7 @@ def run(
                     raise
 
     with ExitStack() as stack:
-        relay = _Relay(stack, latest)
+        relay = _Relay(stack)
         ignored = {number for number in _SIGNALS if signal.getsignal(number) == signal.SIG_IGN}
         handle({*_SIGNALS} - ignored)
         started = time.monotonic()
@@ -272,6 +285,6 @@ def run(
             terminate(process.pid)
             process.kill()  # on Windows, a sandbox may have forbidden the job object
         code = process.wait()
-        if is_interrupted := any(number in latest for number in {*_STOP_SIGNALS} - ignored):
+        if is_interrupted := not received.isdisjoint({*_STOP_SIGNALS} - ignored):
             relay.wait_for_cleanup()
     return Exit(code if code >= 0 else after_signal(-code), is_interrupted, has_timed_out)

@@ -19,17 +19,23 @@ TRANSACTIONS = "org.apache.kafka.tools.TransactionsCommand"
 
 
 def test_transactional_producer_commits_all_records(bootstrap: str, topic: str) -> None:
-    """The transactions are as short as the tool allows, so that even a fast machine needs many of them."""
+    """The records take two seconds, so that even a fast machine needs several transactions.
+
+    Java's Sender looks for unsent batches before it locks the request queue. If a send and a commit fall between the
+    two steps, it sends EndTxn too early, and Kafka too responds with INVALID_TXN_STATE. Long transactions whose last
+    batch lingers avoid that race.
+    """
     create(bootstrap, topic, 2)
     output = run(
         "org.apache.kafka.tools.ProducerPerformance",
         "--bootstrap-server", bootstrap, "--topic", topic, "--num-records", "5000", "--record-size", "100",
-        "--throughput", "20000", "--transactional-id", f"tx-{topic}", "--transaction-duration-ms", "1",
+        "--throughput", "2500", "--transactional-id", f"tx-{topic}", "--transaction-duration-ms", "200",
+        "--command-property", "linger.ms=60000",
     )  # fmt: skip
     assert "5000 records sent" in output
     ends = run("org.apache.kafka.tools.GetOffsetShell", "--bootstrap-server", bootstrap, "--topic", topic)
     # Every transaction left a marker in each partition that it wrote to.
-    assert sum(int(line.rsplit(":", 1)[1]) for line in ends.splitlines() if line.startswith(topic)) > 5005
+    assert sum(int(line.rsplit(":", 1)[1]) for line in ends.splitlines() if line.startswith(topic)) >= 5002
     consumed = run(
         "org.apache.kafka.tools.consumer.ConsoleConsumer",
         "--bootstrap-server", bootstrap, "--topic", topic, "--from-beginning", "--max-messages", "5000",

@@ -61,7 +61,8 @@ def test_only_the_planted_losses_fail_among_all_services_that_write(project: Pat
 def test_the_replay_shows_the_same_requests_and_passes_after_the_fix(project: Path) -> None:
     test = "test_losses.py::test_lost_by_the_commit_of_close"
     output = run(project, *CHECK, test, expect=1)
-    [marker] = re.findall(r"^To replay it:  (.+)", output, re.MULTILINE)
+    # If the variable CI is set, pytest repeats the whole report in its summary.
+    [marker] = {*re.findall(r"^To replay it:  (.+)", output, re.MULTILINE)}
     file = project / "test_losses.py"
     file.write_text(file.read_text().replace("def test_lost_by_the_commit", f"{marker}\ndef test_lost_by_the_commit"))
     requests = re.compile(r"^  (?:Fetch|Produce|OffsetCommit): .*", re.MULTILINE)

@@ -53,7 +53,7 @@ class Diagnosis:
         self._subscribers: dict[object, list[Rule]] = defaultdict(
             list
         )  # the subscribed rules, by API key or event type
-        self._failed: set[Rule] = set()
+        self.failed_at: dict[str, float] = {}  # when each rule has last raised an exception, by name
         self._latest_fetches: Recent[Peer, SampledFetch] = Recent(_MAX_LATEST_FETCHES)
         self.facts = Facts()
         self._strangers = Strangers()
@@ -86,9 +86,9 @@ class Diagnosis:
             for result in step(view):
                 self.episodes.take(name_of(rule), _as_note_if_shown(result), view.now, is_state=is_state)
         except Exception:  # a bug in a rule must not stop the broker
-            if rule not in self._failed:
-                self._failed.add(rule)
-                LOG.exception("The rule %s has a bug", name_of(rule))
+            if (name := name_of(rule)) not in self.failed_at:
+                LOG.exception("The rule %s has a bug", name)
+            self.failed_at[name] = view.now
 
 
 def _as_note_if_shown(result: Finding | Over) -> Finding | Over:

@@ -173,6 +173,11 @@ class Why:
         """Returns why queries to other brokers have failed, the newest last. Their rules have reported nothing."""
         return [] if self._diagnosis is None else self._diagnosis.facts.errors(since)
 
+    def failed_rules(self, since: float) -> list[str]:
+        """Returns the names of the rules that have raised an exception from `since` on."""
+        failed_at = {} if self._diagnosis is None else self._diagnosis.failed_at
+        return [name for name, at in failed_at.items() if at >= since]
+
     def _event(self, episode: "Episode") -> Event:
         clock, finding = self._broker.clock, episode.finding
         began = round(clock.wall_ms() / 1000 - (clock.monotonic() - episode.first), 3)

@@ -49,14 +49,21 @@ def early_rebalance_note(groups: list[str]) -> str:
 
 
 @broker_call(timeout=10.0)
-async def failed_queries(local: LocalBroker) -> str | None:
-    """Reports that rules could not get the facts of another broker, because their silence then proves nothing."""
-    if not (errors := local.broker.why.query_errors(local.broker.clock.monotonic() - _RECENT_SECONDS)):
-        return None
-    return (
-        f"Broker {local.broker.node_id} may have missed a problem, because {len(errors)} of its queries about groups "
-        f"and topics failed in the last {words.duration(_RECENT_SECONDS)}. The last error was {errors[-1]}."
-    )
+async def failed_checks(local: LocalBroker) -> list[str]:
+    """Reports rules that crashed or could not get another broker's facts, because their silence proves nothing."""
+    since, period = local.broker.clock.monotonic() - _RECENT_SECONDS, words.duration(_RECENT_SECONDS)
+    causes = []
+    if errors := local.broker.why.query_errors(since):
+        causes.append(
+            f"{len(errors)} of its queries about groups and topics failed in the last {period}. "
+            f"The last error was {errors[-1]}."
+        )
+    if rules := local.broker.why.failed_rules(since):
+        causes.append(
+            f"{'the rule' if len(rules) == 1 else 'the rules'} {words.names(rules)} crashed in the last {period}. "
+            "This is a bug in pykbroker, and the broker's log has the traceback."
+        )
+    return [f"Broker {local.broker.node_id} may have missed a problem, because {cause}" for cause in causes]
 
 
 def unused_volume() -> str | None:

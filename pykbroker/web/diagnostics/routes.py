@@ -20,7 +20,7 @@ from pykbroker.supervisor.merging import EventFields, Merger
 from pykbroker.web.diagnostics.cluster_state import ClusterState, cluster_state
 from pykbroker.web.diagnostics.notes import (
     early_rebalance_note,
-    failed_queries,
+    failed_checks,
     rebalanced_early,
     saved_metadata,
     stray_partitions,
@@ -137,7 +137,8 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
     events.sort(key=lambda event: _LEVELS.index(event["level"]))
     obstacles = fault_notes(cluster) + ([] if absent else await group_notes(cluster, name))
     # An absent broker would delay each further call by another timeout.
-    unchecked = [] if absent else list(filter(None, (await cluster.brokers.call_all(failed_queries)).values()))
+    failed = {} if absent else await cluster.brokers.call_all(failed_checks)
+    unchecked = [note for notes in failed.values() for note in notes]
     about: list[str] = []
     similar: list[str] = []
     if name is not None:

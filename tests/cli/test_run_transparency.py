@@ -13,19 +13,8 @@ from pykbroker.cli.client import client_config
 from pykbroker.discovery import running
 from pykbroker.discovery.running import RunningBroker
 from tests.cli.test_run import CALL, RUN, started
+from tests.support.print_signals import PRINT_SIGNALS
 
-# Prints each signal when it arrives, which a handler would not do for two in quick succession.
-PRINT_SIGNALS = """
-import os, signal, sys
-reading, writing = os.pipe()
-os.set_blocking(writing, False)
-signal.set_wakeup_fd(writing)
-for name in "INT", "TERM", "HUP", "QUIT", "USR1", "USR2", "TSTP", "CONT":
-    signal.signal(signal.Signals["SIG" + name], lambda *_: None)
-print(flush=True)
-while (number := os.read(reading, 1)[0]) != signal.SIGUSR2:
-    print(number, flush=True)
-"""
 STOPS = [signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT]
 
 

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.cli.test_run_transparency import PRINT_SIGNALS
+from tests.support.print_signals import PRINT_SIGNALS
 
 SIGNAL_IN_A_THREAD = """
 import os, signal, sys, threading

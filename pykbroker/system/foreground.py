@@ -3,7 +3,7 @@
 The command inherits open descriptors, and ignored or blocked signals except SIGPIPE, SIGXFSZ and SIGCHLD. A signal to
 the process group reaches it directly. A signal to this process alone is passed on after 0.1 s, to the command and its
 descendants. SIGUSR1, SIGUSR2 and SIGWINCH go only to the command. After a signal, its remaining children get up to 5 s
-to clean up. Ctrl-Z suspends this process too.
+to clean up. Ctrl-Z suspends this process too, when the command has stopped or after 1 s.
 """
 
 import errno
@@ -111,6 +111,7 @@ else:
     _PRIVATE_SIGNALS = (signal.SIGUSR1, signal.SIGUSR2, signal.SIGWINCH)  # not for the command's descendants
     _OPPOSITES: dict[int, int] = {signal.SIGTSTP: signal.SIGCONT, signal.SIGCONT: signal.SIGTSTP}
     _SIGNALS = (*_STOP_SIGNALS, *_PRIVATE_SIGNALS, *_OPPOSITES)
+    _SUSPEND_TIMEOUT, _SUSPEND_POLL_SECONDS = 1.0, 0.02
 
     def _find(name: str) -> str | None:
         # A path is returned even if it is not executable, so that the start reports the real cause.
@@ -158,10 +159,20 @@ else:
             with suppress(ProcessLookupError):  # the command has exited
                 if is_early or not was_sent_to_group or os.getpgid(pid) != os.getpgrp():
                     process_tree.send([pid] if number in _PRIVATE_SIGNALS else process_tree.tree([pid]), number)
-            if number == signal.SIGTSTP and not is_ignored and not self._is_superseded(number):
-                handler = signal.signal(number, signal.SIG_DFL)
-                signal.raise_signal(number)  # returns after SIGCONT
-                signal.signal(number, handler)
+            if number == signal.SIGTSTP and not is_ignored:
+                self._suspend_after(pid)
+
+        def _suspend_after(self, pid: int) -> None:
+            """Suspends this process after the command, which may still need the terminal to restore its settings."""
+            deadline = time.monotonic() + _SUSPEND_TIMEOUT
+            while not (process_tree.is_stopped(pid) or self._is_superseded(signal.SIGTSTP)):
+                if time.monotonic() > deadline:
+                    break
+                time.sleep(_SUSPEND_POLL_SECONDS)
+            if not self._is_superseded(signal.SIGTSTP):
+                handler = signal.signal(signal.SIGTSTP, signal.SIG_DFL)
+                signal.raise_signal(signal.SIGTSTP)  # returns after SIGCONT
+                signal.signal(signal.SIGTSTP, handler)
 
         def _is_superseded(self, number: int) -> bool:
             """Returns whether `number` is SIGTSTP and SIGCONT has arrived after it, or the reverse."""

@@ -18,6 +18,7 @@ _HAS_PROC = sys.platform == "linux"
 class _Process(NamedTuple):
     parent: int
     group: int
+    is_stopped: bool
 
 
 def tree(roots: Iterable[int]) -> list[int]:
@@ -30,9 +31,16 @@ def tree(roots: Iterable[int]) -> list[int]:
         return list(filter(_can_signal, roots))
     members = [pid for pid in roots if pid in processes]
     for member in members:  # the list grows during the loop
-        child = _Process(member, processes[member].group)
-        members += [pid for pid, process in processes.items() if process == child and pid not in members]
+        group = processes[member].group
+        children = (pid for pid, process in processes.items() if process.parent == member and process.group == group)
+        members += [pid for pid in children if pid not in members]
     return members
+
+
+def is_stopped(root: int) -> bool:
+    """Returns whether a process and its descendants are all stopped, or have exited, or are hidden by a sandbox."""
+    processes = _running()
+    return all(processes[pid].is_stopped for pid in tree([root]) if pid in processes)
 
 
 def group_members() -> dict[int, int]:
@@ -90,7 +98,7 @@ def _from_proc() -> dict[int, _Process]:
         with suppress(OSError), open(f"/proc/{pid}/stat", "rb") as file:  # the process may have exited
             fields = file.read().rpartition(b")")[2].split()
             if fields and fields[0] != b"Z":
-                processes[int(pid)] = _Process(int(fields[1]), int(fields[2]))
+                processes[int(pid)] = _Process(int(fields[1]), int(fields[2]), fields[0] == b"T")
     return processes
 
 
@@ -102,6 +110,6 @@ def _from_psutil() -> dict[int, _Process]:
     for pid in filter(None, psutil.pids()):  # 0 is macOS's kernel, but means this process to getpgid() and kill()
         with suppress(psutil.Error, OSError):  # the process has exited, or is outside the sandbox
             process = psutil.Process(pid)
-            if process.status() != psutil.STATUS_ZOMBIE:
-                processes[pid] = _Process(process.ppid(), os.getpgid(pid))
+            if (status := process.status()) != psutil.STATUS_ZOMBIE:
+                processes[pid] = _Process(process.ppid(), os.getpgid(pid), status == psutil.STATUS_STOPPED)
     return processes

@@ -1,5 +1,6 @@
-"""A signal reaches the command, whichever thread gets it, and in whichever order Python runs the handlers."""
+"""Signals reach the command from any thread and in the right order, and Ctrl-Z lets the command clean up."""
 
+import os
 import signal
 import subprocess
 import sys
@@ -37,6 +38,24 @@ def on_start(pid):
 
 foreground.run([sys.executable, "-c", sys.argv[1]], os.environ, on_start)
 """
+WITH_JOB_CONTROL = """
+import os, signal, sys
+from pykbroker.system import foreground
+
+signal.signal(signal.SIGTSTP, signal.SIG_DFL)
+foreground._SUSPEND_TIMEOUT = 60  # for a busy machine
+sys.exit(foreground.run([sys.executable, "-c", sys.argv[1]], os.environ, lambda _: None).code)
+"""
+# Prints the state of its parent after a cleanup that starts another program, as one that calls stty does.
+CLEAN_UP_AND_STOP = """
+import os, signal, subprocess, sys
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTSTP])
+print(flush=True)
+signal.sigwait([signal.SIGTSTP])
+subprocess.run([sys.executable, "-c", "import json"], check=True)
+print(open(f"/proc/{os.getppid()}/stat").read().rpartition(")")[2].split()[0], flush=True)
+signal.raise_signal(signal.SIGSTOP)
+"""
 
 
 @pytest.mark.slow
@@ -56,3 +75,21 @@ def test_the_later_of_a_quick_stop_and_continue_is_passed_on(names):
         first = int(process.stdout.readline())
         process.send_signal(signal.SIGUSR2)
         assert (first, process.stdout.read()) == (signal.Signals[names[-1]], b"")
+
+
+@pytest.mark.slow
+@pytest.mark.linux
+def test_the_command_handles_ctrl_z_before_the_shell_gets_the_terminal_back():
+    command = [sys.executable, "-c", WITH_JOB_CONTROL, CLEAN_UP_AND_STOP]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, process_group=0) as process:
+        try:
+            process.stdout.readline()
+            os.killpg(process.pid, signal.SIGTSTP)
+            state_of_run = process.stdout.readline().strip()
+            assert state_of_run in (b"R", b"S", b"D")
+            assert os.WSTOPSIG(os.waitpid(process.pid, os.WUNTRACED)[1]) == signal.SIGTSTP
+            os.killpg(process.pid, signal.SIGCONT)
+            assert process.wait(60) == 0
+        finally:
+            if process.poll() is None:
+                os.killpg(process.pid, signal.SIGKILL)

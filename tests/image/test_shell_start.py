@@ -11,14 +11,16 @@ from tests.image.dockerfile import FOLDER
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs the image's bash and GNU tools")
 FILES = {
-    **dict.fromkeys(("root/opt/kafka/bin/kafka-topics", "root/opt/kafka/bin/kafka-topics.sh"), ""),
-    **dict.fromkeys(("root/opt/kafka/bin/cub", "root/topics/a", "root/data/b", "root/kafka/c", "root/tmp/d"), ""),
-    **dict.fromkeys(("root/run.sh", "root/client.properties", "home/own.properties"), ""),
+    **dict.fromkeys(("rootfs/opt/kafka/bin/kafka-topics", "rootfs/opt/kafka/bin/kafka-topics.sh"), ""),
+    **dict.fromkeys(
+        ("rootfs/opt/kafka/bin/cub", "rootfs/topics/a", "rootfs/data/b", "rootfs/kafka/c", "rootfs/tmp/d"), ""
+    ),
+    **dict.fromkeys(("rootfs/run.sh", "rootfs/client.properties", "home/own.properties"), ""),
     "scripts/confluent.sh": "kafka-topics --list\n",
     "scripts/apache": "#!/bin/sh\n# kafka-topics\nkafka-topics.sh --list\n",
     "scripts/outer.sh": "TOP/scripts/outer.sh; TOP/scripts/confluent.sh\n",
     "home/i.sh": "",
-    "root/writes.sh": "echo writes.sh > log",
+    "rootfs/writes.sh": "echo writes.sh > log",
 }
 
 
@@ -28,13 +30,13 @@ def shell(top: Path, *arguments: str, is_root: bool = False, **variables: str) -
         (top / name).parent.mkdir(parents=True, exist_ok=True)
         (top / name).write_text(content.replace("TOP", str(top)))
     text = (FOLDER / "first-shell").read_text().replace("/home/appuser", f"{top}/home")
-    text = text.replace("=/opt/kafka/libs", f"={FOLDER}").replace('"$PWD" = /', f'"$PWD" = {top}/root')
+    text = text.replace("=/opt/kafka/libs", f"={FOLDER}").replace('"$PWD" = /', f'"$PWD" = {top}/rootfs')
     text = text.replace("! -w .", "! -d ." if is_root else "-d .")  # the tests may run as any user
     (top / "first-shell").write_text(text if "RUN" in arguments else f'{text}echo "${{PWD##*/}}"; exit\n')
     environ = {"PATH": os.defpath, "BASH_ENV": str(top / "first-shell"), **variables}
     command = ["bash", *(argument.replace("TOP", str(top)) for argument in arguments)]
     return subprocess.run(
-        command, cwd=top / "root", env=environ, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
+        command, cwd=top / "rootfs", env=environ, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
     )
 
 
@@ -46,16 +48,16 @@ def shell(top: Path, *arguments: str, is_root: bool = False, **variables: str) -
         ("./i.sh", "home", "home"),
         ("kafka-topics.sh --command-config=own.properties", "home", "home"),
         ("TOP/scripts/outer.sh", "home", "home"),
-        ("TOP/scripts/apache", "root", "root"),
-        ("kafka-topics.sh --bootstrap-server kafka-1:9092 --topic kafka-events", "root", "root"),
-        ("find topics -name '*.txt'", "root", "root"),
-        ("ls ../root/topics", "root", "root"),
-        ("grep -r x .", "home", "root"),
-        ("date >tmp/new", "root", "root"),
-        ('kafka-topics --command-config "client.properties"', "root", "root"),
-        ("for f in ./data/*; do kafka-topics; done", "root", "root"),
-        ("mkdir data; mkdir -p kafka && touch kafka/x; echo 1 > run.sh", "home", "root"),
-        ("sleep 1", "home", "root"),
+        ("TOP/scripts/apache", "rootfs", "rootfs"),
+        ("kafka-topics.sh --bootstrap-server kafka-1:9092 --topic kafka-events", "rootfs", "rootfs"),
+        ("find topics -name '*.txt'", "rootfs", "rootfs"),
+        ("ls ../rootfs/topics", "rootfs", "rootfs"),
+        ("grep -r x .", "home", "rootfs"),
+        ("date >tmp/new", "rootfs", "rootfs"),
+        ('kafka-topics --command-config "client.properties"', "rootfs", "rootfs"),
+        ("for f in ./data/*; do kafka-topics; done", "rootfs", "rootfs"),
+        ("mkdir data; mkdir -p kafka && touch kafka/x; echo 1 > run.sh", "home", "rootfs"),
+        ("sleep 1", "home", "rootfs"),
     ],
 )
 def test_the_command_chooses_the_directory(tmp_path: Path, command: str, for_appuser: str, for_root: str) -> None:
@@ -65,10 +67,10 @@ def test_the_command_chooses_the_directory(tmp_path: Path, command: str, for_app
 
 def test_a_script_its_arguments_and_the_settings_count(tmp_path: Path) -> None:
     assert shell(tmp_path, "i.sh", is_root=True).stdout == "home\n"
-    assert shell(tmp_path, "TOP/scripts/confluent.sh", "client.properties").stdout == "root\n"
-    assert shell(tmp_path, "-c", "/etc/confluent/docker/run", KAFKA_LOG_DIRS="data/b").stdout == "root\n"
-    assert shell(tmp_path, "TOP/root/writes.sh").stdout == "home\n"
-    assert shell(tmp_path).stdout == "root\n"  # the commands on standard input are unknown
+    assert shell(tmp_path, "TOP/scripts/confluent.sh", "client.properties").stdout == "rootfs\n"
+    assert shell(tmp_path, "-c", "/etc/confluent/docker/run", KAFKA_LOG_DIRS="data/b").stdout == "rootfs\n"
+    assert shell(tmp_path, "TOP/rootfs/writes.sh").stdout == "home\n"
+    assert shell(tmp_path).stdout == "rootfs\n"  # the commands on standard input are unknown
 
 
 def test_the_text_is_not_run_and_the_shell_is_unchanged(tmp_path: Path) -> None:

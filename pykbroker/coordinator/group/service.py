@@ -6,6 +6,14 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from pykbroker.coordinator.context import Settings
 from pykbroker.coordinator.errors import client_error, error_for_client
+from pykbroker.coordinator.group.error_responses import (
+    commit_error,
+    heartbeat_error,
+    heartbeat_error_response,
+    join_error,
+    sync_error,
+    with_error_code,
+)
 from pykbroker.coordinator.runtime_loop import CoordinatorRuntime
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
@@ -52,7 +60,6 @@ U = TypeVar("U")
 MANY_TOPICS: Final = 100
 MANY_SUBTOPOLOGIES: Final = 20
 OFFSETS_TOPIC: Final = "__consumer_offsets"
-_RESPONSE_BODY_OFFSET: Final = 9  # position of the body in an encoded OffsetCommit response frame
 # Errors that OffsetFetch maps to NOT_COORDINATOR, so clients rediscover the coordinator (handleOffsetFetchException).
 _NOT_COORDINATOR_FOR_FETCH: Final = frozenset(
     {ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.REQUEST_TIMED_OUT}
@@ -170,7 +177,7 @@ class GroupCoordinatorService:
 
         code = self._check_join(request)
         if code:
-            return _join_error(request.member_id, code)
+            return join_error(request.member_id, code)
         reply: Pending[JoinGroupResponse] = Pending()
         protocols = await compute(partial(protocols_of, request), len(request.protocols))
         try:
@@ -180,7 +187,7 @@ class GroupCoordinatorService:
             if waiter is not None and not reply.done:
                 await waiter.wait()
         except KafkaError as error:
-            reply.try_complete(_join_error("", client_error(error.code)))
+            reply.try_complete(join_error("", client_error(error.code)))
         return await reply.wait()
 
     def _check_join(self, request: "JoinGroupRequest") -> ErrorCode:
@@ -193,19 +200,19 @@ class GroupCoordinatorService:
 
     async def sync_group(self, ctx: "RequestContext", request: "SyncGroupRequest") -> "SyncGroupResponse":
         if not request.group_id:
-            return _sync_error(ErrorCode.INVALID_GROUP_ID)
+            return sync_error(ErrorCode.INVALID_GROUP_ID)
         reply: Pending[SyncGroupResponse] = Pending()
         try:
             await self._write(request.group_id, lambda shard: shard.classic.sync(request, reply))
         except KafkaError as error:
-            reply.try_complete(_sync_error(client_error(error.code)))
+            reply.try_complete(sync_error(client_error(error.code)))
         return await reply.wait()
 
     def heartbeat(self, ctx: "RequestContext", request: "HeartbeatRequest") -> "NowOrLater[HeartbeatResponse]":
         if not request.group_id:
-            return _heartbeat_error(ErrorCode.INVALID_GROUP_ID)
+            return heartbeat_error(ErrorCode.INVALID_GROUP_ID)
         return self._run_and_respond(
-            request.group_id, lambda shard: shard.classic.heartbeat(request), _heartbeat_error_response
+            request.group_id, lambda shard: shard.classic.heartbeat(request), heartbeat_error_response
         )
 
     async def leave_group(self, ctx: "RequestContext", request: "LeaveGroupRequest") -> "LeaveGroupResponse":
@@ -321,10 +328,10 @@ class GroupCoordinatorService:
                 lambda shard: shard.commit_plain_offsets(version, committer, entries),
             )
         except KafkaError as error:
-            return _with_error_code(response, version, client_error(error.code))
+            return with_error_code(response, version, client_error(error.code))
         if waiter is None:
             return response
-        return _when_committed(waiter, response, lambda code: _with_error_code(response, version, code))
+        return _when_committed(waiter, response, lambda code: with_error_code(response, version, code))
 
     async def offset_fetch(
         self, ctx: "RequestContext", request: "OffsetFetchRequestGroup", require_stable: bool
@@ -527,63 +534,6 @@ async def _when_committed(waiter: Pending[None], response: T, rejected: Callable
     except KafkaError as error:
         return rejected(client_error(error.code))
     return response
-
-
-def _join_error(member_id: str, code: int) -> "JoinGroupResponse":
-    from pykbroker.protocol.messages.join_group import JoinGroupResponse
-
-    return JoinGroupResponse(member_id=member_id, error_code=code)
-
-
-def _sync_error(code: int) -> "SyncGroupResponse":
-    from pykbroker.protocol.messages.sync_group import SyncGroupResponse
-
-    return SyncGroupResponse(error_code=code)
-
-
-def _heartbeat_error(code: int) -> "HeartbeatResponse":
-    from pykbroker.protocol.messages.heartbeat import HeartbeatResponse
-
-    return HeartbeatResponse(error_code=code)
-
-
-def _heartbeat_error_response(code: int) -> "HeartbeatResponse":
-    """Builds an error response. COORDINATOR_LOAD_IN_PROGRESS becomes success, so that members do not rejoin."""
-    return _heartbeat_error(0 if code == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS else code)
-
-
-def _with_error_code(reply: bytearray, version: int, code: int) -> "OffsetCommitResponse":
-    """Decodes a pre-encoded OffsetCommit response and sets `code` on every partition."""
-    from pykbroker.protocol.messages.offset_commit import OffsetCommitResponse
-
-    response, _ = OffsetCommitResponse.decode(reply, version, _RESPONSE_BODY_OFFSET)
-    for topic in response.topics:
-        for partition in topic.partitions:
-            partition.error_code = code
-    return response
-
-
-def commit_error(request: "OffsetCommitRequest", code: int) -> "OffsetCommitResponse":
-    """Builds a response with `code` for every partition, because OffsetCommit has no top-level error field."""
-    from pykbroker.protocol.messages.offset_commit import (
-        OffsetCommitResponse,
-        OffsetCommitResponsePartition,
-        OffsetCommitResponseTopic,
-    )
-
-    return OffsetCommitResponse(
-        topics=[
-            OffsetCommitResponseTopic(
-                name=topic.name,
-                topic_id=topic.topic_id,
-                partitions=[
-                    OffsetCommitResponsePartition(partition_index=partition.partition_index, error_code=code)
-                    for partition in topic.partitions
-                ],
-            )
-            for topic in request.topics
-        ]
-    )
 
 
 async def _names(wanted: list[str]) -> frozenset[str]:

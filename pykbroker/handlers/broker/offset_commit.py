@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from pykbroker.coordinator.group.service import commit_error
+from pykbroker.coordinator.group.error_responses import commit_error
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import may, require
 from pykbroker.handlers.large_messages import in_pieces

@@ -4,7 +4,7 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -29,6 +29,10 @@ def tree(roots: Iterable[int]) -> list[int]:
     """
     if not (processes := _running()):
         return list(filter(_can_signal, roots))
+    return _tree_in(processes, roots)
+
+
+def _tree_in(processes: Mapping[int, _Process], roots: Iterable[int]) -> list[int]:
     members = [pid for pid in roots if pid in processes]
     for member in members:  # the list grows during the loop
         group = processes[member].group
@@ -40,7 +44,7 @@ def tree(roots: Iterable[int]) -> list[int]:
 def is_stopped(root: int) -> bool:
     """Returns whether a process and its descendants are all stopped, or have exited, or are hidden by a sandbox."""
     processes = _running()
-    return all(processes[pid].is_stopped for pid in tree([root]) if pid in processes)
+    return all(processes[pid].is_stopped for pid in _tree_in(processes, [root]))
 
 
 def group_members() -> dict[int, int]:

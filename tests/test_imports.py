@@ -1,12 +1,16 @@
 """The modules that a freshly started broker has loaded. They determine its startup time and idle memory."""
 
+import inspect
 import json
+import re
 import subprocess
 import sys
+from importlib import import_module
 from typing import Any
 
 import pytest
 
+from pykbroker.dispatch.served import ALL_APIS, FORWARDED
 from tools.bench.loads import first_record
 
 pytestmark = pytest.mark.measures_imports
@@ -194,6 +198,15 @@ def test_the_record_scanner_is_not_loaded_at_startup(ours: set[str]) -> None:
 
 def test_coordinators_are_not_loaded_at_startup(ours: set[str]) -> None:
     assert not modules_in(ours, "pykbroker.coordinator")
+
+
+def test_handlers_that_use_a_coordinator_import_it_in_their_thread() -> None:
+    # An idempotent producer sends InitProducerId, and its first record must not wait for the coordinators.
+    names = {*ALL_APIS.values()} - {FORWARDED, "init_producer_id"}
+    handlers = [import_module(f"pykbroker.handlers.broker.{name}") for name in sorted(names)]
+    users = [each for each in handlers if re.search(r"\bbroker\.(groups|transactions)\b", inspect.getsource(each))]
+    assert users
+    assert [each.__name__ for each in users if "coordinator.services_loop" not in getattr(each, "NEEDS", ())] == []
 
 
 def test_parts_of_the_broker_are_loaded_with_their_first_use(ours: set[str]) -> None:

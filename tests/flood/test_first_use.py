@@ -35,7 +35,7 @@ SERVER = """
 import importlib._bootstrap, os, sys, threading
 from pykbroker.cli import serve
 
-loop, depth, is_ready = threading.get_ident(), 0, False
+loop, names, is_ready = threading.get_ident(), [], False
 load = importlib._bootstrap._find_and_load
 
 def size_of(name):
@@ -43,15 +43,17 @@ def size_of(name):
     return os.path.getsize(path) if path.endswith(".py") else 0
 
 def find_and_load(name, import_):
-    global depth
-    if threading.get_ident() != loop or not is_ready or depth:
+    # The growth of sys.modules would also count what a thread imports at the same time.
+    if threading.get_ident() != loop or not is_ready or name in sys.modules:
         return load(name, import_)
-    before, depth = set(sys.modules), 1
+    is_nested = bool(names)
+    names.append(name)
     try:
         return load(name, import_)
     finally:
-        depth = 0
-        print("imported", sum(map(size_of, set(sys.modules) - before)), name, flush=True)
+        if not is_nested:
+            print("imported", sum(map(size_of, set(names))), name, flush=True)
+            names.clear()
 
 importlib._bootstrap._find_and_load = find_and_load
 

@@ -13,6 +13,7 @@ from pykbroker.protocol.messages.add_offsets_to_txn import AddOffsetsToTxnReques
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 FENCED_FROM: Final = 2  # The first version with PRODUCER_FENCED. Older versions get INVALID_PRODUCER_EPOCH instead.
 
 

@@ -27,6 +27,7 @@ from pykbroker.protocol.messages.add_partitions_to_txn import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 FENCED_FROM: Final = 2  # The first version with PRODUCER_FENCED. Older versions get INVALID_PRODUCER_EPOCH instead.
 BATCHED_FROM: Final = 4
 

@@ -19,6 +19,8 @@ from pykbroker.protocol.messages.consumer_group_describe import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
+
 
 async def handle(
     broker: Services, ctx: RequestContext, request: ConsumerGroupDescribeRequest

@@ -12,7 +12,7 @@ from pykbroker.protocol.messages.consumer_group_heartbeat import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-NEEDS = ("coordinator.group.consumer.checks", "coordinator.group.consumer.heartbeat")
+NEEDS = ("coordinator.services_loop", "coordinator.group.consumer.checks", "coordinator.group.consumer.heartbeat")
 
 
 async def handle(

@@ -9,6 +9,7 @@ from pykbroker.protocol.messages.describe_groups import DescribedGroup, Describe
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 FIRST_VERSION_WITH_OPERATIONS = 3
 _CONFIG_OPERATIONS = 1 << AclOperation.DESCRIBE_CONFIGS | 1 << AclOperation.ALTER_CONFIGS
 

@@ -16,6 +16,8 @@ from pykbroker.protocol.messages.describe_transactions import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
+
 
 async def handle(
     broker: Services, ctx: RequestContext, request: DescribeTransactionsRequest

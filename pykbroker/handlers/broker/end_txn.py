@@ -11,6 +11,7 @@ from pykbroker.protocol.messages.end_txn import EndTxnRequest, EndTxnResponse
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 FENCED_FROM: Final = 2  # The first version with PRODUCER_FENCED. Older versions get INVALID_PRODUCER_EPOCH instead.
 EPOCH_BUMP_FROM: Final = 5
 

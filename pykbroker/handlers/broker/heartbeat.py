@@ -13,6 +13,7 @@ from pykbroker.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatRes
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 FAST = True
 KEEPS_FRAME = False
 MAX_CACHED_BYTES = 512  # larger requests are decoded each time, which bounds the cache's memory

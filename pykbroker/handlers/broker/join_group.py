@@ -7,6 +7,7 @@ from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRe
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 FIRST_VERSION_WITH_NULL_PROTOCOL = 7
 
 

@@ -8,6 +8,7 @@ from pykbroker.protocol.messages.leave_group import LeaveGroupRequest, LeaveGrou
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 FIRST_VERSION_WITH_MEMBERS = 3
 
 

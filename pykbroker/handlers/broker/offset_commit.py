@@ -23,6 +23,7 @@ from pykbroker.protocol.messages.offset_commit import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 FAST = True
 KEEPS_FRAME = False
 FIRST_VERSION_WITH_TOPIC_IDS = 10

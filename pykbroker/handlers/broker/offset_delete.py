@@ -17,6 +17,8 @@ from pykbroker.protocol.messages.offset_delete import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
+
 
 async def handle(broker: Services, ctx: RequestContext, request: OffsetDeleteRequest) -> OffsetDeleteResponse:
     """Raises KafkaError."""

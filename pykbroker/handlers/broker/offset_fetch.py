@@ -26,6 +26,7 @@ from pykbroker.protocol.messages.offset_fetch import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 T = TypeVar("T", OffsetFetchRequestTopics, OffsetFetchResponseTopics)
 # Limits the response size: a partition takes 4 bytes in the request but about 20 times as much in the response.
 MAX_PARTITIONS = 200_000

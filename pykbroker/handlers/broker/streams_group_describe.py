@@ -20,6 +20,7 @@ from pykbroker.protocol.messages.streams_group_describe import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 # The value of the topology description status for "no description is stored".
 _NOT_STORED: Final = 1
 _HIDDEN_TOPICS_MESSAGE: Final = "The described group uses topics that the client is not authorized to describe."

@@ -27,7 +27,7 @@ from pykbroker.protocol.messages.streams_group_heartbeat import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-NEEDS = ("coordinator.group.streams.checks", "coordinator.group.streams.heartbeat")
+NEEDS = ("coordinator.services_loop", "coordinator.group.streams.checks", "coordinator.group.streams.heartbeat")
 
 _ERRORS_IN_A_LINE: Final = 3
 MISSING_INTERNAL_TOPICS: Final = configured_topology.Status.MISSING_INTERNAL_TOPICS

@@ -27,6 +27,7 @@ from pykbroker.replica.transaction.guard import NO_SEQUENCE, Verification
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 # The first version that may get COORDINATOR_LOAD_IN_PROGRESS. Older clients crash on that error.
 LOAD_IN_PROGRESS_FROM: Final = 2
 

@@ -25,6 +25,7 @@ from pykbroker.protocol.messages.write_txn_markers import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
 MARKER = 40  # writing one marker takes as long as processing this many request entries
 
 

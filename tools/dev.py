@@ -106,9 +106,11 @@ class Run:
 
 
 def concurrently(*steps: Callable[[], Summary]) -> Summary:
+    """Runs the first step in the calling thread, so that Ctrl-C stops it from starting further jobs."""
     total = Summary()
     with ThreadPoolExecutor(len(steps)) as threads:
-        for summary in threads.map(lambda run: run(), steps):
+        others = threads.map(lambda run: run(), steps[1:])
+        for summary in [steps[0](), *others]:
             total.add(summary)
     return total
 

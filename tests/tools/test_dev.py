@@ -3,6 +3,7 @@
 import ast
 import runpy
 import sys
+import threading
 from collections import Counter
 from contextlib import nullcontext
 
@@ -112,6 +113,13 @@ def test_the_newest_versions_are_tested_on_request(runs, monkeypatch, tmp_path):
     assert [str(tmp_path) in variables["PYTHONPATH"] for variables in used] == [True, True, False, True, False]
     assert dev.main(["newest", "--runners"]) == 1
     assert used[5:] == used[3:5]
+
+
+def test_the_slow_jobs_are_started_by_the_thread_that_gets_ctrl_c(runs, monkeypatch):
+    threads = []
+    monkeypatch.setattr(dev, "slow_tests", lambda _: threads.append(threading.current_thread()) or Summary(passed=1))
+    assert dev.main(["test", "--slow"]) == 0
+    assert threads == [threading.current_thread()]
 
 
 def test_the_quick_tests_run_again_on_the_images_python(runs, monkeypatch):

@@ -4,6 +4,7 @@ private_port  the loopback port that every pykbroker opens for `pykbroker why` a
 private_site  the routes of the private port
 routes        /api/events, its stream and /api/why
 cluster_state missing controllers and brokers, and partitions without a leader
+missing_files partitions whose files have been deleted while the broker runs
 notes         remarks on healthy groups, which are not problems
 obstacles     the notes on injected faults and lagging groups
 status        describes a group, topic or client from the reports of all brokers

@@ -18,6 +18,7 @@ from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import AsyncFunction, broker_call
 from pykbroker.supervisor.merging import EventFields, Merger
 from pykbroker.web.diagnostics.cluster_state import ClusterState, cluster_state
+from pykbroker.web.diagnostics.missing_files import missing_files
 from pykbroker.web.diagnostics.notes import (
     early_rebalance_note,
     failed_checks,
@@ -139,19 +140,21 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
     # An absent broker would delay each further call by another timeout.
     failed = {} if absent else await cluster.brokers.call_all(failed_checks)
     unchecked = [note for notes in failed.values() for note in notes]
+    is_all_serving = set(absent).isdisjoint(cluster.brokers.ids)
+    missing = list(filter(None, (await cluster.brokers.call_all(missing_files)).values())) if is_all_serving else []
     about: list[str] = []
     similar: list[str] = []
     if name is not None:
-        may_be_well = not (absent or obstacles or unchecked) and "no_controller" not in state.problems
+        may_be_well = not (absent or obstacles or unchecked or missing) and "no_controller" not in state.problems
         events, about, similar = await status(cluster, name, events, may_be_well=may_be_well)
     reported = {event["rule"] for event in events}
-    problems = [text for rule, text in state.problems.items() if rule not in reported]
+    problems = [*missing, *(text for rule, text in state.problems.items() if rule not in reported)]
     result = {"events": events, "about": about, "absent_brokers": absent, "similar": similar, "cluster": problems}
     by_coordinator = {} if absent else await cluster.brokers.call_all(rebalanced_early, name)
     notes = [*obstacles, *unchecked, unused_volume()]
     if early := [group for groups in by_coordinator.values() for group in groups]:
         notes.append(early_rebalance_note(early))
-    if set(absent).isdisjoint(cluster.brokers.ids):
+    if is_all_serving:
         for note in (stray_partitions, saved_metadata):
             notes += (await cluster.brokers.call_all(note)).values()
     if obstacles:

@@ -1,0 +1,25 @@
+"""`pykbroker why` reports a partition whose files have been deleted under the running broker."""
+
+import shutil
+
+import pytest
+
+from pykbroker.cli.main import main
+from tests.support import http_broker
+
+pytestmark = pytest.mark.slow
+
+
+def test_only_files_that_the_broker_has_not_deleted_itself_are_reported(tmp_path, monkeypatch, capfd):
+    monkeypatch.setattr(http_broker, "COMMAND", [word for word in http_broker.COMMAND if word != "--ephemeral"])
+    data = tmp_path / "data"
+    with http_broker.served(f"--data-dir={data}", "--topic=orders:3", "--topic=old") as api:
+        assert main(["topics", "delete", "old", "--yes", "-b", api.bootstrap]) == 0
+        assert main(["why", "--url", api.url]) == 0
+        shutil.rmtree(data / "orders-0")
+        next((data / "orders-2").glob("*.log")).unlink()
+        capfd.readouterr()
+        assert main(["why", "--url", api.url]) == 1
+        assert f"cannot find the files of 2 partitions, such as {data / 'orders-0'}" in capfd.readouterr().out
+        assert main(["why", "--url", api.url, "orders"]) == 1
+        assert "is well" not in capfd.readouterr().out

@@ -2,8 +2,8 @@
 
 import os
 import re
-from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
 
 from pykbroker.cli.background.folder import Folder
 from pykbroker.cli.directories import shown
@@ -74,14 +74,28 @@ def load(folder: Folder) -> tuple[Remembered, str | None]:
     """
     fields = folder.read(_FILE)
     old = fields.get("saved_in", folder.parent)
-    remembered = Remembered(**{name: value for name, value in fields.items() if name in Remembered._fields})
+    remembered = _from_fields(fields)
     if old == folder.parent:
         return remembered, None
     remembered = remembered.moved(old, folder.parent)
-    original = os.path.join(old, os.path.basename(folder.path))
-    if os.path.exists(os.path.join(original, _FILE)) and not os.path.samefile(original, folder.path):
-        return remembered.without_ports(), old if remembered.ports else None
+    if remembered.ports and _still_has_ports(old, folder, remembered.ports):
+        return remembered.without_ports(), old
     return remembered, None
+
+
+def _still_has_ports(old: str, folder: Folder, ports: Sequence[int]) -> bool:
+    """Returns whether the project in `old` remembers one of the ports. After a move, a new project may be there."""
+    original = os.path.join(old, os.path.basename(folder.path), _FILE)
+    if not os.path.exists(original) or os.path.samefile(os.path.dirname(original), folder.path):
+        return False
+    try:
+        return not set(ports).isdisjoint(_from_fields(folder.read(original)).ports)
+    except OSError:  # another user's project, for example, which may have the ports
+        return True
+
+
+def _from_fields(fields: Mapping[str, Any]) -> Remembered:
+    return Remembered(**{name: value for name, value in fields.items() if name in Remembered._fields})
 
 
 def save(folder: Folder, remembered: Remembered) -> None:

@@ -57,4 +57,10 @@ def test_paths_in_the_project_follow_a_move_and_a_copy(tmp_path):
     copy = shutil.copytree(first, tmp_path / "copy")
     assert remembered.load(Folder(f"{copy}/pykbroker.toml")) == (Remembered(*expected(copy)), str(first))
     moved = first.rename(tmp_path / "moved")
-    assert remembered.load(Folder(f"{moved}/pykbroker.toml")) == (Remembered(*expected(moved), kafka_ports=[7]), None)
+    after_move = Remembered(*expected(moved), kafka_ports=[7]), None
+    assert remembered.load(Folder(f"{moved}/pykbroker.toml")) == after_move
+
+    # A new checkout at the old path does not make the moved one a copy.
+    (first / ".pykbroker").mkdir(parents=True)
+    remembered.save(Folder(f"{first}/pykbroker.toml"), Remembered(kafka_ports=[8]))
+    assert remembered.load(Folder(f"{moved}/pykbroker.toml")) == after_move

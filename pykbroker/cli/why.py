@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 from urllib.parse import quote
 
-from pykbroker.cli.background.finding import BrokerIsDown, note_other_project, own_addresses
+from pykbroker.cli.background.finding import BrokerIsDown, own_addresses, reject_other_project
 from pykbroker.cli.http_port import read_token
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
@@ -135,10 +135,10 @@ def find_broker(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> 
     try:
         if own := own_addresses():
             return _find_running(parse_address(own[0]), elsewhere)
+        broker = _find_running(None, elsewhere)
+        reject_other_project(broker.addresses)
     except BrokerIsDown as error:
         raise RequestFailed(str(error)) from None
-    broker = _find_running(None, elsewhere)
-    note_other_project(broker.addresses)
     return broker
 
 

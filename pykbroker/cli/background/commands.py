@@ -135,7 +135,7 @@ def _run(parser: Parser, arguments: list[str], command: Callable[[Folder, Namesp
     return run_function(parser.prog, work) or code or 0
 
 
-def _up(folder: Folder, options: Namespace, given: list[str]) -> None:
+def _up(folder: Folder, options: Namespace, given: list[str]) -> int:
     if control.stop_orphan(folder):
         remark("Stopped the earlier broker, whose folder .pykbroker has been deleted.")
     while True:
@@ -147,15 +147,15 @@ def _up(folder: Folder, options: Namespace, given: list[str]) -> None:
             wanted = (Remembered() if options.forget else known).updated(given, os.getcwd())
             if state is not None:
                 _check_unchanged(folder, options, state, known, wanted, given)
-                _show(folder, options, state, "is already running")
-                return
+                let_others_in()  # a frozen broker delays the check, and `down` must be able to end it
+                return _check_and_show(folder, options, state, "is already running")
             if original is not None and not options.forget:
                 remark(f"This project is a copy of {shown(original)}, so its broker gets ports of its own.")
             if folder.is_new:
                 _mention_earlier_data(folder)
             wanted = wanted.without_ports() if options.new_ports else wanted
             _show(folder, options, _first_or_later_start(folder, options, wanted, let_others_in), "is ready")
-            return
+            return 0
 
 
 def _mention_earlier_data(folder: Folder) -> None:
@@ -285,9 +285,11 @@ def _question(folder: Folder, directories: Sequence[str]) -> str:
 
 def _status(folder: Folder, options: Namespace) -> int:
     state = folder.state()
+    if state is not None and state.addresses:
+        return _check_and_show(folder, options, state, "is running")
     if state is not None:
-        _show(folder, options, state, "is running" if state.addresses else "is starting")
-        return 0 if state.addresses else BROKEN
+        _show(folder, options, state, "is starting")
+        return BROKEN
     ended = " It was killed or has failed: see `pykbroker logs`." if folder.has_ended_unexpectedly() else ""
     known = describe(remembered.load(folder)[0].options)
     advice = f"`pykbroker up` starts it with {known}" if known else "`pykbroker up` starts it."
@@ -327,8 +329,17 @@ def _env(folder: Folder, options: Namespace) -> None:
         remark("The URLs need the token that `pykbroker open` prints.")
 
 
-def _show(folder: Folder, options: Namespace, state: State, condition: str) -> None:
-    facts = _facts(folder, state)
+def _check_and_show(folder: Folder, options: Namespace, state: State, condition: str) -> int:
+    """Shows a broker that has been ready, and returns the exit code."""
+    from pykbroker.cli.background.readiness import why_not_ready
+
+    problem = why_not_ready(state)
+    _show(folder, options, state, f"{condition}, but is not ready" if problem else condition, problem)
+    return BROKEN if problem else 0
+
+
+def _show(folder: Folder, options: Namespace, state: State, condition: str, problem: str | None = None) -> None:
+    facts = _facts(folder, state, problem)
     if options.json:
         print(as_json(facts))
         return
@@ -343,6 +354,8 @@ def _show(folder: Folder, options: Namespace, state: State, condition: str) -> N
     terminal_note = " in the foreground" if state.pid and state.options is None else ""
     print(one_line(_sentence(folder, f"{condition}{terminal_note}{f' (pid {state.pid})' if state.pid else ''}.")))
     sys.stdout.writelines(f"  {one_line(str(line))}\n" for line in lines if line)
+    if problem:
+        remark(problem)
     if facts["project_changed"]:
         remark(
             f"{state.project_name} has changed since the start. `pykbroker down` and `up` add what is new, "
@@ -354,13 +367,14 @@ def _show_stopped(folder: Folder, options: Namespace, text: str) -> None:
     print(as_json(_facts(folder, None)) if options.json else one_line(text))
 
 
-def _facts(folder: Folder, state: State | None) -> dict[str, Any]:
+def _facts(folder: Folder, state: State | None, problem: str | None = None) -> dict[str, Any]:
     running = state or State()
     project = folder.absolute(running.project_name) if running.project_name else folder.project
     is_known = project is not None and running.project_hash is not None
     return {
         "state": "stopped" if state is None else "running" if state.addresses else "starting",
         "running": state is not None,
+        "problem": problem,
         "pid": running.pid,
         "bootstrap_servers": ",".join(running.addresses) or None,
         "page_url": running.page,

@@ -15,7 +15,7 @@ from pykbroker.text.escaping import one_line
 
 
 class BrokerIsDown(Exception):
-    """The project has its own broker, which cannot be used now. The message is meant for the user."""
+    """The project's own broker is needed, but cannot be used now. The message is meant for the user."""
 
 
 def own_addresses(timeout: float = 0) -> list[str] | None:
@@ -59,13 +59,16 @@ def _current_addresses() -> list[str] | None:
     )
 
 
-def note_other_project(addresses: Sequence[str]) -> None:
-    """Prints a notice if a command in a project has found only the broker that another project owns."""
+def reject_other_project(addresses: Sequence[str]) -> None:
+    """Raises BrokerIsDown if a command in a project has found the broker that another project owns."""
     for broker in project_brokers():
         if not (broker.is_owned and broker.addresses == list(addresses)):
             continue
         if (folder := _folder()).project is not None and not broker.serves(folder.parent):
-            _note(f"Using {addresses[0]}, the broker of {shown(broker.folder)}. `pykbroker up` starts this project's.")
+            raise BrokerIsDown(
+                f"{addresses[0]} is the broker of another project, {shown(broker.folder)}: `pykbroker up` starts "
+                f"this project's own. To use the other one, give --bootstrap {addresses[0]}"
+            )
 
 
 def cluster_directory() -> str | None:

@@ -226,8 +226,7 @@ def _address(text: str) -> str:
 
 
 def _running_here(timeout: float) -> list[str]:
-    from pykbroker.cli.background.finding import BrokerIsDown, note_other_project, own_addresses
-    from pykbroker.discovery import running as discovery
+    from pykbroker.cli.background.finding import BrokerIsDown, own_addresses, reject_other_project
     from pykbroker.discovery.enclosing_run import run_broker
 
     if enclosing := run_broker():
@@ -235,15 +234,22 @@ def _running_here(timeout: float) -> list[str]:
     try:
         if own := own_addresses(timeout):
             return own
+        reject_other_project(local := _local_broker())
     except BrokerIsDown as error:
         raise Failure(str(error)) from None
+    return local
+
+
+def _local_broker() -> list[str]:
+    """Returns the addresses of the pykbroker on the usual port, or else of the only one. Raises UsageError."""
+    from pykbroker.discovery import running as discovery
+
     running = [process.addresses for process in discovery.running() if process.addresses]
     usual = [cluster for cluster in running if any(address.endswith(f":{_USUAL_PORT}") for address in cluster)]
     candidates = usual or running or [[f"localhost:{_USUAL_PORT}"]]
     if len(candidates) > 1:
         choice = ", ".join(sorted(cluster[0] for cluster in candidates))
         raise UsageError(f"several brokers are running on this machine: choose one of {choice} with --bootstrap")
-    note_other_project(candidates[0])
     return candidates[0]
 
 

@@ -4,10 +4,13 @@ from collections.abc import Callable
 from contextlib import nullcontext
 from functools import partial
 
+import trio
+
 # Imported here, in a worker thread, so that get_cluster() need not import it on the event loop.
 import pykbroker.admin.local.assembly  # noqa: F401
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.rpc.remote import execute
+from pykbroker.web.api.health import ReadinessChecks
 from pykbroker.web.diagnostics.routes import diagnostic_routes
 from pykbroker.web.messages import Request, Response, Route, json_response
 from pykbroker.web.port import LOG
@@ -17,11 +20,25 @@ from pykbroker.web.statuses import status_of
 
 def open_site(token: str, get_cluster: Callable[[], Cluster], accepts_calls: bool) -> nullcontext[Serve]:
     cluster = get_cluster()
-    routes = diagnostic_routes(cluster)
+    routes = [*diagnostic_routes(cluster), Route("GET", "/api/unready_brokers", partial(_unready_brokers, cluster))]
     if accepts_calls:
         routes.append(Route("POST", "/api/call", partial(_call, cluster)))
     # The body of a broker call has no size limit, because it may carry all records of a topic.
     return nullcontext(server(token, routes, limits_body=not accepts_calls))
+
+
+async def _unready_brokers(cluster: Cluster, request: Request) -> Response:
+    """Returns the ids of the brokers that are stopped, fenced or unresponsive, for `pykbroker status`."""
+    unready = []
+
+    async def check(number: int) -> None:
+        if not await cluster.part(ReadinessChecks).is_ready(number):
+            unready.append(number)
+
+    async with trio.open_nursery() as nursery:
+        for number in cluster.brokers.ids:
+            nursery.start_soon(check, number)
+    return json_response(sorted(unready))
 
 
 async def _call(cluster: Cluster, request: Request) -> Response:

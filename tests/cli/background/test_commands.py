@@ -7,10 +7,11 @@ import signal
 import socket
 import subprocess
 import sys
+from functools import partial
 
 import pytest
 
-from pykbroker.cli.background import control, kept_ports
+from pykbroker.cli.background import control, kept_ports, readiness
 from pykbroker.cli.background.folder import Folder, State
 from pykbroker.discovery.projects import project_brokers
 from pykbroker.text.addresses import port_of
@@ -73,7 +74,10 @@ def test_a_days_work_in_one_project(cli, make_project):
 def test_worktrees_run_side_by_side_and_never_use_each_others_broker(cli, make_project, tmp_path):
     one, two = make_project("one"), make_project("two", schema='"long"')
     first = cli.json(one, "up --port 0")
-    assert f"the broker of {one}." in cli(two, "topics"), "a project without the folder gets a notice"
+    for line, code in (("topics delete orders --yes", 1), ("schemas", 1), ("why", 2)):
+        assert f"the broker of another project, {one}:" in cli(two, line, code)
+    assert "orders" in cli(two, f"topics --bootstrap {first['bootstrap_servers']}")
+    assert "orders" in cli(tmp_path, "topics"), "outside a project, the only broker is used"
 
     failure = cli(two, f"up --port {port_of(first['bootstrap_servers'])}", 1)
     assert f"for the project in {one}" in failure
@@ -135,17 +139,24 @@ def test_simultaneous_calls_start_one_broker_and_a_stuck_one_is_killed(cli, make
         finally:
             follower.kill()
     os.kill(first["pid"], signal.SIGSTOP)
+    monkeypatch.setattr(readiness, "Client", partial(readiness.Client, timeout=0.1))
+    assert "cannot be queried" in cli(shop, "status", 1)
     waits = iter([lambda _: False, control._is_released])
     monkeypatch.setattr(control, "_is_released", lambda lock: next(waits)(lock))
     assert "is killed" in cli(shop, "down")
 
 
-def test_a_cluster_keeps_its_ports(cli, make_project):
+def test_a_cluster_keeps_its_ports_and_is_not_ready_without_a_broker(cli, make_project):
     first = cli.json(shop := make_project(text="[topics.orders]"), "up --port 0 --brokers 2")
     cli(shop, "topics create extra")
     assert places(cli.json(shop, "reset --yes")) == places(first)
     assert "extra" not in cli(shop, "topics")
     assert len(cli.json(shop / "src", "cluster")["brokers"]) == 2
+    assert cli.json(shop, "status")["problem"] is None
+
+    cli(shop, "cluster kill 2")
+    assert cli.json(shop, "status", 1)["problem"].startswith("Clients cannot use broker 2.")
+    assert "is already running, but is not ready" in cli(shop, "up", 1)
 
 
 def test_without_a_project_the_default_directory_is_used(cli, tmp_path):

@@ -1,18 +1,21 @@
-"""Asks a running broker whether it serves, because a stopped cluster or a frozen process still holds the lock."""
+"""Checks whether a running broker serves, because a stopped cluster or a frozen process still holds the lock."""
 
 from pykbroker.cli.background.folder import State
+from pykbroker.cli.client.screen import remark
 from pykbroker.discovery.http_client import Client, RequestFailed
 from pykbroker.discovery.running import running
+from pykbroker.system.runtime import VARIABLE
 from pykbroker.text import words
 
 
 def why_not_ready(state: State) -> str | None:
-    """Returns a sentence if a broker does not serve. A broker without a discovery file cannot be asked."""
+    """Returns a sentence if a broker does not serve. Prints a notice if that cannot be checked."""
     try:
         broker = next((each for each in running() if state.addresses[0] in each.addresses), None)
     except OSError:  # no broker can publish in an unusable runtime folder
-        return None
+        broker = None
     if broker is None:
+        remark(f"The broker's process runs, but whether it serves was not checked. Set {VARIABLE} for it and here.")
         return None
     try:
         numbers = Client(broker.url, broker.token).ask("/unready_brokers")

@@ -138,6 +138,9 @@ def test_simultaneous_calls_start_one_broker_and_a_stuck_one_is_killed(cli, make
                 assert b"news" in eventually(lambda: log.write(b"news\n") and follower.stdout.read())
         finally:
             follower.kill()
+    with monkeypatch.context() as patch:
+        patch.setenv("PYKBROKER_RUNTIME_DIR", str(shop / "other-runtime"))
+        assert "was not checked" in cli(shop, "status")
     os.kill(first["pid"], signal.SIGSTOP)
     monkeypatch.setattr(readiness, "Client", partial(readiness.Client, timeout=0.1))
     assert "cannot be queried" in cli(shop, "status", 1)

@@ -14,6 +14,7 @@ import pytest
 from pykbroker.cli import serve
 from pykbroker.cli.serve import MISUSED, _announce, default_data_directory, load_config, parser
 from pykbroker.config.errors import ConfigError
+from tools.oracle.cluster import free_ports
 
 
 def options(*arguments: str) -> serve.Namespace:
@@ -236,12 +237,12 @@ def test_a_port_in_use_is_reported_in_one_line() -> None:
 @pytest.mark.slow
 def test_localhost_is_rejected_if_the_port_is_in_use_on_ipv6_only() -> None:
     """Otherwise clients that resolve localhost to ::1 would reach the other program."""
+    (port,) = free_ports(1)  # a port from bind(0) on ::1 may be in use on 127.0.0.1
     try:
-        other = socket.create_server(("::1", 0), family=socket.AF_INET6)
+        other = socket.create_server(("::1", port), family=socket.AF_INET6)
     except OSError:
         return  # This machine has no IPv6.
     with other:
-        port = other.getsockname()[1]
         line = startup_error("--host", "localhost", "--port", str(port), "--ephemeral")
     assert line.startswith(f"pykbroker: [::1]:{port} is in use by another program")
 

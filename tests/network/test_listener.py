@@ -21,6 +21,7 @@ from pykbroker.network.listener import Address, BindError, bind
 from pykbroker.network.turns import SLICE
 from tests.network.conftest import Client, Server, framed, serving
 from tests.support.waiting import advancing_while_idle
+from tools.oracle.cluster import free_ports
 
 
 def has_ipv6() -> bool:
@@ -105,10 +106,9 @@ def test_port_in_use_error_names_the_holder_and_the_fix() -> None:
 def test_localhost_bind_fails_if_the_ipv6_loopback_port_is_taken() -> None:
     if not HAS_IPV6:
         return
-    with bound("::1") as sockets:
-        port = sockets[0].getsockname()[1]
-        with pytest.raises(BindError) as caught:
-            bind("localhost", port)
+    (port,) = free_ports(1)  # a port from bind(0) on ::1 may be in use on 127.0.0.1
+    with bound("::1", port), pytest.raises(BindError) as caught:
+        bind("localhost", port)
     assert str(caught.value).startswith(f"[::1]:{port} is in use by another program")
     assert f"which some clients of localhost:{port} would reach" in str(caught.value)
     # The failed bind must have released the IPv4 port.
@@ -120,9 +120,9 @@ def test_a_free_port_is_free_on_both_loopbacks(monkeypatch: pytest.MonkeyPatch) 
     if not HAS_IPV6:
         return
     listen, seen = listener._listen, []
+    (port,) = free_ports(1)
 
-    with bound("::1") as taken:
-        port = taken[0].getsockname()[1]
+    with bound("::1", port):
 
         def first_the_taken_one(family: int, host: str, wanted: int, backlog: int) -> socket.socket:
             if family == socket.AF_INET:

@@ -12,6 +12,7 @@ from pykbroker.cli import http_port, serve
 from pykbroker.web.port import MAX_STREAMS
 from tests.support.http_broker import COMMAND, served
 from tests.support.waiting import eventually
+from tools.oracle.cluster import free_ports
 
 
 def port_for(*arguments):
@@ -31,9 +32,9 @@ def own_cards(tmp_path, monkeypatch):
 
 @pytest.mark.slow
 def test_default_port_is_used_unless_it_is_taken_or_reserved(monkeypatch):
-    with socket.create_server(("127.0.0.1", 0)) as other:
-        usual = other.getsockname()[1]
-        monkeypatch.setattr(http_port, "_USUAL_PORT", usual)
+    (usual,) = free_ports(1)
+    monkeypatch.setattr(http_port, "_USUAL_PORT", usual)
+    with socket.create_server(("127.0.0.1", usual)):
         assert port_for() != usual
     assert port_for() == usual
     assert port_for("--port", 0) != usual

@@ -23,18 +23,22 @@ from tests.support.work_meter import WorkMeter
 
 
 def lines_of_an_idle_fetch(asker: MemoryAsker, topics: int, partitions: int, has_session: bool) -> int:
-    """Counts the third fetch. Without a session, each has another order, as librdkafka's has."""
+    """Counts the cheapest of the third to fifth fetch, because a garbage collection may run finalizers in one.
+
+    Without a session, each fetch has another order, as librdkafka's has.
+    """
     entries = [(asker.create(partitions), [wants(number, 0) for number in range(partitions)]) for _ in range(topics)]
     session_id = fetch(asker, *entries, version=16, session_epoch=0 if has_session else -1).session_id
-    meter = WorkMeter()
-    for epoch in (1, 2):
+    meter, counts = WorkMeter(), []
+    for epoch in range(1, 5):
         entries = [*entries[1:], entries[0]]
         request = {"session_id": session_id, "session_epoch": epoch} if has_session else {}
         meter.lines = 0
         with meter.counting(calls_only_in=generated.__file__):  # only the test uses the generated codec
             response = fetch(asker, *(() if has_session else entries), version=16, **request)
-    assert len(rows_of(response)) == (0 if has_session else topics * partitions)
-    return meter.lines
+        assert len(rows_of(response)) == (0 if has_session else topics * partitions)
+        counts.append(meter.lines)
+    return min(counts[1:])
 
 
 @pytest.fixture

@@ -15,11 +15,17 @@ def test_only_files_that_the_broker_has_not_deleted_itself_are_reported(tmp_path
     data = tmp_path / "data"
     with http_broker.served(f"--data-dir={data}", "--topic=orders:3", "--topic=old") as api:
         assert main(["topics", "delete", "old", "--yes", "-b", api.bootstrap]) == 0
+        assert main(["topics", "create", "rolled", "-c", "segment.bytes=1048576", "-b", api.bootstrap]) == 0
+        (record := tmp_path / "record.txt").write_text("x" * 600_000)
+        for _ in range(2):  # the second record starts a new segment
+            assert main(["produce", "rolled", str(record), "-b", api.bootstrap]) == 0
         assert main(["why", "--url", api.url]) == 0
+        sealed, _ = sorted((data / "rolled-0").glob("*.log"))
+        sealed.unlink()
         shutil.rmtree(data / "orders-0")
         next((data / "orders-2").glob("*.log")).unlink()
         capfd.readouterr()
         assert main(["why", "--url", api.url]) == 1
-        assert f"cannot find the files of 2 partitions, such as {data / 'orders-0'}" in capfd.readouterr().out
+        assert f"cannot find segment files of 3 partitions, such as {data / 'orders-0'}" in capfd.readouterr().out
         assert main(["why", "--url", api.url, "orders"]) == 1
         assert "is well" not in capfd.readouterr().out

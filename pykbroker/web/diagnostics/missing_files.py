@@ -9,26 +9,34 @@ import trio
 
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
+from pykbroker.log.segment import LogSegment
 from pykbroker.system.paths import native
 from pykbroker.text import words
 
 
 @broker_call(timeout=15.0)
 async def missing_files(local: LocalBroker) -> str | None:
-    """Checks only the active segments, because the log cleaner renames the others in a thread."""
+    """Returns a diagnosis if the .log file of any segment is missing."""
     logs = local.broker.logs
-    active = [(log, log.active) for log in logs.all()]
-    missing = await trio.to_thread.run_sync(
-        lambda: [(log, segment) for log, segment in active if not os.path.exists(native(segment.path(".log")))]
-    )
+    segments = [(log, segment) for log in logs.all() for segment in log.segments]
+    missing = await trio.to_thread.run_sync(lambda: [(log, each) for log, each in segments if _is_missing(each)])
     # The broker itself may have deleted a log or a segment in the meantime.
-    current = [segment for log, segment in missing if logs.get(log.topic_partition) is log and log.active is segment]
-    return _describe(local.broker.node_id, [segment.path(".log") for segment in current]) if current else None
+    paths = {
+        log.topic_partition: segment.path(".log")
+        for log, segment in missing
+        if logs.get(log.topic_partition) is log and segment in log.segments
+    }
+    return _describe(local.broker.node_id, list(paths.values())) if paths else None
+
+
+def _is_missing(segment: LogSegment) -> bool:
+    return not os.path.exists(native(segment.path(".log")))
 
 
 def _describe(node: int, paths: list[str]) -> str:
     return (
-        f"Broker {node} cannot find the files of {words.count(len(paths), 'partition')}, such as "
-        f"{os.path.abspath(min(paths))}. They were deleted or moved, so the broker loses their records when it stops, "
-        "including new ones. Before you restart it, use `pykbroker save` to keep the records that are still readable."
+        f"Broker {node} cannot find segment files of {words.count(len(paths), 'partition')}, such as "
+        f"{os.path.abspath(min(paths))}. Move them back if you can. Otherwise their records are lost, and a read can "
+        "stop the broker. If a partition's newest segment is missing, new records are lost too, unless "
+        "`pykbroker save` copies them before the broker stops."
     )

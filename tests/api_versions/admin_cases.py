@@ -5,7 +5,7 @@ from typing import Any
 from pykbroker.protocol.enums import ConfigResourceType, ElectionType, UpgradeType
 from pykbroker.protocol.error_codes import ErrorCode
 from tests.api_versions.case import Ask, case
-from tests.api_versions.cluster import PARTITION, TIMEOUT_MS, Cluster
+from tests.api_versions.cluster import PARTITION, SOFTWARE, TIMEOUT_MS, Cluster
 from tests.api_versions.controller_cases import absent_broker
 from tests.api_versions.nodes import BROKER, OTHER_BROKER
 from tests.support.requests.cluster_asker import unique
@@ -15,7 +15,7 @@ BROKERS, CONTROLLERS = 1, 2  # the endpoint types
 
 @case("ApiVersions", empty="zk_migration_ready")
 def api_versions(cluster: Cluster, ask: Ask) -> None:
-    ask(client_software_name="test", client_software_version="1")
+    ask(**SOFTWARE)
 
 
 @case("Metadata")
@@ -43,7 +43,7 @@ def describe_topic_partitions(cluster: Cluster, ask: Ask) -> None:
 @case("DescribeCluster", on="broker", empty="endpoint_type")  # its default stands for brokers
 def describe_brokers(cluster: Cluster, ask: Ask) -> None:
     with absent_broker(cluster):
-        cluster.create()  # the broker then knows the absent one
+        cluster.wait_for_metadata()
         ask(include_cluster_authorized_operations=True, endpoint_type=BROKERS, include_fenced_brokers=True)
 
 

@@ -10,7 +10,7 @@ from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.enums import ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from tests.api_versions.messages import request_of
-from tests.api_versions.nodes import ADMIN, BROKER, HOST, LEADER, OBSERVER, PASSWORD, VOTER
+from tests.api_versions.nodes import ADMIN, BROKER, HOST, LEADER, OBSERVER, OTHER_BROKER, PASSWORD, VOTER
 from tests.support.raw_client import RawClient
 from tests.support.requests.asker import Topic, batch
 from tests.support.requests.cluster_asker import unique
@@ -21,6 +21,7 @@ METADATA = "__cluster_metadata"
 # The cases use this partition, because 0 could not be told from a field that was never set.
 PARTITION = 1
 TIMEOUT_MS = 60_000
+SOFTWARE = {"client_software_name": "test", "client_software_version": "1"}
 # These errors mean that a node has not yet caught up with the previous request.
 _NOT_YET = {
     ErrorCode.CONCURRENT_TRANSACTIONS,
@@ -121,6 +122,7 @@ class Cluster:
             "configs": [{"name": key.replace("_", "."), "value": value} for key, value in configs.items()],
         }
         (created,) = self.call("CreateTopics", topics=[topic]).topics
+        self.wait_for_metadata()
         return Topic(created.name, created.topic_id)
 
     def filled(self, replicas: Iterable[int] = (BROKER,), **configs: str) -> Topic:
@@ -135,6 +137,14 @@ class Cluster:
         entries = [{"name": key, "value": value} for key, value in configs.items()]
         resource = {"resource_type": kind, "resource_name": name, "configs": entries}
         self.call("IncrementalAlterConfigs", resources=[resource])
+        self.wait_for_metadata()
+
+    def wait_for_metadata(self) -> None:
+        """Waits until both brokers have all committed metadata. As in Kafka, the controller does not wait for them."""
+        committed = self.quorum().high_watermark - 1
+        for node in (BROKER, OTHER_BROKER):
+            # The epoch of the features is the offset of the broker's metadata.
+            self.call("ApiVersions", at=node, **SOFTWARE, until=lambda got: got.finalized_features_epoch >= committed)
 
     def quorum(self) -> Any:
         topics = [{"topic_name": METADATA, "partitions": [{}]}]

@@ -195,10 +195,19 @@ class LifecycleLoop:
             await trio.sleep(CATCH_UP_PAUSE)
 
     async def unfence(self) -> None:
-        """Waits until the controller has unfenced the broker. Raises KafkaError if the broker must stop."""
+        """Waits until the broker's own metadata shows it as unfenced. Raises KafkaError if the broker must stop.
+
+        The controller's response can arrive first. A Metadata response could then list no broker, and librdkafka's
+        admin client would wait for a controller until it times out.
+        """
         # Poll, because the controller sends no notification.
-        while (response := await self._heartbeat()) is None or response.is_fenced:  # noqa: ASYNC110
-            await trio.sleep(RETRY_PAUSE)
+        while True:
+            if (response := await self._heartbeat()) is None or response.is_fenced:
+                await trio.sleep(RETRY_PAUSE)
+            elif self._image().is_unfenced(self._node_id):
+                return
+            else:
+                await trio.sleep(CATCH_UP_PAUSE)
 
     async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Sends heartbeats until controlled_shutdown() starts. A normal heartbeat after that would unfence the broker.

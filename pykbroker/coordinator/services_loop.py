@@ -73,8 +73,7 @@ class CoordinatorServices:
         return None if partition is None else partition.leader
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> "Steps":
-        own = image.brokers.get(self._broker.node_id)
-        is_fenced = own is None or own.fenced
+        is_fenced = not image.is_unfenced(self._broker.node_id)
         if self._is_starting is None:
             self._is_starting = is_fenced
             if is_fenced and TRANSACTION_STATE_TOPIC in image.topics and len(image.brokers) == 1:

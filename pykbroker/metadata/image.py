@@ -206,3 +206,7 @@ class MetadataImage(NamedTuple):
             scram={},
             delegation_tokens={},
         )
+
+    def is_unfenced(self, broker_id: int) -> bool:
+        broker = self.brokers.get(broker_id)
+        return broker is not None and not broker.fenced

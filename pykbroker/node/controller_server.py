@@ -36,8 +36,8 @@ if TYPE_CHECKING:
     from pykbroker.raft.replicated_log import ReplicatedLog
     from pykbroker.security.sasl.listener import SaslSettings
 
-# Seconds to wait at shutdown for the other brokers to fetch the latest metadata.
-FINAL_FETCH_TIMEOUT = 3.0
+# Seconds to wait for the brokers to fetch the latest metadata, because one of them may be frozen.
+BROKER_FETCH_TIMEOUT = 3.0
 
 
 class ControllerServer:
@@ -275,12 +275,16 @@ class ControllerServer:
 
         After the only voter stops, the cluster has no controller from which they could fetch that record.
         """
-        if self._server is None or len(self.controller.leader_state.voters) > 1 or not self.controller.is_active:
-            return
+        if self._server is not None and len(self.controller.leader_state.voters) <= 1 and self.controller.is_active:
+            await self.wait_for_brokers()
+
+    async def wait_for_brokers(self) -> bool:
+        """Waits until the active brokers have fetched all metadata. Returns False after BROKER_FETCH_TIMEOUT."""
         controller = self.controller
-        with trio.move_on_after(FINAL_FETCH_TIMEOUT):
+        with trio.move_on_after(BROKER_FETCH_TIMEOUT) as scope:
             while not controller.leader_state.have_all(b.id for b in controller.image.brokers.values() if b.is_active):
                 await controller.leader_state.next_fetch.wait()
+        return not scope.cancelled_caught
 
     async def hand_over(self) -> None:
         if self._member is not None:

@@ -280,13 +280,11 @@ class SupervisorLoop:
         address = ready_address(line)
         if address is None:
             self._show(number, line)
-        elif self.on_broker_start:
-            self.nursery.start_soon(self._prepare, number, address)
         else:
-            self._do(self._supervisor.is_ready(number, address))
+            self.nursery.start_soon(self._prepare, number, address)
 
     async def _prepare(self, number: int, address: str) -> None:
-        """Runs the `on_broker_start` callbacks before the broker counts as serving."""
+        """Counts a broker as serving after the `on_broker_start` callbacks, and once the other brokers list it."""
         process = self._running.get(number)
         for callback in list(self.on_broker_start):
             try:
@@ -294,6 +292,8 @@ class SupervisorLoop:
             # only log it: the broker may have stopped again, and the cluster must keep running
             except Exception as error:
                 LOG.warning("Could not restore the test's state in broker %d: %s", number, error)
+        if not await self._node.server.wait_for_brokers():
+            LOG.warning("A broker has not fetched the latest metadata, so it may not list broker %d yet", number)
         if process is not None and self._running.get(number) is process:
             self._do(self._supervisor.is_ready(number, address))
 

@@ -123,6 +123,15 @@ async def test_unfencing_is_retried_until_it_is_granted(node, autojump_clock):
     assert link.times() == [round(RETRY_PAUSE * n, 3) for n in range(4)]
 
 
+async def test_unfencing_waits_until_the_brokers_own_metadata_shows_it(node, autojump_clock):
+    """A broker that served earlier could send a Metadata response without any broker."""
+    loop, link = lifecycle(node, image=lambda: node.image if len(link.heartbeats) >= 3 else registered)
+    await loop.register()
+    registered = node.image
+    await loop.unfence()
+    assert len(link.heartbeats) == 3
+
+
 async def test_heartbeat_omits_cordoned_directories_in_old_metadata_versions(node, autojump_clock):
     """The controllers of such a cluster support no heartbeat version with that field."""
     loop, link = lifecycle(node)

@@ -98,9 +98,8 @@ async def run(node: Any) -> AsyncIterator[tuple[str, int]]:
 
 @asynccontextmanager
 async def client_of(address: tuple[str, int]) -> AsyncIterator[Client]:
-    stream = await trio.open_tcp_stream(*address)
-    yield Client(stream)
-    await stream.aclose()
+    async with await trio.open_tcp_stream(*address) as stream:
+        yield Client(stream)
 
 
 async def test_broker_joins_a_separate_controller_and_replicates_its_log(tmp_path: Path) -> None:

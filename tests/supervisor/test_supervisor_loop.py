@@ -15,7 +15,9 @@ import pytest
 
 from pykbroker.cli.cluster import ask
 from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError
+from pykbroker.protocol.messages.metadata import MetadataRequest
 from pykbroker.record.builder import build_batch
+from tests.support.raw_client import RawClient
 from tests.support.waiting import eventually
 from tools.oracle.cluster import free_ports
 
@@ -50,6 +52,10 @@ class RunningCluster:
 
     def pids(self) -> list[int]:
         return [row["pid"] for row in self.ask("status")["brokers"]]
+
+    def listed_by(self, broker: int) -> list[int]:
+        with RawClient(self.addresses[broker - 1]) as client:
+            return sorted(each.node_id for each in client.ask(MetadataRequest(), 12).brokers)
 
     def end(self, number: signal.Signals = signal.SIGTERM) -> int:
         self.process.send_signal(number)
@@ -97,6 +103,20 @@ def test_a_restarted_broker_keeps_its_address(served: RunningCluster) -> None:
     assert served.ask("start", 2) == {"error": ""}
     assert [row["address"] for row in served.ask("status")["brokers"]] == served.addresses
     assert served.states() == ["serving", "serving"]
+
+
+def test_a_broker_counts_as_serving_only_after_the_others_have_had_time_to_list_it(tmp_path: Path) -> None:
+    with serving(tmp_path / "data", 2, "--set", "broker.session.timeout.ms=3600000") as served:
+        assert served.listed_by(1) == served.listed_by(2) == [1, 2]
+        assert served.ask("stop", 2) == {"error": ""}
+        before, frozen = len(served.log()), served.pids()[0]
+        os.kill(frozen, signal.SIGSTOP)
+        try:
+            assert served.ask("start", 2) == {"error": ""}
+        finally:
+            os.kill(frozen, signal.SIGCONT)
+        log = eventually(lambda: served.log()[before:], lambda text: "broker 2 serves at" in text)
+        assert "so it may not list broker 2 yet" in log.partition("broker 2 serves at")[0]
 
 
 def test_a_broker_that_dies_is_fenced_immediately_and_logged(served: RunningCluster) -> None:

@@ -14,8 +14,7 @@ READY_TIMEOUT = 5.0  # seconds; Prometheus' default scrape timeout is 10
 
 @broker_call
 async def is_unfenced(local: LocalBroker) -> bool:
-    own = local.broker.image.brokers.get(local.broker.node_id)
-    return own is not None and not own.fenced
+    return local.broker.image.is_unfenced(local.broker.node_id)
 
 
 class ReadinessChecks:

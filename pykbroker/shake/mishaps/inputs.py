@@ -100,6 +100,7 @@ class InputMishap(Mishap):
         self.has_begun = True
 
         async def insert() -> str:
+            await self.kit.nodes.spread()  # the topic may be new
             record = next(iterate_records(batch))
             first = SimpleRecord(record.key, record.value, record.headers, record.timestamp)
             return await self.insert(TopicPartition(topic, number), first)
@@ -138,7 +139,7 @@ async def write_transaction(
     """Returns when consumers can fetch the transaction's marker. `records` may be empty. Raises KafkaError."""
     (topic, number), name = partition, TRANSACTIONAL_ID
     leader, replica = _leader_of(kit, partition)
-    coordinator = await _coordinator(kit.nodes.all[leader].broker)
+    coordinator = await _coordinator(kit, kit.nodes.all[leader].broker)
     producer = await _ask(kit, coordinator, InitProducerIdRequest(name, TIMEOUT * 1000), 2)
     identity, epoch = producer.producer_id, producer.producer_epoch
     add = AddPartitionsToTxnRequest(
@@ -160,10 +161,11 @@ async def write_transaction(
     await kit.nodes.changes.until(lambda: replica.log.last_stable_offset > end or None)
 
 
-async def _coordinator(broker: Services) -> int:
+async def _coordinator(kit: LocalCluster, broker: Services) -> int:
     """Does not send FindCoordinator, which fails unless the kit's client uses the name of a real listener."""
     if not (internal := InternalTopic(TRANSACTION_STATE_TOPIC, broker)).exists:
         await internal.create()
+        await kit.nodes.spread()
     if (topic := broker.image.topics.get(TRANSACTION_STATE_TOPIC)) is None:
         raise KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"{TRANSACTION_STATE_TOPIC} could not be created")
     return topic.partitions[broker.transactions.partition_for(TRANSACTIONAL_ID)].leader

@@ -31,6 +31,7 @@ from pykbroker.protocol.messages.offset_commit import (
 )
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.record.builder import build_batch
+from tests.support.metadata_propagation import wait_for_metadata_at
 from tests.support.raw_client import RawClient
 
 # Namespaces for clients. CLIENT is the normal one. ASIDE can stay connected to an isolated broker.
@@ -72,6 +73,7 @@ class CutCluster(MixedCluster):
 
     def start(self) -> None:
         super().start()
+        wait_for_metadata_at(*self.addresses.values())
         self.create(OFFSETS, [1, 2, 3], [2, 3, 1], [3, 1, 2], **{"cleanup.policy": "compact"})
 
     @contextmanager
@@ -125,6 +127,11 @@ class CutCluster(MixedCluster):
         self.admin.elect_leaders(ElectionType.PREFERRED, rows).result(SECONDS)
         wanted = [replicas[0] for replicas in self.replicas(topic).values()]
         await_cluster(lambda: self.leaders(topic) == wanted, lambda: self.leaders(topic))
+
+    def await_leads(self, topic: str, broker: int) -> None:
+        """Waits until `broker` leads a partition, and all brokers know that."""
+        await_cluster(lambda: bool(self.state(topic, broker).led_by(broker)), seconds=SECONDS)
+        wait_for_metadata_at(*self.addresses.values())
 
     def await_others_lead(self, topic: str, broker: int) -> None:
         """Waits until every partition has a leader other than `broker`."""
@@ -257,7 +264,7 @@ def a_leader_is_cut_off_from_everything(cluster: CutCluster, load: ReplicatedLoa
     retrying = RetryingProducer(cluster, lonely)
     group = cluster.group_at(victim)
     await_code(lambda: cluster.commit_at(victim, group, lonely, 1), ErrorCode.NONE)
-    await_cluster(lambda: bool(cluster.state(load.topic, victim).led_by(victim)), seconds=SECONDS)
+    cluster.await_leads(load.topic, victim)
     cut_at = time.monotonic()
     cluster.net.cut_off(str(victim), ASIDE)
     cluster.net.cut_off(ASIDE, str(victim))
@@ -286,7 +293,7 @@ def a_leader_is_cut_off_from_everything(cluster: CutCluster, load: ReplicatedLoa
 def a_broker_is_cut_off_from_the_controller(cluster: CutCluster, load: ReplicatedLoad, victim: int) -> float:
     """Blocks only the link from `victim` to the controller. Returns the seconds until other brokers lead."""
     stale = cluster.create_on(f"{load.topic}-stale", victim)
-    await_cluster(lambda: bool(cluster.state(load.topic, victim).led_by(victim)), seconds=SECONDS)
+    cluster.await_leads(load.topic, victim)
     cut_at = time.monotonic()
     cluster.net.cut(str(victim), CONTROLLER)
     cluster.await_others_lead(load.topic, victim)

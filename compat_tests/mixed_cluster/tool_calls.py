@@ -15,6 +15,7 @@ from compat_tests.java.tools import ToolShell
 from compat_tests.mixed_cluster.mixed import KAFKA, MixedCluster, await_cluster
 from compat_tests.mixed_cluster.rejected_requests import REFUSED
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
+from tests.support.metadata_propagation import wait_for_metadata_at
 from tools.oracle.cluster import HOST
 
 FOLDER = Path(__file__).with_name("tool_calls")
@@ -40,6 +41,7 @@ class Transcript:
     def __init__(self, cluster: MixedCluster, shell: ToolShell) -> None:
         self.cluster = cluster
         self.lines: list[str] = []
+        self.running = dict(cluster.addresses)
         self._shell = shell
         self._controller = f"{HOST}:{cluster.controller_port}"
 
@@ -49,6 +51,7 @@ class Transcript:
         return [*brokers, ("--bootstrap-controller", self._controller)]
 
     def call(self, tool: str, *arguments: str) -> None:
+        wait_for_metadata_at(*self.running.values())
         code, output = self._shell.call(TOOLS + tool, *arguments)
         said = sorted(self._masked(output).splitlines())  # some tools print in hash order
         self.lines += [f"$ {tool} {self._masked(' '.join(arguments))}", f"exit code {code}", *said, ""]
@@ -112,8 +115,6 @@ def features(session: Transcript) -> None:
         server = servers[number % len(servers)]
         session.call(FEATURES, *server, "disable", "--feature", name)
         session.call(FEATURES, *server, "upgrade", "--feature", f"{name}={level}")
-    for address in session.cluster.addresses.values():
-        await_cluster(lambda address=address: finalized(address).items() >= FINALIZED.items())
     for server in servers:
         session.call(FEATURES, *server, "describe")
 
@@ -199,6 +200,7 @@ def reassignments(session: Transcript) -> None:
 def without_a_broker(session: Transcript) -> None:
     cluster, server = session.cluster, session.servers()[0]
     cluster.brokers[TWO].stop()
+    del session.running[TWO]
     await_cluster(lambda: cluster.unfenced() == {ONE} and TWO not in cluster.leaders("topic-1"))
     for which in ("under-replicated", "under-min-isr", "at-min-isr", "unavailable"):
         session.call(TOPICS, *server, "--describe", "--exclude-internal", f"--{which}-partitions")

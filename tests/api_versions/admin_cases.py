@@ -5,7 +5,7 @@ from typing import Any
 from pykbroker.protocol.enums import ConfigResourceType, ElectionType, UpgradeType
 from pykbroker.protocol.error_codes import ErrorCode
 from tests.api_versions.case import Ask, case
-from tests.api_versions.cluster import PARTITION, SOFTWARE, TIMEOUT_MS, Cluster
+from tests.api_versions.cluster import PARTITION, TIMEOUT_MS, Cluster
 from tests.api_versions.controller_cases import absent_broker
 from tests.api_versions.nodes import BROKER, OTHER_BROKER
 from tests.support.requests.cluster_asker import unique
@@ -15,7 +15,7 @@ BROKERS, CONTROLLERS = 1, 2  # the endpoint types
 
 @case("ApiVersions", empty="zk_migration_ready")
 def api_versions(cluster: Cluster, ask: Ask) -> None:
-    ask(**SOFTWARE)
+    ask(client_software_name="test", client_software_version="1")
 
 
 @case("Metadata")

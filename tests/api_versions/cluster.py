@@ -11,6 +11,7 @@ from pykbroker.protocol.enums import ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from tests.api_versions.messages import request_of
 from tests.api_versions.nodes import ADMIN, BROKER, HOST, LEADER, OBSERVER, OTHER_BROKER, PASSWORD, VOTER
+from tests.support.metadata_propagation import wait_for_metadata
 from tests.support.raw_client import RawClient
 from tests.support.requests.asker import Topic, batch
 from tests.support.requests.cluster_asker import unique
@@ -21,7 +22,6 @@ METADATA = "__cluster_metadata"
 # The cases use this partition, because 0 could not be told from a field that was never set.
 PARTITION = 1
 TIMEOUT_MS = 60_000
-SOFTWARE = {"client_software_name": "test", "client_software_version": "1"}
 # These errors mean that a node has not yet caught up with the previous request.
 _NOT_YET = {
     ErrorCode.CONCURRENT_TRANSACTIONS,
@@ -140,11 +140,7 @@ class Cluster:
         self.wait_for_metadata()
 
     def wait_for_metadata(self) -> None:
-        """Waits until both brokers have all committed metadata. As in Kafka, the controller does not wait for them."""
-        committed = self.quorum().high_watermark - 1
-        for node in (BROKER, OTHER_BROKER):
-            # The epoch of the features is the offset of the broker's metadata.
-            self.call("ApiVersions", at=node, **SOFTWARE, until=lambda got: got.finalized_features_epoch >= committed)
+        wait_for_metadata([self.client(BROKER), self.client(OTHER_BROKER)])
 
     def quorum(self) -> Any:
         topics = [{"topic_name": METADATA, "partitions": [{}]}]

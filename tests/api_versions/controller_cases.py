@@ -11,7 +11,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_response_header
 from pykbroker.protocol.messages.create_topics import CreateTopicsResponse
 from tests.api_versions.case import Ask, case
-from tests.api_versions.cluster import METADATA, PARTITION, SOFTWARE, TIMEOUT_MS, Cluster
+from tests.api_versions.cluster import METADATA, PARTITION, TIMEOUT_MS, Cluster
 from tests.api_versions.messages import request_of
 from tests.api_versions.nodes import ADMIN, HOST, LEADER, OBSERVER, VOTER
 from tests.support.requests.asker import bytes_of
@@ -26,7 +26,9 @@ def node_fields(cluster: Cluster, listener: str) -> dict[str, Any]:
     """Returns the registration of a node that does not run. It has the observer's port, which the test owns."""
     features = [
         {"name": each.name, "min_supported_version": each.min_version, "max_supported_version": each.max_version}
-        for each in cluster.call("ApiVersions", at=LEADER, **SOFTWARE).supported_features
+        for each in cluster.call(
+            "ApiVersions", at=LEADER, client_software_name="a", client_software_version="1"
+        ).supported_features
     ]
     listeners = [{"name": listener, "host": HOST, "port": cluster.ports[OBSERVER], "security_protocol": SASL_PLAINTEXT}]
     return {"incarnation_id": Uuid.random(), "listeners": listeners, "features": features}

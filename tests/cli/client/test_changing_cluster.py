@@ -13,6 +13,7 @@ from pykbroker.ids import TopicPartition
 from pykbroker.protocol.messages import delete_records
 from pykbroker.serde.record import NewRecord
 from pykbroker.testing import KafkaBroker
+from tests.support.metadata_propagation import wait_for_metadata_at
 
 pytestmark = pytest.mark.slow
 
@@ -59,6 +60,7 @@ def test_a_new_partition_is_read_from_its_start(kit, kafka, mode):
     with closing(Reader(kafka, None, "read_committed", "latest")) as reader:
         start(reader, topic, mode)
         admin.add_partitions(kafka, {topic: admin.NewPartitions(2)})
+        wait_for_metadata_at(*kit.bootstrap_servers.split(","))
         fill(kit, topic, "a", partition=1)
         assert take(reader, 1) == ["a"]
 

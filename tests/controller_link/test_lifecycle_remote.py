@@ -154,7 +154,7 @@ async def test_stale_epoch_error_is_retried_while_the_local_image_lags(autojump_
 
 async def test_unfencing_waits_for_an_unreachable_controller(autojump_clock: trio.testing.MockClock) -> None:
     answers: list[Any] = [GONE, BrokerHeartbeatResponse(is_fenced=True), UNFENCED]
-    loop, controller = lifecycle(lambda *_: answers.pop(0))
+    loop, controller = lifecycle(lambda *_: answers.pop(0), brokers={2: broker(2)})
     await loop.unfence()
     assert controller.times == [0, 9.05, 9.1]
 

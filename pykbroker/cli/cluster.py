@@ -18,7 +18,8 @@ Controls the brokers of `pykbroker serve --brokers N`. Its supervisor must run o
   stop N    stop broker N with a controlled shutdown, which first moves its leaderships
   kill N    kill broker N, as in a crash
   start N   start broker N again
-stop, kill and start wait until the action is complete."""
+stop and kill wait until the broker's process has ended. start waits until the broker serves,
+but its replicas may still be catching up."""
 
 
 def default_cluster_directory() -> str:

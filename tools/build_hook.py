@@ -1,4 +1,4 @@
-"""Compiles the loop over records from C, and on request further modules with mypyc, while hatchling builds a wheel.
+"""Compiles the loop over records from C while hatchling builds a wheel.
 
 PYKBROKER_COMPILE requests a build, and then any failure is an error. Without that variable, the hook tries the build
 "records" and falls back to plain Python. The hook downloads nothing. The sdist contains only this file of tools/, so it
@@ -31,56 +31,16 @@ if sys.version_info < (3, 11):  # noqa: UP036 - macOS comes with Python 3.9
 
 C_FILE = "pykbroker/log/records/_walk.c"
 STABLE_ABI = "cp311-abi3"  # matches Py_LIMITED_API in the C file
-# A module that mypyc compiles must define no exception class, because the garbage collector would crash. Its functions
-# cannot be patched, and all subclasses of its classes must be compiled too. Only constants that are Final are fast.
-REQUEST_MODULES: tuple[str, ...] = (
-    "pykbroker/dispatch/sasl_session.py",
-    "pykbroker/dispatch/session.py",
-    "pykbroker/handlers/broker/produce.py",
-    "pykbroker/log/append_info.py",
-    "pykbroker/log/records/plain_batch.py",
-    "pykbroker/log/segment.py",
-    "pykbroker/log/tail_positions.py",
-    "pykbroker/log/unified_log.py",
-    "pykbroker/network/buffer_pool.py",
-    "pykbroker/network/connection.py",
-    "pykbroker/network/receive_buffer.py",
-    "pykbroker/network/response_writer.py",
-    "pykbroker/network/turn_loop.py",
-    "pykbroker/network/turns.py",
-    "pykbroker/protocol/fast_produce.py",
-    "pykbroker/record/batch.py",
-    "pykbroker/replica/partition.py",
-    "pykbroker/replica/produce_checks.py",
-    "pykbroker/request.py",
-)
-FILES = {"records": (C_FILE,), "all": (C_FILE, *REQUEST_MODULES)}
+MODULE = "pykbroker.log.records._walk"
 
 VARIABLE = "PYKBROKER_COMPILE"
 OLD_VARIABLE = "HATCH_BUILD_HOOK_ENABLE_MYPYC"
-COMPILE_TOOLS = ("mypy==2.5.0", "setuptools>=70")
 DEFAULT_TIMEOUT_SECONDS = 60
 REQUESTED_TIMEOUT_SECONDS = 3600
 _C_STEP = "running the C compiler"
 
-# Arguments: the C file, then the modules. pykbroker/system/build.py recognizes the build by `group_name`.
-# A low level of optimization shortens the long build.
-_COMPILE = """
-import sys
-from setuptools import Extension, setup
-from mypyc.build import mypycify
-options = ["--config-file=", "--ignore-missing-imports", "--follow-imports=silent"]
-extensions = mypycify(options + sys.argv[2:], opt_level="1", debug_level="0", group_name="pykbroker._all")
-extensions.append(Extension(sys.argv[1].removesuffix(".c").replace("/", "."), [sys.argv[1]], py_limited_api=True))
-setup(name="pykbroker", packages=[], ext_modules=extensions, script_args=["--quiet", "build_ext", "--inplace"])
-"""
-# Arguments: the modules. mypy's own libraries are hidden, because they are not installed with pykbroker.
-_VERIFY = r"""
-import importlib, sys
-sys.modules.update(librt=None, mypy_extensions=None)
-for name in sys.argv[1:]:
-    if importlib.import_module(name).__file__.endswith(".py"):
-        sys.exit(f"{name} was loaded from its source")
+_VERIFY = rf"""
+import sys, {MODULE}
 from pykbroker.log.records.walk import walk_records
 records = b"\x0e\x00\x00\x00\x01\x02v\x00" b"\x18\x00\x02\x02\x02k\x02v\x02\x02h\x02x"
 if walk_records(records, 2) is None or walk_records(records[:-1], 2) is not None:
@@ -92,21 +52,17 @@ class CompileError(Exception):
     """A step of the compilation failed."""
 
 
-def modules(build: str) -> list[str]:
-    return [file.rpartition(".")[0].replace("/", ".") for file in FILES[build]]
-
-
 def requested_build(variables: Mapping[str, str]) -> str | None:
-    """Returns "plain", "records" or "all", or None if the user has not chosen a build."""
+    """Returns "plain" or "records", or None if the user has not chosen a build."""
     value = variables.get(VARIABLE, "").strip().lower()
     if value in ("none", "plain", "0", "no", "false", "off"):
         return "plain"
-    if value in FILES:
-        return value
+    if value in ("records", "all"):  # "all" and OLD_VARIABLE chose a third build until 0.7.0
+        return "records"
     if value:
-        sys.exit(f"Invalid value {variables[VARIABLE]!r} for {VARIABLE}: expected none, records or all")
+        sys.exit(f"Invalid value {variables[VARIABLE]!r} for {VARIABLE}: expected none or records")
     if old_value := variables.get(OLD_VARIABLE):
-        return "all" if old_value in ("1", "true") else "plain"
+        return "records" if old_value in ("1", "true") else "plain"
     return None
 
 
@@ -118,21 +74,18 @@ class Workspace:
         self._deadline = time.monotonic() + seconds
         self._search_path = [str(folder), *filter(None, [os.environ.get("PYTHONPATH")])]
 
-    def compile(self, root: Path, build: str) -> dict[str, str]:
+    def compile(self, root: Path) -> dict[str, str]:
         """Compiles and tests a copy of the package. Returns the path in the wheel for each new file."""
         if sys.implementation.name != "cpython" or sysconfig.get_config_var("Py_GIL_DISABLED"):
-            raise CompileError("the compiled modules need CPython with the GIL")
+            raise CompileError("the compiled module needs CPython with the GIL")
         package = self._folder / "pykbroker"
         # copytree() would also copy the permissions of a read-only clone.
-        for source in [root / C_FILE, *(root / "pykbroker").rglob("*.py"), *(root / "pykbroker").rglob("*.pyi")]:
+        for source in [root / C_FILE, *(root / "pykbroker").rglob("*.py")]:
             copy = self._folder / source.relative_to(root)
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(source, copy)
-        if build == "all":
-            self.run("compiling with mypyc", sys.executable, "-c", _COMPILE, *FILES[build])
-        else:
-            self._compile_c()
-        self.run("testing the compiled modules", sys.executable, "-c", _VERIFY, *modules(build))
+        self._compile_c()
+        self.run("testing the compiled module", sys.executable, "-c", _VERIFY)
         files = package.rglob("*.pyd" if os.name == "nt" else "*.so")
         return {str(file): file.relative_to(self._folder).as_posix() for file in sorted(files)}
 
@@ -207,10 +160,6 @@ def _kill_with_children(child: subprocess.Popen[Any]) -> None:
 class CompileHook(BuildHookInterface[Any]):
     _scratch: tempfile.TemporaryDirectory[str] | None = None
 
-    def dependencies(self) -> list[str]:
-        """Declares what mypyc needs, so that the installer's own options and hashes apply to it."""
-        return [*COMPILE_TOOLS, *self.metadata.core.dependencies] if requested_build(os.environ) == "all" else []
-
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         requested = requested_build(os.environ)
         if version == "editable" or requested == "plain":
@@ -224,15 +173,13 @@ class CompileHook(BuildHookInterface[Any]):
             self.app.display_warning(f"Building pykbroker as plain Python: {error}")
         else:
             build_data["force_include"].update(files)
-            build_data.update(infer_tag=True, pure_python=False)
-            if requested != "all":
-                platform = self.build_config.builder.get_best_matching_tag().rpartition("-")[2]
-                build_data["tag"] = f"{STABLE_ABI}-{platform}"
+            platform = self.build_config.builder.get_best_matching_tag().rpartition("-")[2]
+            build_data.update(tag=f"{STABLE_ABI}-{platform}", pure_python=False)
 
     def _compile(self, requested: str | None) -> dict[str, str]:
         self._scratch = tempfile.TemporaryDirectory(prefix="pykbroker-build-", ignore_cleanup_errors=True)
         seconds = REQUESTED_TIMEOUT_SECONDS if requested else DEFAULT_TIMEOUT_SECONDS
-        return Workspace(Path(self._scratch.name), seconds).compile(Path(self.root), requested or "records")
+        return Workspace(Path(self._scratch.name), seconds).compile(Path(self.root))
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         self._remove_scratch()

@@ -54,11 +54,11 @@ def build_pure_wheel(sdist: Path, out: Path) -> Path:
         return _move_only_file(Path(scratch), out)
 
 
-def build_compiled_wheel(sdist: Path, out: Path, release_python: Path, build: str) -> Path:
-    """Builds the wheel "records" or "all". On Linux, auditwheel replaces the tag `linux_*`, which PyPI rejects."""
+def build_compiled_wheel(sdist: Path, out: Path, release_python: Path) -> Path:
+    """Builds the `abi3` wheel. On Linux, auditwheel replaces the tag `linux_*`, which PyPI rejects."""
     with tempfile.TemporaryDirectory() as scratch:
         built, tagged = Path(scratch, "built"), Path(scratch, "tagged")
-        _build_wheel(sdist, built, build)
+        _build_wheel(sdist, built, "records")
         if sys.platform == "linux":
             # auditwheel runs patchelf, which is installed next to `release_python`.
             path = {"PATH": f"{release_python.parent}{os.pathsep}{os.environ['PATH']}"}
@@ -119,7 +119,7 @@ def build(out: Path, *, with_compiled: bool) -> list[Path]:
     sdist = build_sdist(out)
     files = [sdist, build_pure_wheel(sdist, out)]
     if with_compiled:
-        files.append(build_compiled_wheel(sdist, out, release_python, "records"))
+        files.append(build_compiled_wheel(sdist, out, release_python))
     check(release_python, *files)
     for toolchain, name, build_file in (("java", "jar", build_jar), ("node", "npm tarball", build_npm_tarball)):
         if reason := programs.missing(toolchain):

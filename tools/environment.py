@@ -27,7 +27,7 @@ RELEASE_PINS = ROOT / "tools" / "requirements-release.txt"
 OLDEST_PYTHON = "3.11"
 # Tools that build pykbroker and the clients' source packages. Pinned, so that pip does not fetch the latest for each
 # build.
-BUILD_TOOLS = ("pip", "hatchling", "hatch-fancy-pypi-readme", "mypy", "editables", "setuptools")
+BUILD_TOOLS = ("pip", "hatchling", "hatch-fancy-pypi-readme", "editables", "setuptools")
 # Only tools/dist.py installs these.
 RELEASE_TOOLS = ("twine", "auditwheel; sys_platform == 'linux'", "patchelf; sys_platform == 'linux'")
 # The tests import only some of the installed modules, so each is compiled at its first import.

@@ -43,4 +43,4 @@ def test_the_c_file_matches_its_reference_under_sanitizers(compiler, tests, tmp_
     monkeypatch.setenv("LD_PRELOAD", runtime)
     monkeypatch.setenv("PYTHONMALLOC", "malloc")  # Python's own allocator would hide the ends of objects
     monkeypatch.setenv("ASAN_OPTIONS", "detect_leaks=0:malloc_context_size=0:quarantine_size_mb=16")
-    assert run_pytest([*tests, "-s"], root=tmp_path, modules=build_hook.modules("records")) == [library]
+    assert run_pytest([*tests, "-s"], root=tmp_path, modules=[build_hook.MODULE]) == [library]

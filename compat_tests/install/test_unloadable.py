@@ -25,7 +25,7 @@ DAMAGE = {
 def compiled(tmp_path_factory):
     """Returns the folder of a compiled copy of the package, and the path and content of its library."""
     folder = tmp_path_factory.mktemp("compiled")
-    [library] = build_hook.Workspace(folder, build_hook.REQUESTED_TIMEOUT_SECONDS).compile(ROOT, "records")
+    [library] = build_hook.Workspace(folder, build_hook.REQUESTED_TIMEOUT_SECONDS).compile(ROOT)
     return folder, Path(library), Path(library).read_bytes()
 
 

@@ -126,7 +126,7 @@ def speed(text: str, person: Person) -> None:
     assert named
     assert [name for name in named if name not in BENCHMARKS] == []
     value = _find(rf"{build_hook.VARIABLE}=(\w+) \S*pip ", text)
-    assert build_hook.requested_build({build_hook.VARIABLE: value}) == "all"
+    assert build_hook.requested_build({build_hook.VARIABLE: value}) == "records"
 
 
 def windows(text: str, person: Person) -> None:

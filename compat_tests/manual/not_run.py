@@ -86,9 +86,9 @@ NOT_RUN = (
     ),
     NotRun(
         "speed",
-        "PYKBROKER_COMPILE=all",
-        "needs a C compiler and takes minutes",
-        "compat_tests/install/test_release.py::test_the_compiled_modules_pass_their_unit_tests",
+        "PYKBROKER_COMPILE=records",
+        "needs a C compiler",
+        "compat_tests/install/test_release.py::test_the_compiled_module_passes_its_unit_tests",
     ),
     NotRun(
         "works-with",

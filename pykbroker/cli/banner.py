@@ -11,7 +11,6 @@ from pykbroker.cli.directories import shown, wipe_command
 from pykbroker.config.sources.environment import SETTINGS_REPORTED_VARIABLE
 from pykbroker.log.records import walk
 from pykbroker.observability.line_writer import say
-from pykbroker.system.build import DESCRIPTIONS, current_build
 from pykbroker.web.port import Page
 
 if TYPE_CHECKING:
@@ -46,13 +45,14 @@ def log_directories_in_use(directories: Sequence[str] | None) -> None:
 
 
 def _build() -> str:
-    build = current_build(has_compiled_loop=walk.IS_COMPILED)
+    if walk.IS_COMPILED:
+        return 'build "records": the loops over records are compiled'
     if walk.load_error:
         return (
-            f'build "{build}": the loops over records run as plain Python, which is slower, because their compiled '
+            'build "plain": the loops over records run as plain Python, which is slower, because their compiled '
             f"module cannot be loaded ({walk.load_error}). To fix that, install pykbroker again"
         )
-    return f'build "{build}": {DESCRIPTIONS[build]}'
+    return 'build "plain": nothing is compiled'
 
 
 def greet(

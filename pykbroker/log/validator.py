@@ -139,7 +139,6 @@ def check(
     count = unpack_header(records).record_count if len(records) >= HEADER_SIZE else 0
     if must_not_block and AT_ONCE_RECORDS < count <= QUICK_RECORDS:
         raise NeedsThread(steps=steps)
-    # Do not compile this loop with mypyc, because only the interpreter releases the GIL between the steps.
     taken = 0
     while taken < AT_ONCE_STEPS or not must_not_block:
         taken += 1

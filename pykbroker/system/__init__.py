@@ -7,7 +7,6 @@ alarm           interrupts the main thread after a time limit
 background      starts a process that outlives its terminal, and stops the holder of a lock
 batch_files     the command line of a .cmd or .bat file
 browser         opens a web page
-build           which modules were compiled during the install
 drive_cache     syncs files, and lets many syncs share one flush of the drive's cache on macOS
 epoll           the type of Linux's epoll object
 file_url        the path in a file: URL

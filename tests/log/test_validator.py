@@ -12,7 +12,6 @@ import tracemalloc
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from types import FunctionType
 from typing import Any
 
 import pytest
@@ -21,7 +20,6 @@ from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.topic_config import TopicConfig
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
-from pykbroker.log.records.scan import scan_buffer
 from pykbroker.log.records.walk import STEP_HEADERS
 from pykbroker.log.validator import (
     AT_ONCE_STEPS,
@@ -219,9 +217,3 @@ def test_a_small_batch_with_very_many_headers_is_accepted_in_a_thread(count: int
         run(must_not_block=True)
     assert raised.value.steps is None
     assert run().max_timestamp == NOW
-
-
-def test_the_loops_that_run_in_a_thread_are_not_compiled() -> None:
-    """A compiled loop would hold the GIL for the whole batch."""
-    assert isinstance(check, FunctionType)
-    assert isinstance(scan_buffer, FunctionType)

@@ -10,7 +10,7 @@ import pytest
 from hatchling.builders.wheel import WheelBuilder
 from packaging.tags import Tag
 
-from tools import build_hook, environment
+from tools import build_hook
 from tools.build_hook import OLD_VARIABLE, VARIABLE, CompileError, Workspace, requested_build
 
 SETTINGS = """
@@ -23,7 +23,7 @@ PLAIN = "pykbroker-1-py3-none-any.whl"
 @pytest.fixture
 def clone(tmp_path, monkeypatch):
     root = tmp_path / "a clone"
-    for name in ("pykbroker/__init__.py", *build_hook.FILES["all"]):
+    for name in ("pykbroker/__init__.py", build_hook.C_FILE):
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).touch()
     (root / "pyproject.toml").write_text(SETTINGS)
@@ -50,7 +50,8 @@ def build(clone, version="standard"):
         ({VARIABLE: ""}, None),
         ({VARIABLE: "Off "}, "plain"),
         ({VARIABLE: "records"}, "records"),
-        ({OLD_VARIABLE: "1"}, "all"),
+        ({VARIABLE: "all"}, "records"),
+        ({OLD_VARIABLE: "1"}, "records"),
         ({OLD_VARIABLE: "0"}, "plain"),
         ({VARIABLE: "none", OLD_VARIABLE: "1"}, "plain"),
     ],
@@ -60,22 +61,12 @@ def test_the_variables_choose_the_build(variables, expected):
 
 
 def test_a_mistyped_value_is_rejected():
-    with pytest.raises(SystemExit, match="'al' for PYKBROKER_COMPILE: expected none, records or all"):
+    with pytest.raises(SystemExit, match="'al' for PYKBROKER_COMPILE: expected none or records"):
         requested_build({VARIABLE: "al"})
 
 
-def test_installs_use_the_tested_mypy():
-    assert build_hook.COMPILE_TOOLS[0] in environment.PINS.read_text().split()
-
-
-@pytest.mark.parametrize(("value", "expected"), [("", ()), ("records", ()), ("all", build_hook.COMPILE_TOOLS)])
-def test_only_mypyc_declares_requirements(clone, monkeypatch, value, expected):
-    monkeypatch.setenv(VARIABLE, value)
-    assert WheelBuilder(str(clone)).config.dependencies == list(expected)
-
-
 def test_an_editable_install_stays_plain(clone, monkeypatch):
-    monkeypatch.setenv(VARIABLE, "all")
+    monkeypatch.setenv(VARIABLE, "records")
     assert build(clone, "editable") == PLAIN
 
 
@@ -90,7 +81,7 @@ def test_without_a_working_compiler_the_wheel_is_plain(clone, monkeypatch, capsy
 def test_free_threaded_python_is_not_compiled_for(tmp_path, monkeypatch):
     monkeypatch.setattr(sysconfig, "get_config_var", {"Py_GIL_DISABLED": 1}.get)
     with pytest.raises(CompileError, match="with the GIL"):
-        Workspace(tmp_path, 60).compile(tmp_path, "records")
+        Workspace(tmp_path, 60).compile(tmp_path)
 
 
 @pytest.mark.parametrize(

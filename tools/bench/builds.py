@@ -9,11 +9,10 @@ import tempfile
 from collections.abc import Mapping
 from pathlib import Path
 
-from pykbroker.system.build import DESCRIPTIONS
 from tools import environment
 from tools.bench.processes import ROOT, SETTINGS, Pykbroker
 
-NAMES = tuple(DESCRIPTIONS)
+NAMES = ("plain", "records")
 CACHE = environment.CACHE / "pykbroker-bench"
 
 
@@ -55,7 +54,7 @@ def start(build: str, root: Path, folder: Path, settings: Mapping[str, str] = SE
     """Starts the package in `root`. Raises RuntimeError if the process has loaded another build than `build`."""
     broker = Pykbroker(folder, settings=settings, root=root)
     libraries = Path(f"/proc/{broker.pid}/maps").read_text()
-    loaded = "all" if "/_all__mypyc." in libraries else "records" if "/_walk.abi3." in libraries else "plain"
+    loaded = "records" if "/_walk.abi3." in libraries else "plain"
     if loaded != build:
         broker.stop()
         raise RuntimeError(f"the broker from {root} runs the build {loaded}, not {build}")

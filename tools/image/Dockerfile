@@ -15,12 +15,12 @@ RUN cd /src \
  && list build-system requires > backend.txt \
  && python3 -m venv /opt/pykbroker \
  && /opt/pykbroker/bin/pip download --no-cache-dir --constraint requirements.txt --dest wheels \
-    --requirement dependencies.txt --requirement backend.txt mypy setuptools
+    --requirement dependencies.txt --requirement backend.txt
 
 COPY README.md LICENSE NOTICE /src/
 COPY tools/build_hook.py /src/tools/
 COPY pykbroker /src/pykbroker
-RUN PYKBROKER_COMPILE=all /opt/pykbroker/bin/pip install --no-cache-dir --no-index --find-links /src/wheels /src
+RUN PYKBROKER_COMPILE=records /opt/pykbroker/bin/pip install --no-cache-dir --no-index --find-links /src/wheels /src
 
 COPY tools/image/tmp-link.c /src/
 RUN gcc -O2 -Wall -Wextra -o /src/tmp-link /src/tmp-link.c

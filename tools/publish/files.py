@@ -11,7 +11,6 @@ from tools.publish import ReleaseError
 INDEX, ATTACHMENTS = "index", "attachments"
 OLDEST_MACOS = "11.0"
 OLDEST_GLIBC = (2, 28)  # as for the wheels of the dependencies
-# mypyc wheels are left out on purpose: pip would prefer them, and they are slower for most batches.
 COMPILED_PLATFORMS = (
     "manylinux*_x86_64",
     "manylinux*_aarch64",

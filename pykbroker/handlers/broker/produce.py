@@ -299,8 +299,7 @@ class Produce:
             raise KafkaError(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
         # Denials are not logged here, because begin_topic() logs them later.
         may_write = partial(self._may_write, is_requested=False)
-        # map() stays lazy when it is compiled, whereas mypyc turns a generator expression into a list.
-        verdicts = await in_turns(map(may_write, [topic for topic, _ in topics]))
+        verdicts = await in_turns(may_write(topic) for topic, _ in topics)
         return [entry for entry, is_allowed in zip(topics, verdicts, strict=True) if is_allowed]
 
     def append(

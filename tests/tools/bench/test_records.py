@@ -26,5 +26,5 @@ def test_a_row_fails_if_the_broker_rejects_records(tmp_path: Path) -> None:
 
 
 def test_a_broker_of_another_build_is_not_measured(tmp_path: Path) -> None:
-    with pytest.raises(RuntimeError, match="runs the build plain, not all"):
-        builds.start("all", ROOT, tmp_path)
+    with pytest.raises(RuntimeError, match="runs the build plain, not records"):
+        builds.start("records", ROOT, tmp_path)

@@ -1,6 +1,6 @@
 """Selects records by the fields of their decoded values, as in `customer.id = 7 and price > 10`.
 
-Its notices go to standard error in consume, to `notices` over HTTP, and into the kit's TimeoutError or else a warning.
+Its notices go to standard error in consume, to `notices` over HTTP, and into the kit's TimeoutError or its notices.
 """
 
 import json

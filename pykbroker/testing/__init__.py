@@ -8,6 +8,7 @@ link                     connects a method to the brokers: thread_link with loop
 forks, monkey_patching   keep a kit working when the test forks, or uses gevent or eventlet
 containers               Testcontainers' KafkaContainer and RedpandaContainer, configured by container_settings
 notices                  shows the calls that have checked nothing, when a broker ends
+python_warnings          the fixed list of notices that are Python warnings
 running, failure_report  know the running brokers, for shaking and for the report of a failed test
 registry_url             opens the port of the schema registry
 plugin, own_address      the pytest fixtures, and an address that is known before the broker starts

@@ -23,10 +23,12 @@ def on_start(broker: Face) -> None:
 
 
 def on_close(broker: Face) -> None:
-    if _current_test():
-        _LINES.extend(_read(broker))  # pytest would hide the output of a test that passes
-    else:
-        _print(_read(broker))
+    _show(_read(broker))
+
+
+def show(notice: str) -> None:
+    """Shows a notice of one call. It is not in KafkaBroker.notices(), because tests assert that this list is empty."""
+    _show([line for line in labelled([notice], _current_test()) if line not in _LINES])
 
 
 def take_all() -> list[str]:
@@ -39,6 +41,13 @@ def take_all() -> list[str]:
 def forget() -> None:
     _UNREPORTED.clear()
     _LINES.clear()
+
+
+def _show(lines: list[str]) -> None:
+    if _current_test():
+        _LINES.extend(lines)  # pytest would hide the output of a test that passes
+    else:
+        _print(lines)
 
 
 def _read(broker: Face) -> list[str]:

@@ -22,6 +22,7 @@ from pykbroker.serde import saved_topic
 from pykbroker.serde.data_types import NO_TYPES, DataType
 from pykbroker.serde.framing import without_schema_header
 from pykbroker.serde.record import Record, as_bytes, exact_headers
+from pykbroker.testing import python_warnings
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.api.schemas import encoder_of, with_schemas
 from pykbroker.testing.link import Face, Link, method
@@ -138,7 +139,7 @@ class TopicMethods(Face):
         doubts: list[str] = []
         saved = saved_topic.read(Path(file), topic, doubts.append)
         for doubt in doubts:
-            warnings.warn(doubt, stacklevel=2)
+            python_warnings.report(doubt, python_warnings.OF_DUMPS, stacklevel=2)
         name, settings = topic or saved.name, {}
         if name not in self.topics():
             # Every release leaves out the same settings, because a small segment.bytes would reject large records.

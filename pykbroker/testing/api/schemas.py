@@ -2,7 +2,6 @@
 
 import json
 import logging
-import warnings
 from collections.abc import Callable, Iterable, Mapping
 from os import PathLike
 from pathlib import Path
@@ -16,7 +15,7 @@ from pykbroker.serde.data_types import TopicTypes
 from pykbroker.serde.framing import schema_keys
 from pykbroker.serde.record import Record, RecordWithSchemas
 from pykbroker.serde.schema_cache import Reference, SchemaTexts
-from pykbroker.testing import registry_url
+from pykbroker.testing import python_warnings, registry_url
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.link import Face
 
@@ -129,7 +128,7 @@ def _read(schema: Mapping[str, Any] | list[Any] | str | PathLike[str], schema_ty
         text = schema if isinstance(schema, str) else json.dumps(schema)
         file = read_schema_file(text, notices.append, schema_type=schema_type)
     for notice in notices:
-        warnings.warn(notice, stacklevel=3)
+        python_warnings.report(notice, python_warnings.OF_SCHEMAS, stacklevel=3)
     return file.body or file.text, file.type
 
 

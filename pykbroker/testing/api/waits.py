@@ -1,6 +1,5 @@
 """Methods that wait for clients. The broker wakes each wait when its state changes."""
 
-import warnings
 from collections.abc import Callable
 
 from pykbroker.admin import events, shaken_waits, waits
@@ -8,6 +7,7 @@ from pykbroker.admin.records import read
 from pykbroker.admin.timing import timeouts
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.serde.record import Record, schemas_of, types_of
+from pykbroker.testing import python_warnings
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.api.schemas import with_schemas
 from pykbroker.testing.link import Face, method
@@ -62,7 +62,7 @@ class WaitMethods(Face):
                     if left and sum((record.partition, record.offset) not in copies for record in found) < count:
                         continue
                 for notice in notices():
-                    warnings.warn(f"where={where!r}: {notice}", stacklevel=2)
+                    python_warnings.report(f"where={where!r}: {notice}", python_warnings.OF_FILTERS, stacklevel=2)
                 return found
             if not left and may_grow:
                 allowance = self._call(timeouts.rebalance_allowance)

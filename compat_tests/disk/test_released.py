@@ -2,17 +2,17 @@
 
 import gzip
 import json
-import os
-import time
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from compat_tests.disk.broker_clock import set_broker_clock
 from compat_tests.disk.handover import asking, data_of, ours_on
+from pykbroker.cli.main import main
 from pykbroker.protocol.messages.update_features import FeatureUpdateKey, UpdateFeaturesRequest
 from tests.support.disk.manifests import OPEN, check
-from tests.support.disk.served import partition, topics
+from tests.support.disk.served import committed, partition, topics, transaction
 from tests.support.golden_data import golden_path
 from tests.support.metadata_logs import FRESH_LEVELS
 from tests.support.requests.socket_asker import SocketAsker
@@ -40,14 +40,6 @@ SETTINGS = {
 # The release of format 1 had no ACLs, SCRAM users or quotas.
 NO_SECURITY = {"acls": [], "scram_credentials": {}, "client_quotas": []}
 DAY_MS = 86_400_000
-# Python imports sitecustomize at startup. This one shifts the wall clock of the broker's process.
-SHIFTED_CLOCK = """
-import time
-
-real_time_ns = time.time_ns
-time.time_ns = lambda: real_time_ns() + {shift_ns}
-time.time = lambda: time.time_ns() / 1e9
-"""
 
 
 def unpack_release(version: str, folder: Path) -> dict[str, Any]:
@@ -57,13 +49,6 @@ def unpack_release(version: str, folder: Path) -> dict[str, Any]:
     with gzip.open(golden_path("released", version, "served.json.gz"), "rt", encoding="utf-8") as text:
         served: dict[str, Any] = json.load(text)
     return NO_SECURITY | served
-
-
-def set_broker_clock(now_ms: int, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Makes the wall clock of brokers that start later continue from `now_ms`."""
-    folder.mkdir()
-    (folder / "sitecustomize.py").write_text(SHIFTED_CLOCK.format(shift_ns=now_ms * 1_000_000 - time.time_ns()))
-    monkeypatch.setenv("PYTHONPATH", str(folder), prepend=os.pathsep)
 
 
 def abort_timestamp(asker: SocketAsker) -> int:
@@ -80,7 +65,7 @@ def upgrade_features(asker: SocketAsker) -> None:
 
 
 # CI opens the oldest format and the newest. The directories in between have the same kinds of files as the newest.
-@pytest.mark.parametrize("version", ["1", *(pytest.param(number, marks=pytest.mark.full) for number in "2345"), "6"])
+@pytest.mark.parametrize("version", ["1", *(pytest.param(number, marks=pytest.mark.full) for number in "23456"), "7"])
 def test_released_data_is_served_unchanged(version: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The clock is one day after the last write, so the open transaction has timed out but no offset has expired."""
     served = unpack_release(version, tmp_path)
@@ -98,3 +83,25 @@ def test_released_data_is_served_unchanged(version: str, tmp_path: Path, monkeyp
                     manifest["served"]["features"] = FRESH_LEVELS
             broker.stop()
             broker.start()
+
+
+def read_state(bootstrap: str, timestamps: list[int]) -> dict[str, Any]:
+    """Returns what clients read. `killed.tar.gz` has the same from the release that wrote it."""
+    with asking(bootstrap) as asker:
+        orders, numbers = topics(asker)["orders"]
+        return {
+            "partitions": [partition(asker, orders, number, timestamps) for number in sorted(numbers)],
+            "offsets": committed(asker, "billing"),
+            "transactions": {name: transaction(asker, name) for name in ("committed", "aborted", "open")},
+        }
+
+
+def test_a_killed_directory_is_recovered_whole(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The clock continues from the kill, so the open transaction stays open."""
+    unpack(golden_path("released", "7", "killed.tar.gz"), tmp_path)
+    released = json.loads((tmp_path / "served.json").read_text("utf-8"))
+    assert not (data_of(tmp_path) / ".kafka_cleanshutdown").exists()
+    set_broker_clock(released["now_ms"], tmp_path / "clock", monkeypatch)
+    with ours_on(tmp_path, SETTINGS) as broker:
+        assert read_state(broker.bootstrap, released["timestamps"]) == released["state"]
+    assert main(["check-dir", "--deep", str(data_of(tmp_path))]) == 0

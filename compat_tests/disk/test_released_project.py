@@ -2,6 +2,7 @@
 
 import json
 import os
+import ssl
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -12,7 +13,9 @@ from typing import Any
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, ConfigSource
+from cryptography import x509
 
+from compat_tests.disk.broker_clock import set_broker_clock
 from pykbroker.cli.background import remembered
 from pykbroker.cli.background.folder import Folder
 from tests.support.brokers import ROOT, Served
@@ -25,6 +28,13 @@ pytestmark = pytest.mark.own_broker
 TOPICS = ("orders", "payments", "parcels")
 INTERNAL_TOPICS = ("_schemas", "__pykbroker_project")
 TIMEOUT_SECONDS = 60
+ANN = {
+    "security.protocol": "SASL_SSL",
+    "sasl.mechanism": "PLAIN",
+    "sasl.username": "ann",
+    "sasl.password": "ann-secret",
+    "enable.ssl.certificate.verification": "false",  # librdkafka would check the certificate against today's date
+}
 
 
 class Broker(Served):
@@ -54,7 +64,7 @@ def serving(folder: Path, *options: str) -> Iterator[Broker]:
 
 
 def in_checkout(folder: Path, *words: str) -> str:
-    variables = os.environ | {"PYTHONPATH": str(ROOT)}
+    variables = os.environ | {"PYTHONPATH": os.pathsep.join(filter(None, [str(ROOT), os.getenv("PYTHONPATH")]))}
     return subprocess.check_output([sys.executable, "-m", "pykbroker", *words], cwd=folder, env=variables, text=True)
 
 
@@ -71,10 +81,10 @@ def brought_up(folder: Path, *options: str) -> Iterator[tuple[Broker, dict[str, 
     assert "Traceback" not in broker.errors.read_text("utf-8")
 
 
-def read_records(bootstrap: str, topic: str) -> list[list[Any]]:
+def read_records(bootstrap: str, topic: str, **settings: str) -> list[list[Any]]:
     """Returns the records of each partition, with keys and values in hex."""
     with closing(
-        Consumer({"bootstrap.servers": bootstrap, "group.id": "none", "enable.partition.eof": True})
+        Consumer({"bootstrap.servers": bootstrap, "group.id": "none", "enable.partition.eof": True} | settings)
     ) as reader:
         partitions = [[] for _ in reader.list_topics(timeout=TIMEOUT_SECONDS).topics[topic].partitions]
         unread = set(range(len(partitions)))
@@ -160,3 +170,29 @@ def test_a_checkout_comes_up_with_its_options_and_data_and_reuses_no_deleted_id(
         assert read_all(broker, TOPICS + INTERNAL_TOPICS) == served
         assert broker.registry("mode?fetchMaxId=true")["maxDeletedId"] == deleted_id
         assert broker.http.ask("/registry/subjects/new/versions", {"schema": '"long"'})[1]["id"] > deleted_id
+
+
+def test_a_secured_checkout_keeps_its_password_its_ca_and_its_data(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    unpack(golden_path("released", "7", "checkout.tar.gz"), tmp_path)
+    released = json.loads((tmp_path / "served.json").read_text("utf-8"))
+    folder = tmp_path / "shop" / ".pykbroker"
+    # The checkout finds its secrets by an absolute path.
+    pointer = json.loads((folder / "private.json").read_text("utf-8"))
+    moved = {name: str(tmp_path / Path(path).relative_to(released["root"])) for name, path in pointer.items()}
+    (folder / "private.json").write_text(json.dumps(moved), encoding="utf-8")
+    for name in ("HOME", "XDG_DATA_HOME"):
+        monkeypatch.setenv(name, str(tmp_path / "home"))
+    set_broker_clock(released["now_ms"], tmp_path / "clock", monkeypatch)
+    ca = x509.load_pem_x509_certificate((folder / "data" / "ca.pem").read_bytes())
+
+    with brought_up(folder.parent, "--new-ports") as (broker, status):
+        assert (status["options"], status["project_changed"]) == (released["options"], False)
+        host, _, port = broker.bootstrap.rpartition(":")
+        certificate = ssl.get_server_certificate((host, int(port)), timeout=TIMEOUT_SECONDS)
+        x509.load_pem_x509_certificate(certificate.encode()).verify_directly_issued_by(ca)
+        records = {topic: read_records(broker.bootstrap, topic, **ANN) for topic in TOPICS + INTERNAL_TOPICS}
+        assert records == released["records"]
+    files = [path for path in folder.rglob("*") if path.is_file() and not path.is_symlink()]
+    assert [path for path in files if ANN["sasl.password"].encode() in path.read_bytes()] == []

@@ -45,3 +45,8 @@ native: Callable[[str], str] = extended if HAS_DRIVES else os.fspath
 def is_desktop_file(name: str) -> bool:
     """Returns whether a file manager leaves files of this name in the folders that it shows or copies."""
     return name in (".DS_Store", ".directory", "Icon\r", "Thumbs.db", "desktop.ini") or name.startswith("._")
+
+
+def is_mounted_noexec(path: str) -> bool:
+    """Returns whether no extension module can be loaded from below `path`. Only Linux reports that. Raises OSError."""
+    return sys.platform == "linux" and bool(os.statvfs(path).f_flag & os.ST_NOEXEC)

@@ -10,6 +10,7 @@ from contextlib import suppress
 
 from pykbroker import system
 from pykbroker.system.installation import NOT_IMPORTED, PACKAGE, code_name
+from pykbroker.system.paths import is_mounted_noexec
 from pykbroker.system.runtime import private_home
 
 _LOCK = "in-use.lock"
@@ -20,9 +21,11 @@ def provide() -> str | None:
     """Returns the directory to import from, or None without a home directory. Raises OSError."""
     if (home := private_home()) is None:
         return None
+    os.makedirs(home, 0o700, exist_ok=True)
+    if is_mounted_noexec(home):
+        raise OSError(f"{home} is on a file system that is mounted noexec")
     path = os.path.join(home, code_name())
     if not os.path.exists(os.path.join(path, _LOCK)):
-        os.makedirs(home, 0o700, exist_ok=True)
         _create(path)
         _remove_old(home)
     os.utime(path)

@@ -1,9 +1,10 @@
-"""A disk of a few megabytes that tests can fill: a tmpfs in a private mount namespace."""
+"""File systems in a private mount namespace, such as a disk of a few megabytes that tests can fill."""
 
+import shlex
 import subprocess
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 from tests.support.brokers import ROOT
@@ -15,11 +16,11 @@ class SmallDisk:
     def __init__(self, holder: int, path: Path) -> None:
         self.path = path
         self.launcher = ("nsenter", f"--target={holder}", "--mount", f"--wd={ROOT}", "--")
-        self._seen = Path(f"/proc/{holder}/root") / path.relative_to("/")
+        self.seen = Path(f"/proc/{holder}/root") / path.relative_to("/")
 
     def fill(self, most: int = 1 << 40) -> None:
         """Grows a filler file to `most` bytes, or until the disk is full."""
-        with (self._seen / "filler").open("ab", buffering=0) as filler:
+        with (self.seen / "filler").open("ab", buffering=0) as filler:
             try:
                 while filler.tell() < most:
                     filler.write(bytes(4096))
@@ -27,14 +28,18 @@ class SmallDisk:
                 return
 
     def make_room(self) -> None:
-        (self._seen / "filler").unlink()
+        (self.seen / "filler").unlink()
+
+
+def small_disk(path: Path, megabytes: int) -> AbstractContextManager[SmallDisk]:
+    return mounted(path, "tmpfs", f"size={megabytes}m")
 
 
 @contextmanager
-def small_disk(path: Path, megabytes: int) -> Iterator[SmallDisk]:
+def mounted(path: Path, kind: str, options: str) -> Iterator[SmallDisk]:
     """Mounts a disk at the new directory `path`. Raises OSError if this user may not mount."""
     path.mkdir()
-    mount = f"mount -t tmpfs -o size={megabytes}m tmpfs '{path}' && echo mounted && exec cat"
+    mount = shlex.join(["mount", "-t", kind, "-o", options, kind, str(path)]) + " && echo mounted && exec cat"
     holder = subprocess.Popen(
         ["unshare", "--mount", "sh", "-c", mount],
         stdin=subprocess.PIPE,

@@ -19,7 +19,7 @@ from pykbroker.log.directory.log_dir import LogDirError
 from pykbroker.log.directory.log_directory import LogDirectory
 from pykbroker.log.directory.offset_checkpoints import find_shortfalls
 from pykbroker.log.directory.partition_metadata import CorruptPartitionMetadata
-from pykbroker.log.directory.set_aside import SetAside
+from pykbroker.log.directory.set_aside import SetAside, finish_rename, rename_log
 from pykbroker.log.files import Files
 from pykbroker.log.log_config import LogConfig
 from pykbroker.log.recovery import ALL_OFFSETS
@@ -86,6 +86,7 @@ class LogLoader:
                 directory.closed.read()
                 # Remove the file first, so that a crash during loading counts as unclean (KAFKA-10471).
                 log_dir.remove_clean_shutdown(self._manager.files, directory.path)
+                finish_rename(self._manager.files, directory.path)
                 self._load_directory(directory)
             except (OSError, KafkaError, CorruptCheckpoint, CorruptPartitionMetadata) as error:
                 self._manager.fail(directory, error)
@@ -162,7 +163,7 @@ class LogLoader:
                 self._manager.schedule_path_deletion(path, tp, directory)
             elif self._assigned(tp) == directory.id:
                 final = os.path.join(directory.path, str(tp))
-                self._manager.files.rename(path, final)
+                rename_log(self._manager.files, path, final)
                 # The copy has no hole, because its segments were synced in order.
                 config, start = self._config_for(tp.topic), start_offsets.get(tp, 0)
                 log = self._manager.open_log(directory, final, tp, config, 0, start, ALL_OFFSETS, was_clean=False)

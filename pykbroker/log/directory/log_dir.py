@@ -42,6 +42,8 @@ FOR_CLIENTS = frozenset(
 PROJECTS = ".pykbroker_projects"
 # This empty file shows that `pykbroker up` has formatted the directory, so that `pykbroker reset` may delete its data.
 MADE_BY_UP = ".pykbroker_up"
+# This file names a log's old and new directory while set_aside.py moves its files.
+RENAME_JOURNAL = ".pykbroker_rename"
 LOCK = ".lock"
 EPHEMERAL_PREFIX = "pykbroker-tmp-"
 DELETE_SUFFIX = "-delete"

@@ -2,10 +2,15 @@
 
 Windows cannot rename a directory with an open file in it, so the files are then moved one by one. Until all files have
 moved, a marker file in the old directory keeps the next startup from loading that directory as a log.
+
+overlayfs cannot rename a directory of an image's layer (EXDEV). That move never has to wait, so one journal in the log
+directory covers it, and the next start finishes it before any log is loaded. With a marker, a crash could leave an
+empty directory, which looks like a log that has lost its records.
 """
 
 import errno
 import os
+from contextlib import suppress
 
 from pykbroker import system
 from pykbroker.clock import Clock
@@ -16,6 +21,7 @@ from pykbroker.log.held_files import FileHeld, HeldForNow, without_waiting
 from pykbroker.system.paths import native
 
 MARK = "set-aside"
+_MAX_PASSES = 5  # the cleaner's or a flush's thread can still create a file in the old directory
 
 
 class SetAside:
@@ -32,7 +38,7 @@ class SetAside:
     def move(self, path: str, target: str, delay_ms: int = 0) -> None:
         try:
             with without_waiting():
-                self._files.rename(path, target)
+                rename_log(self._files, path, target)
         except FileHeld:
             self._mark(path, target)
             self._unfinished[path] = target, delay_ms
@@ -109,3 +115,57 @@ class SetAside:
     def _moved(self, target: str, delay_ms: int) -> None:
         if log_dir.is_deleted_directory(target):
             self.doomed.append((self._clock.monotonic() + delay_ms / 1000, target))
+
+
+def rename_log(files: Files, path: str, target: str) -> None:
+    """Renames `path` within its log directory. A deleted log may be removed instead. Raises OSError."""
+    try:
+        files.rename(path, target)
+    except OSError as error:
+        if error.errno != errno.EXDEV:
+            raise
+        parent, name = os.path.split(path)
+        finish_rename(files, parent)  # the journal of a failed move must not be overwritten
+        files.write_atomically(f"{parent}/{log_dir.RENAME_JOURNAL}", os.fsencode(f"{name}/{os.path.basename(target)}"))
+        finish_rename(files, parent)
+
+
+def finish_rename(files: Files, parent: str) -> None:
+    """Carries out the journal of the log directory `parent`, if there is one. Raises OSError."""
+    journal = f"{parent}/{log_dir.RENAME_JOURNAL}"
+    if not os.path.exists(native(journal)):
+        return
+    names = os.fsdecode(files.read_bytes(journal)).split("/")
+    if len(names) != 2 or not all("-" in name and name.isprintable() for name in names):
+        raise OSError(errno.EINVAL, "the file is damaged: delete it", journal)
+    path, target = (f"{parent}/{name}" for name in names)
+    # Moving a deleted log's files would copy all of them out of the layer.
+    _vacate(files, path, None if log_dir.is_deleted_directory(target) else target)
+    files.fsync_directory(parent)
+    files.unlink(journal)
+    files.fsync_directory(parent)  # a journal that reappears would apply to a new log of the same name
+
+
+def _vacate(files: Files, path: str, target: str | None) -> None:
+    """Removes the directory `path`. With a `target`, moves its content there first."""
+    for _ in range(_MAX_PASSES):
+        if not os.path.exists(native(path)):
+            return
+        if target is not None:
+            _move_content(files, path, target)
+        files.remove_tree(path)
+    if os.path.exists(native(path)):
+        raise OSError(errno.ENOTEMPTY, "the directory can be neither renamed nor removed", path)
+
+
+def _move_content(files: Files, path: str, target: str) -> None:
+    files.make_directory(target)
+    files.fsync_directory(os.path.dirname(target))
+    for entry in list(os.scandir(native(path))):
+        old, new = f"{path}/{entry.name}", f"{target}/{entry.name}"
+        if entry.is_dir(follow_symlinks=False):
+            _move_content(files, old, new)
+        else:
+            with suppress(FileNotFoundError):  # the cleaner's thread has deleted it
+                files.rename(old, new)
+    files.fsync_directory(target)

@@ -1,5 +1,7 @@
 """Moving a log between directories. A crash at any step leaves exactly one complete log."""
 
+import errno
+import itertools
 import os
 from pathlib import Path
 
@@ -8,6 +10,7 @@ import pytest
 from pykbroker.clock import ManualClock
 from pykbroker.ids import DIRECTORY_UNASSIGNED, TopicPartition, Uuid
 from pykbroker.log.directory.log_copy import CopyError
+from pykbroker.log.directory.log_dir import RENAME_JOURNAL
 from pykbroker.log.files import Buffer
 from pykbroker.log.log_manager import LogDirectory, LogManager
 from pykbroker.log.unified_log import UnifiedLog
@@ -255,3 +258,60 @@ def test_new_log_goes_to_the_assigned_or_preferred_directory(store: TwoDirectori
     assert place(2, one.id) is one, "what the cluster knows comes first"
     assert store.manager.preferred == {}
     assert place(3) is one
+
+
+class LayerFiles(KillingFiles):
+    """Renames no directory, like overlayfs in an image's layer. It is also killed around changes to directories."""
+
+    def rename(self, old: str, new: str) -> None:
+        if os.path.isdir(old):
+            raise OSError(errno.EXDEV, os.strerror(errno.EXDEV))
+        super().rename(old, new)
+
+    def fsync_directory(self, path: str) -> None:
+        self._step()
+
+    def remove_tree(self, path: str) -> None:
+        for file in sorted(Path(path).glob("*.*")):
+            self.unlink(str(file))
+        self._step()
+        super().remove_tree(path)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("change", ["delete", "mark_stray", "adopt_future"])
+def test_a_kill_during_a_rename_in_a_layer_leaves_no_partial_log(tmp_path: Path, change: str) -> None:
+    for calls in itertools.count(1):
+        store = TwoDirectories(tmp_path / str(calls), files := LayerFiles())
+        path = Path(store.create(30).directory)
+        (path / "notes").mkdir()
+        (path / "notes" / "own.log").write_bytes(b"a user's file")
+        before = {file.name: file.read_bytes() for file in path.rglob("*.log")}
+        files.calls = calls
+        try:
+            if change == "adopt_future":
+                store.manager.release()
+                path.rename(path.with_name(FUTURE))
+                store.start(files, 1)
+            else:
+                getattr(store.manager, change)(TP)
+        except Killed:
+            store.manager.release()
+            store.start(LayerFiles(), 1)
+        assert store.directory(1).is_online
+        store.manager.release()
+        left = [{file.name: file.read_bytes() for file in each.rglob("*.log")} for each in path.parent.glob("t-0*")]
+        assert left == ([] if change == "delete" and not path.exists() else [before])
+        assert not (path.parent / RENAME_JOURNAL).exists()
+        if files.calls > 0:
+            break
+    assert calls > 10
+    assert path.exists() == (change == "adopt_future")
+
+
+@pytest.mark.parametrize("journal", [b"", b"/t-0.1-delete", b"t-0/t-0.\0\0"])
+def test_a_damaged_rename_journal_changes_no_log(store: TwoDirectories, journal: bytes) -> None:
+    store.create(3)
+    (store.folder / "one" / RENAME_JOURNAL).write_bytes(journal)
+    store.restart()
+    assert (store.directory(1).is_online, store.names(1)) == (False, {"t-0"})

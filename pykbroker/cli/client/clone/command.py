@@ -1,7 +1,9 @@
 """Builds and checks a clone in a temporary folder, so a failure replaces nothing."""
 
+import errno
 import os
 import shlex
+import shutil
 import sys
 from argparse import Namespace
 from contextlib import ExitStack, closing
@@ -138,7 +140,12 @@ def _copy_topics(copy: TopicCopy, topics: list[Topic], count: int, stages: Stage
 def _move(draft: Path, target: Path, replaced: list[str]) -> None:
     for name in _ENTRIES:
         if name in replaced:
-            (target / name).rename(draft / f"former-{name}")
+            try:
+                (target / name).rename(draft / f"former-{name}")
+            except OSError as error:
+                if error.errno != errno.EXDEV:
+                    raise
+                shutil.rmtree(target / name)  # overlayfs cannot rename a directory of an image's layer
         if (draft / name).exists():
             (draft / name).rename(target / name)
 

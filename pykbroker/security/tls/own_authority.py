@@ -9,6 +9,7 @@ import ipaddress
 import os
 from collections.abc import Iterable
 from hashlib import sha256
+from logging import getLogger
 from typing import Final, NamedTuple
 
 from cryptography import x509
@@ -21,6 +22,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from pykbroker.security.private_file import write
 from pykbroker.security.tls.distinguished_names import rfc2253
 
+LOG: Final = getLogger(__name__)
 AUTHORITY: Final = "ca.pem"
 AUTHORITY_KEY: Final = "ca-key.pem"
 CERTIFICATE: Final = "server.pem"  # the file also contains the private key
@@ -44,6 +46,7 @@ def provide_certificate(directory: str, hosts: Iterable[str], now_ms: int) -> No
     names = list(dict.fromkeys(map(_name, hosts)))
     signer = _known_authority(directory, now)
     if signer is None:
+        _warn_of_replacement(directory, now)
         signer = _new_authority(now)
         write(os.path.join(directory, AUTHORITY_KEY), _key_pem(signer.key))
         write(os.path.join(directory, AUTHORITY), _pem(signer.certificate), mode=0o644)
@@ -90,6 +93,21 @@ def _known_authority(directory: str, now: datetime.datetime) -> _Signer | None:
     if certificate is None or not _is_still_valid(certificate, now) or not isinstance(key, ec.EllipticCurvePrivateKey):
         return None
     return _Signer(certificate, key) if certificate.public_key() == key.public_key() else None
+
+
+def _warn_of_replacement(directory: str, now: datetime.datetime) -> None:
+    """Logs why an earlier CA cannot be used, because clients with a copy of it will reject the broker."""
+    path, key = os.path.join(directory, AUTHORITY), os.path.join(directory, AUTHORITY_KEY)
+    if not os.path.exists(path):
+        return
+    if not os.path.exists(key):
+        reason = f"its key {os.path.realpath(key)} is missing"  # `up` stores the key in the home directory
+    elif (certificate := _certificate(path)) is not None and not _is_still_valid(certificate, now):
+        reason = "it expires soon, or is not valid now"
+    else:
+        reason = "its certificate or key is damaged"
+    advice = "Restart your clients, and give the new file to each that has a copy or a truststore of the old one"
+    LOG.warning("Replacing the CA in %s, because %s. %s", path, reason, advice)
 
 
 def _serves(directory: str, signer: _Signer, names: list[x509.GeneralName], now: datetime.datetime) -> bool:

@@ -145,3 +145,16 @@ def test_a_kit_of_the_background_broker_starts_from_the_tests_project(cli, make_
     for directory, topics in ((other / "src", ["bills"]), ("/in/a/container", ["orders"]), (None, None)):
         status, text = http(f"{url}/api/kits", {"test": "t", "directory": directory and str(directory)})
         assert (status, (json.loads(text).get("project") or {}).get("topics")) == (201, topics), text
+
+
+@pytest.mark.parametrize(
+    ("options", "command"), [("", "up"), pytest.param("--brokers 2", "restart", marks=pytest.mark.full)]
+)
+def test_a_start_with_a_new_home_directory_reports_the_new_ca(cli, make_project, tmp_path, options, command):
+    shop = make_project(text="")
+    assert "Replacing" not in cli(shop, f"up --port 0 --tls {options}")
+    cli(shop, "down")
+    shutil.rmtree(tmp_path / "home")
+    message = cli(shop, command)
+    assert len(re.findall(r"Replacing the CA in .*ca.pem, because its key .*pykbroker-private.* missing", message)) == 1
+    cli(shop, "topics " + re.search("the commands need (.*)", message)[1])

@@ -97,3 +97,15 @@ def test_certificate_from_another_ca_is_replaced(tmp_path: Path) -> None:
     provide_certificate(str(tmp_path), ["localhost"], NOW)
     assert contents(tmp_path)[0] == authority
     assert contents(tmp_path)[1] != certificate
+
+
+def test_only_a_replaced_ca_is_reported(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    for days in (0, 900):
+        provide_certificate(str(tmp_path), ["localhost"], NOW + days * DAY)
+    assert caplog.messages == []
+    (tmp_path / AUTHORITY_KEY).write_bytes(b"")
+    for days in (0, 3640):
+        provide_certificate(str(tmp_path), ["localhost"], NOW + days * DAY)
+    damaged, expired = caplog.messages
+    assert "is damaged" in damaged
+    assert "expires soon" in expired

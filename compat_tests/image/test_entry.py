@@ -40,6 +40,17 @@ def test_the_container_starts_from_a_mounted_project(container: Container) -> No
     assert len(metadata("localhost:9092").topics["bills"].partitions) == 3
     assert consume("localhost:9092") == b"declared"
 
+    for line, code in (("status", 1), ("apply", 1), ("logs", 1), ("restart", 1), ("reset -y", 1), ("down", 0)):
+        message = container.run(f"pykbroker {line}", code)
+        assert "This container's broker for /etc/pykbroker/project runs in the foreground" in message
+        assert "pykbroker up" not in message
+    edit = ["sh", "-c", "echo [topics.refunds] >> /etc/pykbroker/project/pykbroker.toml"]
+    assert container.docker.exec_run(edit, user="root").exit_code == 0
+    assert "`docker restart CONTAINER`" in container.run("cd /etc/pykbroker/project && pykbroker apply", 1)
+    container.docker.restart(timeout=100)
+    assert "refunds" in container.run("kafka-topics --bootstrap-server localhost:9092 --list")
+    container.run("pykbroker topics alter bills -c retention.ms=-1 && pykbroker why")
+
 
 def test_any_user_can_start_with_one_setting_and_http_stays_on_loopback(container: Container) -> None:
     container.user = "4711:4711"

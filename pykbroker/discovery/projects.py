@@ -26,6 +26,7 @@ class BrokerProcess(NamedTuple):
     package: str = ""  # the directory of its code
     directories: tuple[str, ...] = ()  # of its data
     lock: str = ""  # the file that the broker keeps locked
+    is_container_service: bool = False  # it starts and stops with its container
 
     def serves(self, folder: str) -> bool:
         return self.identity == identity_of(folder) if self.identity else self.folder == folder

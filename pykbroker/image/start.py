@@ -74,6 +74,7 @@ def _server_options(script: str, arguments: list[str]) -> "Namespace":
 def _run_broker(script: str, arguments: list[str], *, is_guessed: bool) -> int:
     """Runs `pykbroker serve` with the image's settings. Raises ConfigError."""
     from pykbroker.cli import main as cli
+    from pykbroker.cli.background.presence import Presence
     from pykbroker.config.sources.hosts import OWN_NETWORK_VARIABLE
     from pykbroker.image.own_name import is_on_host_network
     from pykbroker.image.settings import prepare
@@ -98,6 +99,7 @@ def _run_broker(script: str, arguments: list[str], *, is_guessed: bool) -> int:
 
         serve_in_background()
     changes = _accept_new_addresses(node) if node.is_broker and node.has_zookeeper and not further else None
+    Presence.is_image = True
     with _announced_when_ready(node):
         exit_code = cli.main(["serve", *node.options, *further])
     if exit_code == 0 and changes is not None and changes.value is not None:

@@ -8,7 +8,7 @@ from shlex import quote
 from typing import Any
 
 from pykbroker.cli import serve_options
-from pykbroker.cli.background import log_file, starting
+from pykbroker.cli.background import foreground, log_file, starting
 from pykbroker.cli.background import status as reporting
 from pykbroker.cli.background.folder import Folder, find_folder
 from pykbroker.cli.client.run import run_function
@@ -162,10 +162,16 @@ def _run(parser: Parser, arguments: list[str], command: Callable[[Folder, Namesp
 
 
 def _logs(folder: Folder, options: Namespace) -> None:
-    if (state := folder.state()) is not None and state.pid is not None and state.options is None:
-        remark(reporting.sentence(folder, "now runs in the foreground, and logs there."))
+    elsewhere = ""
+    if (state := folder.state()) is None:
+        elsewhere = foreground.explain(folder, "logs")
+    elif state.pid is not None and state.options is None:
+        elsewhere = reporting.sentence(folder, "now runs in the foreground, and logs there.")
     if not os.path.exists(folder.log):
-        raise Failure(f"{folder.broker_name} has no log yet: `{folder.command('up')}` starts it")
+        unused = f"{folder.broker_name} has no log yet: `{folder.command('up')}` starts it"
+        raise Failure(f"there is no log file. {elsewhere}" if elsewhere else unused)
+    if elsewhere:
+        remark(elsewhere)
     log_file.show(folder.log, options.tail, follows=options.follow)
 
 
@@ -173,6 +179,8 @@ def _env(folder: Folder, options: Namespace) -> None:
     from pykbroker.cli.background.readiness import why_frozen
 
     state = folder.state()
+    if state is None and (rejection := foreground.rejection(folder, "env")):
+        raise Failure(rejection)
     if state is None or not state.addresses:
         raise Failure(f"{folder.broker_name} is not ready: run `{folder.command('up')}`.{reporting.others(folder)}")
     host, port = split_address(state.addresses[0])

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from shlex import quote
 from typing import Any
 
-from pykbroker.cli.background import control
+from pykbroker.cli.background import control, foreground
 from pykbroker.cli.background.folder import Folder, State
 from pykbroker.cli.background.readiness import private_client, why_not_ready
 from pykbroker.cli.client.screen import Failure, warn
@@ -49,7 +49,8 @@ def request(folder: Folder, state: State, action: str = "compare") -> list[Diffe
 
 def apply(folder: Folder, options: Namespace) -> int:
     if (state := control.wait_until_ready(folder)) is None:
-        raise Failure(f"{folder.broker_name} is not running: `{folder.command('up')}` starts it. Nothing was changed.")
+        stopped = f"{folder.broker_name} is not running: `{folder.command('up')}` starts it."
+        raise Failure(f"{foreground.rejection(folder, 'apply') or stopped} Nothing was changed.")
     if problem := why_not_ready(folder, state):
         raise Failure(f"{folder.broker_name} is not ready. {problem} Nothing was changed.")
     try:

@@ -29,6 +29,8 @@ LOG = logging.getLogger("pykbroker.project")
 class Presence:
     """`holder` is None unless the broker uses the folder of `up`."""
 
+    is_image = False  # the image's start script runs this broker, which need not have pid 1
+
     def __init__(
         self, options: Namespace, project: "Project | None", directories: Sequence[str], held: ExitStack
     ) -> None:
@@ -50,6 +52,7 @@ class Presence:
             Publication.is_lasting = True
         identity = identity_of(checkout)
         self._process = BrokerProcess(checkout, identity, os.getpid(), [], [], is_owned, __version__, PACKAGE, paths)
+        self._process = self._process._replace(is_container_service=self.is_image or os.getpid() == 1)
         self._is_listed = HAS_SUPERVISOR not in os.environ
         try:
             if self._is_listed:

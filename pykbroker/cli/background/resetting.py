@@ -5,7 +5,7 @@ from argparse import Namespace
 from collections.abc import Sequence
 
 from pykbroker.cli import serve_config
-from pykbroker.cli.background import control, remembered, starting, status, wiping
+from pykbroker.cli.background import control, foreground, remembered, starting, status, wiping
 from pykbroker.cli.background.folder import Folder
 from pykbroker.cli.client.screen import Failure, confirm, remark
 from pykbroker.cli.directories import own_directory, projects_of, shown
@@ -15,10 +15,8 @@ from pykbroker.text import words
 
 def reset(folder: Folder, options: Namespace) -> None:
     if not folder.exists:
-        raise Failure(
-            f"`pykbroker up` has not been used here, so there is no data of its own.{status.others(folder)} "
-            "Nothing was changed."
-        )
+        unused = f"`pykbroker up` has not been used here, so there is no data of its own.{status.others(folder)}"
+        raise Failure(f"{foreground.rejection(folder, 'reset') or unused} Nothing was changed.")
     folder = starting.as_started(folder)
     directories = _directories(folder)
     _check_expected(folder, directories)
@@ -48,6 +46,8 @@ def reset(folder: Folder, options: Namespace) -> None:
             if options.json:
                 remark(deleted)
             status.show_stopped(folder, options, f"{deleted} `{folder.command('up')}` starts from the declared state.")
+            if other := foreground.explain(folder, "reset"):
+                remark(f"Only the background broker was reset. {other}")
             return
         remark(deleted)
         try:

@@ -9,7 +9,7 @@ from pathlib import Path
 from shlex import quote
 
 from pykbroker.cli import serve, serve_config
-from pykbroker.cli.background import control, remembered, status
+from pykbroker.cli.background import control, foreground, remembered, status
 from pykbroker.cli.background.folder import Folder, State
 from pykbroker.cli.background.remembered import Remembered, describe
 from pykbroker.cli.client.screen import Failure, remark, result
@@ -188,12 +188,13 @@ def down(folder: Folder, options: Namespace) -> None:
                 control.stop(folder)
                 _mention_lost_data(state)
                 was_running = True
-    text = f"Stopped {folder.broker_name}."
-    result(
-        options,
-        text if was_running else status.sentence(folder, f"is not running.{status.others(folder)}"),
-        stopped=was_running,
-    )
+    if was_running:
+        text = f"Stopped {folder.broker_name}."
+    elif other := foreground.explain(folder, "down"):
+        text = f"Nothing was stopped. {other}"
+    else:
+        text = status.sentence(folder, f"is not running.{status.others(folder)}")
+    result(options, text, stopped=was_running)
 
 
 def _mention_lost_data(state: State) -> None:
@@ -203,7 +204,8 @@ def _mention_lost_data(state: State) -> None:
 
 def restart(folder: Folder, options: Namespace) -> None:
     if not folder.exists:
-        raise Failure(f"`pykbroker up` has not been used here: run `{folder.command('up')}`.{status.others(folder)}")
+        unused = f"`pykbroker up` has not been used here: run `{folder.command('up')}`.{status.others(folder)}"
+        raise Failure(foreground.rejection(folder, "restart") or unused)
     with control.exclusively(folder) as let_others_in:
         folder, state = as_started(folder), folder.state()
         known, environ = last_start(folder)

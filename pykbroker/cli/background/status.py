@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from pykbroker import __version__
-from pykbroker.cli.background import last_stop, remembered
+from pykbroker.cli.background import foreground, last_stop, remembered
 from pykbroker.cli.background.folder import Folder, State, hash_of
 from pykbroker.cli.background.last_stop import Cause, LastStop
 from pykbroker.cli.client.screen import Failure, remark, table
@@ -39,6 +39,13 @@ def status(folder: Folder, options: Namespace) -> int:
         return check_and_show(folder, options, state, "is running")
     if state is not None:
         show(folder, options, state, "is starting")
+        return BROKEN
+    if text := foreground.explain(folder, "status"):
+        # Scripts read the exit code and the JSON to decide on `up`, so both describe only the broker of `up`.
+        text += f" The background broker is stopped.{_why_stopped(folder)}" if folder.exists else ""
+        show_stopped(folder, options, text)
+        if options.json:
+            remark(text)
         return BROKEN
     try:
         known = remembered.describe(remembered.load(folder)[0].options)
@@ -175,7 +182,7 @@ def _facts(
         "page_url": own.page,
         "registry_url": own.registry,
         "project": folder.absolute(own.project_name) if own.project_name else folder.project,
-        "project_changed": _is_edited(folder, own) if differences is None else bool(differences),
+        "project_changed": _is_edited(folder, own),
         "differences": listed,
         "data_directories": list(map(folder.absolute, own.directories)),
         "options": _remembered_options(folder) if state is None else state.options or [],

@@ -186,3 +186,15 @@ def test_an_interrupted_reset_is_named_and_can_be_finished(cli, make_project, mo
     cli(shop, "reset -y")
     assert not empty.exists()
     assert "WARN" not in cli(shop, "up")
+
+
+@pytest.mark.slow
+def test_project_changed_means_only_that_the_file_was_edited(cli, make_project):
+    cli(shop := make_project(), "up --port 0")
+    (shop / "pykbroker.toml").write_text(f"{PROJECT}# a comment\n")
+    facts = cli.json(shop, "status")
+    assert (facts["project_changed"], facts["differences"]) == (True, [])
+    (shop / "pykbroker.toml").write_text(PROJECT)
+    cli(shop, "topics purge orders -y")
+    facts = cli.json(shop, "status")
+    assert (facts["project_changed"], len(facts["differences"])) == (False, 1)

@@ -63,7 +63,8 @@ class _Recorder:
             if any(covers(name, item.nodeid) for name in self._selected)
             and not any(covers(name, item.nodeid) for name in self._left_out)
         ][self._part[0] :: self._part[1]]
-        if pages := sys.modules.get("compat_tests.manual.test_pages"):
+        # A module whose import has failed is incomplete, and pytest must get to report that error.
+        if (pages := sys.modules.get("compat_tests.manual.test_pages")) and hasattr(pages, "clone"):
             _clone_todays_repository(pages, self._repository)
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:

@@ -5,6 +5,9 @@ from pykbroker.shake.runs.doubt import Doubt
 from pykbroker.shake.runs.operations import MishapState
 from pykbroker.shake.runs.table import Fact
 
+# The tests of the manual import the benchmarks, which read only these names.
+BUILDS = ("plain", "records", "all")
+
 
 def with_reported_error(state: MishapState, output: str) -> MishapState:
     """Calls the reaction correct if the output has disproved that the program is silent."""

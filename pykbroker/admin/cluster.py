@@ -2,6 +2,7 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, cast
 
 import trio
@@ -9,6 +10,8 @@ import trio
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import OPERATIONS, AsyncFunction, broker_call
 from pykbroker.admin.parts import HasParts
+from pykbroker.diagnostics.bugs_loop import take_unowned_bugs
+from pykbroker.events.journal import Bug
 from pykbroker.pending import NowOrLater, eventually
 
 if TYPE_CHECKING:
@@ -207,8 +210,15 @@ class Cluster(HasParts, ABC):
             raise TimeoutError("\n".join(filter(None, [headline, *await self.reasons(), self.partial_notice])))
         return result
 
+    async def hand_over_bugs(self) -> None:
+        """Passes the supervisor's unexpected exceptions to a broker, because only brokers run the rules."""
+        if self.is_supervised and (bugs := take_unowned_bugs()):
+            with suppress(BrokerUnavailable):  # the log has them, and `why` fails while no broker runs
+                await self.brokers.call_any(note_bugs, bugs)
+
     async def reasons(self) -> list[str]:
         """Returns the brokers' current diagnoses, including unconfirmed ones, because tests are often short."""
+        await self.hand_over_bugs()
         diagnoses = [each for own in (await self.brokers.call_all(open_diagnoses)).values() for each in own]
         first = sorted(dict.fromkeys(diagnoses), key=lambda diagnosis: not diagnosis[0])[:MAX_REASONS]
         return [f"{'why' if is_confirmed else 'perhaps'}: {text}" for is_confirmed, text in first]
@@ -217,6 +227,12 @@ class Cluster(HasParts, ABC):
 @broker_call(timeout=5.0, when_stopped=True)
 async def is_serving(local: LocalBroker) -> bool:
     return local.is_serving
+
+
+@broker_call(timeout=5.0)
+async def note_bugs(local: LocalBroker, bugs: list[Bug]) -> None:
+    for bug in bugs:
+        local.broker.why.journal.note_bug(bug)
 
 
 @broker_call(when_stopped=True)

@@ -44,8 +44,13 @@ async def broker_events(local: LocalBroker, sweep: bool) -> BrokerEvents:
     return BrokerEvents(incarnation.id, local.is_serving, list(by_id.values()))
 
 
+async def events_by_broker(cluster: Cluster, *, sweep: bool) -> dict[int, BrokerEvents]:
+    await cluster.hand_over_bugs()
+    return await cluster.brokers.call_all(broker_events, sweep)
+
+
 async def _all_events(cluster: Cluster, *, sweep: bool) -> list[Event]:
-    by_broker = await cluster.brokers.call_all(broker_events, sweep)
+    by_broker = await events_by_broker(cluster, sweep=sweep)
     return sorted((event for own in by_broker.values() for event in own.events), key=lambda event: event.time)
 
 

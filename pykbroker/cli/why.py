@@ -213,6 +213,8 @@ def _why(client: Client, place: str, options: Namespace) -> int:
         wrong.append(f"{unknown} {advice}")
     notes = answer.get("notes", ())
     caveat = f" But see the {words.count(len(notes), 'note')} on standard error." if notes else ""
+    if answer.get("partial"):
+        caveat = f" Errors inside the other nodes are not visible from here.{caveat}"
     nothing = f"Nothing wrong was found at {place}.{caveat} `pykbroker why NAME` reports on a group, topic or client."
     lines = [*wrong, *answer["about"]] or answer.get("obstacles") or [nothing]
     print(as_json(answer) if options.json else "\n".join(map(one_line, lines)))

@@ -5,6 +5,7 @@ wait for it. Imported only if a linger time is set, because on a single broker a
 """
 
 from collections.abc import Callable
+from logging import getLogger
 from math import inf
 from typing import Any, Final, TypeVar
 
@@ -124,6 +125,8 @@ class BatchingContext(CoordinatorContext[S]):
         try:
             written = self._write_batches(gathered)
         except Exception as error:
+            if not isinstance(error, KafkaError):
+                getLogger(__name__).exception("Appending to %s failed", self.tp)
             code = error.code if isinstance(error, KafkaError) else ErrorCode.UNKNOWN_SERVER_ERROR
             while self._deferred and self._deferred[-1].offset > start:
                 fail_deferred(self._deferred.pop(), code)

@@ -6,9 +6,11 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
 from importlib import import_module
 from itertools import chain
+from math import inf
 from pkgutil import walk_packages
 
 from pykbroker.diagnostics import rules
+from pykbroker.diagnostics.bugs_loop import REPORTED_SECONDS
 from pykbroker.diagnostics.episodes import Episodes
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.remote.facts import CheckResults, Facts
@@ -54,6 +56,7 @@ class Diagnosis:
             list
         )  # the subscribed rules, by API key or event type
         self.failed_at: dict[str, float] = {}  # when each rule has last raised an exception, by name
+        self._logged_at: dict[str, float] = {}
         self._latest_fetches: Recent[Peer, SampledFetch] = Recent(_MAX_LATEST_FETCHES)
         self.facts = Facts()
         self._strangers = Strangers()
@@ -66,15 +69,17 @@ class Diagnosis:
         now, view.latest_fetches = view.now, self._latest_fetches
         view.facts, view.strangers = self.facts, self._strangers
         for view.now, event in chain(events, self._remote_events(now)):
-            for rule in self._subscribers[
-                event.key if isinstance(event, (SampledRequest, SampledResponse)) else type(event)
-            ]:
-                self._run(rule, partial(_deliver, rule, event), view, is_state=False)
+            self.deliver(event, view)
             yield
         view.now = now
         for rule in self._rules:
             self._run(rule, rule.sweep, view, is_state=True)
             yield
+
+    def deliver(self, event: object, view: View) -> None:
+        kind = event.key if isinstance(event, (SampledRequest, SampledResponse)) else type(event)
+        for rule in self._subscribers[kind]:
+            self._run(rule, partial(_deliver, rule, event), view, is_state=False)
 
     def _remote_events(self, now: float) -> Iterator[tuple[float, object]]:
         for identified in self._strangers.identify(self.facts):
@@ -86,7 +91,9 @@ class Diagnosis:
             for result in step(view):
                 self.episodes.take(name_of(rule), _as_note_if_shown(result), view.now, is_state=is_state)
         except Exception:  # a bug in a rule must not stop the broker
-            if (name := name_of(rule)) not in self.failed_at:
+            # It is logged just often enough to stay reported.
+            if view.now - self._logged_at.get(name := name_of(rule), -inf) >= REPORTED_SECONDS / 2:
+                self._logged_at[name] = view.now
                 LOG.exception("The rule %s has a bug", name)
             self.failed_at[name] = view.now
 

@@ -2,6 +2,9 @@
 
 from typing import NamedTuple
 
+BUG_RULE = "unexpected_exception"
+BROKEN_BROKER_RULES = (BUG_RULE, "out_of_sync")  # their problems may affect any group, topic or client
+
 
 class Event(NamedTuple):
     """A diagnosed problem. `time` is when it began, in seconds since 1970. `id` is 0 until it is confirmed."""

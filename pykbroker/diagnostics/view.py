@@ -35,6 +35,7 @@ class View:
         self.now = now
         self.started_at = started_at
         self.incomplete_at = incomplete_at
+        self.has_faults = False  # whether a lasting fault is injected
         # Diagnosis keeps these three between sweeps.
         self.latest_fetches: Recent[Peer, SampledFetch] = Recent()
         self.facts = Facts()

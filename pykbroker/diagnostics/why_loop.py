@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from pykbroker.diagnostics.bugs_loop import collect_bugs, take_unowned_bugs
 from pykbroker.diagnostics.container import unreachable_listeners
 from pykbroker.diagnostics.event import Event
 from pykbroker.diagnostics.requests import Closed, SampledRequest, SampledResponse
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
     from pykbroker.log.inspection.copy_content import Extent
     from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.metadata.image import MetadataImage
+    from pykbroker.metadata.topics import TopicsImage
     from pykbroker.services import Services
 
 LOG = logging.getLogger("pykbroker.why")
@@ -48,6 +50,7 @@ class Why:
         self.journal = Journal(broker.clock)
         self.sampler = Sampler(self.journal)
         self.listeners: list[Callable[[Event], None]] = []
+        self.faults: set[int] = set()  # the ids of the injected faults that last until they are lifted
         self._broker = broker
         self._started_at = broker.clock.monotonic()
         self._diagnosis: Diagnosis | None = None
@@ -55,13 +58,18 @@ class Why:
         self._where, self._connect = where, connect
         self._has_queries, self._has_results = trio.Event(), trio.Event()
         self._finder: CopyFinder | None = None
+        self._topics_in_sync: TopicsImage | None = None
+        collect_bugs()
 
     async def run(self) -> None:
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._run_queries, name="why: queries")
-            while True:
-                await trio.sleep(INTERVAL)
-                await self._sweep()
+        try:
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(self._run_queries, name="why: queries")
+                while True:
+                    await trio.sleep(INTERVAL)
+                    await self._sweep()
+        finally:
+            self.journal.is_closed = True  # the HTTP port outlives the broker whose context it has inherited
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
         """Records deleted topics and added partitions in the journal, so that they are ordered with the requests."""
@@ -106,19 +114,24 @@ class Why:
         """Runs the rules and reports their findings. Imports the rules when they first have something to do."""
         async with self._sweeping:
             copies = await self._saved_copies()
+            for bug in take_unowned_bugs():
+                self.journal.note_bug(bug)
             if self._diagnosis is None:
-                is_quiet = not self.journal.entries and not copies and self._is_quorum_whole()
-                if is_quiet and not unreachable_listeners(self._broker.config):
+                is_quiet = not (self.journal.entries or self.journal.bugs or copies) and self._is_quorum_whole()
+                if is_quiet and self._is_all_in_sync() and not unreachable_listeners(self._broker.config):
                     return
                 self._diagnosis = await in_thread(_load_rules)
             extents = await in_thread(partial(_extents_of, copies)) if copies else {}
             events, view = self.journal.take(), self.view()
             view.saved_copies, view.saved_extents = copies, extents
+            view.has_faults = bool(self.faults)
             self.sampler.resume()
             turn = Turn(self._broker.clock.monotonic)
             for _ in self._diagnosis.play(events, view):
                 if turn.is_over:
                     await turn.pass_on()
+            for bug in self.journal.take_bugs():  # last, because a rule may just have crashed
+                self._diagnosis.deliver(bug, view)
             if self._diagnosis.facts.queries:
                 self._has_queries.set()
             for episode in self._diagnosis.episodes.settle(view.now):
@@ -147,6 +160,14 @@ class Why:
     def _is_quorum_whole(self) -> bool:
         quorum = self._broker.controller.quorum_view()
         return quorum is None or (quorum.leader_id >= 0 and not quorum.unreachable)
+
+    def _is_all_in_sync(self) -> bool:
+        image = self._broker.image
+        if len(image.brokers) > 1 and image.topics is not self._topics_in_sync:
+            if any(len(partition.isr) < len(partition.replicas) for _, _, partition in image.topics.partitions()):
+                return False
+            self._topics_in_sync = image.topics
+        return True
 
     async def conclude(self) -> None:
         """Runs a last sweep at shutdown, so that rejections and failures of the last second are still reported."""

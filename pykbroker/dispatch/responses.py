@@ -225,7 +225,7 @@ def encode_error(
         LOG.debug("%s from %s: %s", request_name(api, ctx), session.name, error)
         drop_traceback(error)
     else:
-        LOG.error("%s from %s failed", request_name(api, ctx), session.name, exc_info=error)
+        LOG.error("%s from %s failed", request_name(api, ctx), session.name, exc_info=error, extra={"failed": api.name})
         drop_traceback(error)
         error = KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, UNEXPECTED)
     if request is None:

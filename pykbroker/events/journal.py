@@ -2,11 +2,22 @@
 
 from collections import deque
 from contextvars import ContextVar
+from typing import NamedTuple
 
 from pykbroker.clock import Clock
 
 MAX_EVENTS = 2000
 MAX_BYTES = 2 * 1024 * 1024
+MAX_BUGS = 20
+
+
+class Bug(NamedTuple):
+    """An unexpected exception that was logged. All occurrences of one bug have the same `key`."""
+
+    key: str
+    message: str
+    exception: str
+    is_in_broker: bool  # false for a separate controller or a supervisor
 
 
 class Journal:
@@ -20,6 +31,8 @@ class Journal:
         self._size = 0
         self.entries: deque[tuple[float, object]] = deque()
         self.incomplete_at = float("-inf")
+        self.bugs: dict[str, Bug] = {}  # kept apart, so that a full queue hides no bug
+        self.is_closed = False  # true once the rules no longer run
 
     def note(self, event: object, size: int = 0) -> None:
         """Adds an event, or drops it if the journal is full. `size` is the bytes of client data that it holds."""
@@ -29,6 +42,14 @@ class Journal:
             self.entries.append((now, event))
         else:
             self.incomplete_at = now
+
+    def note_bug(self, bug: Bug) -> None:
+        """Adds a bug. A worker thread may call this too."""
+        if len(self.bugs) < MAX_BUGS:
+            self.bugs[bug.key] = bug
+
+    def take_bugs(self) -> list[Bug]:
+        return [self.bugs.pop(key) for key in list(self.bugs)]
 
     def take(self) -> deque[tuple[float, object]]:
         taken, self.entries, self._size = self.entries, deque(), 0

@@ -4,6 +4,8 @@ from collections import defaultdict
 from collections.abc import Hashable, Sequence
 from typing import Any
 
+from pykbroker.diagnostics.event import BUG_RULE
+
 EventFields = dict[str, Any]  # the fields of diagnostics.event.Event
 _Parts = dict[Hashable, EventFields]  # by reporting broker, in order of arrival
 _SAME_TIME = 60.0  # ended events are merged if they began within this many seconds
@@ -70,7 +72,8 @@ class Merger:
 
     def _place(self, reporter: Hashable, event: EventFields) -> _Parts:
         alike = self._alike[_subject(event)]
-        for parts in alike:
+        # The exceptions of two brokers may differ, so one must not hide the other.
+        for parts in () if event["rule"] == BUG_RULE else alike:
             if reporter not in parts and (
                 not _has_ended(parts) or (event["ended"] and abs(_whole(parts)["time"] - event["time"]) < _SAME_TIME)
             ):

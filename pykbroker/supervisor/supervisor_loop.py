@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 import trio
 
 from pykbroker.config.sources.environment import CLUSTER_ID, SETTINGS_REPORTED_VARIABLE
+from pykbroker.diagnostics.bugs_loop import collect_bugs
 from pykbroker.log.directory import log_dir
 from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError
 from pykbroker.node.controller_node import ControllerNode
@@ -131,6 +132,7 @@ class SupervisorLoop:
 
         `companions` run as tasks until the supervisor exits.
         """
+        collect_bugs()
         refusal: StartError | None = None
         with _owned(self._plan.directory, self._command) as (listener, handshake), stop_signals() as signals:
             with as_start_error():

@@ -51,7 +51,8 @@ def server(
         except HttpError as error:
             return rejection(request, error)
         except Exception as error:
-            LOG.exception("%s %s has failed", request.method, request.path)
+            route = f"{request.method} {request.path}"
+            LOG.exception("%s %s has failed", request.method, request.path, extra={"failed": route})
             return rejection(request, HttpError(500, f"{type(error).__name__}: {error}"))
 
     return lambda client: Connection(

@@ -13,12 +13,13 @@ runpy.run_module("pykbroker", run_name="__main__")
 """
 
 
-def test_a_crashed_rule_gives_a_note_and_is_logged_once(monkeypatch, capfd):
+def test_a_crashed_rule_is_reported_and_is_logged_once(monkeypatch, capfd):
     monkeypatch.setattr(http_broker, "COMMAND", [sys.executable, "-c", WITH_A_BUG, *http_broker.COMMAND[3:]])
     with http_broker.served("--topic=orders") as api:
         assert main(["topics", "describe", "orders", "-b", api.bootstrap]) == 0  # the first request loads the rules
-        assert [main(["why", "--url", api.url, "orders"]) for _ in range(2)] == [0, 0]
+        assert [main(["why", "--url", api.url, "orders"]) for _ in range(2)] == [1, 1]
     output, errors = capfd.readouterr()
     assert output.count("Topic orders: 1 partition") == 2
     assert errors.count("may have missed a problem, because the rule too_large crashed in the last 10 min") == 2
-    assert errors.count("ZeroDivisionError") == 1
+    assert output.count("The rule too_large has a bug (ZeroDivisionError: division by zero)") == 2
+    assert errors.count("Traceback") == 1

@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING, Any
 
 import trio
 
+from pykbroker.diagnostics.event import BROKEN_BROKER_RULES
 from pykbroker.ids import TopicPartition
 from pykbroker.log.inspection.report import Report, Severity
 from pykbroker.protocol.error_codes import ErrorCode
@@ -66,6 +67,8 @@ async def check_why(simulation: "Simulation") -> None:
         if failed_rules:
             simulation.fail(f"rules of why crashed at {node}: {failed_rules}")
         for event in events:
+            if event.rule in BROKEN_BROKER_RULES:
+                simulation.fail(f"why reports {event.rule} at {node} after the cluster has recovered: {event.text}")
             if event.rule in _LOSS_RULES and not _is_doubt(node, event):
                 simulation.report(f"why reports {event.rule} at {node}, but nothing was lost: {event.text}")
 

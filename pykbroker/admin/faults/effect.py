@@ -7,7 +7,8 @@ import trio
 
 from pykbroker.admin.faults.counters import Counters, FileCounters
 from pykbroker.admin.faults.match import Match
-from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local.cluster import LocalCluster, Part
+from pykbroker.admin.local.node import Node
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 
@@ -53,12 +54,16 @@ class Effect:
         self.kit.nodes.changes.happened()
 
 
-class Effects:
+class Effects(Part):
     """Holds a cluster's effects in this process, and the counters of its faults. Both are keyed by fault id."""
 
     def __init__(self, _: object) -> None:
         self.installed: dict[int, Effect] = {}
         self._counters: dict[int, Counters] = {}
+        self.lasting: set[int] = set()  # the faults without a limit, including those of other processes
+
+    def on_broker(self, node: Node) -> None:
+        node.broker.why.faults = self.lasting
 
     def counters_of(self, spec: FaultSpec) -> Counters:
         prefix = spec.counter_prefix
@@ -67,7 +72,7 @@ class Effects:
 
 @broker_call(when_stopped=True)
 async def install_effect(local: LocalBroker, spec: FaultSpec) -> None:
-    """Does nothing if the fault is installed already, or applies only to a broker in another process."""
+    """Installs nothing if the fault is installed already, or applies only to a broker in another process."""
     kit = LocalCluster.of(local)
     if spec.kind not in Effect.KINDS and spec.module.startswith("pykbroker.admin."):
         await trio.to_thread.run_sync(import_module, spec.module)
@@ -75,10 +80,13 @@ async def install_effect(local: LocalBroker, spec: FaultSpec) -> None:
         effect = Effect.KINDS[spec.kind](kit, spec)
         effect.install(**spec.arguments)
         kit.part(Effects).installed[spec.id] = effect
+    if spec.match.times is None:
+        kit.part(Effects).lasting.add(spec.id)
 
 
 @broker_call(when_stopped=True)
 async def remove_effect(local: LocalBroker, number: int) -> None:
+    LocalCluster.of(local).part(Effects).lasting.discard(number)
     if (effect := LocalCluster.of(local).part(Effects).installed.pop(number, None)) is not None:
         effect.remove()
         local.changed()

@@ -60,6 +60,17 @@ class Ends(Query[dict[int, int]]):
 
 
 @dataclass(frozen=True)
+class ReplicaEnds(Query[dict[TopicPartition, int]]):
+    """The log end offsets of one broker's replicas. An offset is -1 if the broker returns an error for it.
+
+    Topics that the ACLs hide are left out. The value is None if the broker does not respond.
+    """
+
+    broker: int
+    partitions: tuple[TopicPartition, ...]
+
+
+@dataclass(frozen=True)
 class HasNewRecords(Query[bool]):
     """Whether a topic has a record with a timestamp from `since` on."""
 

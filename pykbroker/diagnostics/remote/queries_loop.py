@@ -26,6 +26,7 @@ from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequest
 from pykbroker.protocol.sentinels import LATEST
 from pykbroker.record.batch import iterate_batches
 from pykbroker.record.reader import iterate_records
+from pykbroker.replica.list_offsets import DEBUGGING_REPLICA
 from pykbroker.state.groups import member_of, parse_classic
 from pykbroker.state.model import Member
 
@@ -80,6 +81,8 @@ class Querier:
             return await self._history(query.since, query.group)
         if isinstance(query, facts.Ends):
             return await self._offsets(query.topic, LATEST)
+        if isinstance(query, facts.ReplicaEnds):
+            return await self._replica_ends(query.broker, query.partitions)
         if isinstance(query, facts.HasNewRecords):
             return max((await self._offsets(query.topic, self._wall_ms(query.since))).values()) >= 0
         if isinstance(query, facts.Keys):
@@ -135,6 +138,22 @@ class Querier:
         entries = [ListOffsetsPartition(number, timestamp=timestamp) for number in numbers]
         response = await self._send(node, ListOffsetsRequest(-1, topics=[ListOffsetsTopic(topic, entries)]), 5)
         return {entry.partition_index: _checked(entry).offset for each in response.topics for entry in each.partitions}
+
+    async def _replica_ends(self, node: int, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, int] | None:
+        entries = defaultdict(list)
+        for topic, number in partitions:
+            entries[topic].append(ListOffsetsPartition(number, timestamp=LATEST))
+        topics = [ListOffsetsTopic(topic, own) for topic, own in entries.items()]
+        try:
+            response = await self._send(node, ListOffsetsRequest(DEBUGGING_REPLICA, topics=topics), 5)
+        except NodeUnreachable:  # no failed check, because `why` itself reports a broker that does not respond
+            return None
+        return {
+            TopicPartition(each.name, entry.partition_index): entry.offset
+            for each in response.topics
+            for entry in each.partitions
+            if entry.error_code != ErrorCode.TOPIC_AUTHORIZATION_FAILED
+        }
 
     async def _fetch(self, node: int, topic: str, offsets: dict[int, int], max_bytes: int) -> list[Any]:
         """Returns the response's entry for each partition."""

@@ -23,10 +23,12 @@ class ClusterState(NamedTuple):
     """`absent` has the brokers of other processes that do not respond, or that are fenced and have replicas.
 
     `problems` has the diagnoses. The key is the name of the rule that reports the same problem later, if there is one.
+    `voters` has the ids of the controllers.
     """
 
     absent: list[int]
     problems: dict[str, str]
+    voters: list[int]
 
 
 @broker_call(timeout=15.0)
@@ -54,4 +56,4 @@ async def cluster_state(local: LocalBroker, own: list[int]) -> ClusterState:
             f"{words.count(len(offline), 'partition')} of {words.names(offline)} "
             f"{'has' if len(offline) == 1 else 'have'} no running leader, so clients cannot write or read there."
         )
-    return ClusterState(sorted(absent), problems)
+    return ClusterState(sorted(absent), problems, [] if quorum is None else sorted(quorum.voters))

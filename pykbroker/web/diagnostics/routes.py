@@ -4,7 +4,7 @@ import json
 import math
 import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from time import monotonic
 from typing import Any, NamedTuple
@@ -13,10 +13,12 @@ from urllib.parse import parse_qsl
 import trio
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.events import BrokerEvents, broker_events
+from pykbroker.admin.events import BrokerEvents, events_by_broker
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import AsyncFunction, broker_call
+from pykbroker.diagnostics.event import BUG_RULE
 from pykbroker.supervisor.merging import EventFields, Merger
+from pykbroker.text import words
 from pykbroker.web.diagnostics.cluster_state import ClusterState, cluster_state
 from pykbroker.web.diagnostics.missing_files import missing_files
 from pykbroker.web.diagnostics.notes import (
@@ -31,6 +33,8 @@ from pykbroker.web.diagnostics.obstacles import fault_notes, group_notes
 from pykbroker.web.diagnostics.status import status
 from pykbroker.web.diagnostics.tail import Tail
 from pykbroker.web.messages import STREAM, STREAM_COMMENT, HttpError, Request, Response, Route, json_response
+from pykbroker.web.port import LOG
+from pykbroker.web.statuses import status_of
 
 _LEVELS = ("error", "warning", "info")
 # Runs `function(cluster, **arguments)` on the event loop of a cluster.
@@ -84,7 +88,7 @@ async def take_requests(local: LocalBroker, watcher: str) -> dict[str, Any]:
 
 async def _poll(cluster: Cluster, sweep: bool, watcher: str | None = None) -> _Poll:
     requests = {} if watcher is None else await cluster.brokers.call_all(take_requests, watcher)
-    return _Poll(await cluster.brokers.call_all(broker_events, sweep), list(requests.values()))
+    return _Poll(await events_by_broker(cluster, sweep=sweep), list(requests.values()))
 
 
 def _news(merger: Merger, by_broker: dict[int, BrokerEvents]) -> list[EventFields]:
@@ -120,13 +124,30 @@ async def _why(run: _Run, request: Request) -> Response:
     return json_response(await run(_diagnose, {"name": dict(parse_qsl(request.query)).get("name")}))
 
 
+class _Checks:
+    """Keeps a bug in one check of the report from hiding the results of the others."""
+
+    def __init__(self) -> None:
+        self.has_crashed = False
+
+    @contextmanager
+    def of(self, subject: str) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:
+            if status_of(error) is not None:
+                raise
+            LOG.exception("The check of %s for `pykbroker why` failed", subject)
+            self.has_crashed = True
+
+
 async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
-    by_broker = await cluster.brokers.call_all(broker_events, sweep=True)
+    by_broker = await events_by_broker(cluster, sweep=True)
     absent = [number for number in cluster.brokers.ids if number not in by_broker or not by_broker[number].is_serving]
     if absent == cluster.brokers.ids:
         raise HttpError(409, "no broker is available at the moment")
-    state = ClusterState([], {})
-    with suppress(BrokerUnavailable):
+    state, checks = ClusterState([], {}, []), _Checks()
+    with checks.of("the nodes"), suppress(BrokerUnavailable):
         serving = next(number for number in cluster.brokers.ids if number not in absent)
         state = await cluster.brokers.call(serving, cluster_state, cluster.brokers.ids)
     absent = sorted([*absent, *state.absent])
@@ -136,32 +157,48 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
         if not event["ended"]
     ]
     events.sort(key=lambda event: _LEVELS.index(event["level"]))
-    obstacles = fault_notes(cluster) + ([] if absent else await group_notes(cluster, name))
-    # An absent broker would delay each further call by another timeout.
-    failed = {} if absent else await cluster.brokers.call_all(failed_checks)
-    unchecked = [note for notes in failed.values() for note in notes]
-    is_all_serving = set(absent).isdisjoint(cluster.brokers.ids)
-    missing = list(filter(None, (await cluster.brokers.call_all(missing_files)).values())) if is_all_serving else []
+    obstacles = fault_notes(cluster)
+    unchecked: list[str] = []
+    missing: list[str] = []
+    hints = [unused_volume()]
+    if not absent:  # an absent broker would delay each further call by another timeout
+        unchecked = [note for notes in (await cluster.brokers.call_all(failed_checks)).values() for note in notes]
+        with checks.of("the groups"):
+            obstacles += await group_notes(cluster, name)
+            by_coordinator = await cluster.brokers.call_all(rebalanced_early, name)
+            if early := [group for groups in by_coordinator.values() for group in groups]:
+                hints.append(early_rebalance_note(early))
+    if set(absent).isdisjoint(cluster.brokers.ids):
+        with checks.of("the files"):
+            missing = list(filter(None, (await cluster.brokers.call_all(missing_files)).values()))
+            for note in (stray_partitions, saved_metadata):
+                hints += (await cluster.brokers.call_all(note)).values()
     about: list[str] = []
     similar: list[str] = []
     if name is not None:
-        may_be_well = not (absent or obstacles or unchecked or missing) and "no_controller" not in state.problems
-        events, about, similar = await status(cluster, name, events, may_be_well=may_be_well)
+        has_doubts = absent or obstacles or unchecked or missing or checks.has_crashed
+        may_be_well = not has_doubts and "no_controller" not in state.problems
+        with checks.of(words.name(name)):
+            events, about, similar = await status(cluster, name, events, may_be_well=may_be_well)
+    if checks.has_crashed:
+        latest = _merged(await events_by_broker(cluster, sweep=True))
+        bugs = [event for event in latest if event["rule"] == BUG_RULE and not event["ended"]]
+        events = bugs + [event for event in events if event["rule"] != BUG_RULE]
     reported = {event["rule"] for event in events}
     problems = [*missing, *(text for rule, text in state.problems.items() if rule not in reported)]
     result = {"events": events, "about": about, "absent_brokers": absent, "similar": similar, "cluster": problems}
-    by_coordinator = {} if absent else await cluster.brokers.call_all(rebalanced_early, name)
-    notes = [*obstacles, *unchecked, unused_volume()]
-    if early := [group for groups in by_coordinator.values() for group in groups]:
-        notes.append(early_rebalance_note(early))
-    if is_all_serving:
-        for note in (stray_partitions, saved_metadata):
-            notes += (await cluster.brokers.call_all(note)).values()
-    if obstacles:
-        result["obstacles"] = obstacles
-    if any(notes):
-        result["notes"] = list(filter(None, notes))
-    return {**result, "partial": cluster.partial_notice} if cluster.other_brokers else result
+    notes = list(filter(None, [*obstacles, *unchecked, *hints]))
+    optional = {"obstacles": obstacles, "notes": notes, "partial": _partial_notice(cluster, state.voters)}
+    return {**result, **{key: value for key, value in optional.items() if value}}
+
+
+def _partial_notice(cluster: Cluster, voters: list[int]) -> str:
+    """Names the nodes whose diagnoses and exceptions the report lacks. Returns an empty text if there are none."""
+    controllers = set(voters).difference(cluster.brokers.ids, cluster.other_brokers)
+    if cluster.controller is not None or not controllers:
+        return cluster.partial_notice
+    named = f"controller{'s' if len(controllers) > 1 else ''} {words.names(map(str, controllers))}"
+    return f"{cluster.partial_notice} Exceptions on the separate {named} appear only in the log there.".lstrip()
 
 
 async def _stream(pace: _Pace, run: _Run, request: Request) -> Response:

@@ -9,6 +9,7 @@ from pykbroker.admin.groups import describe_group
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.topics import describe_topics
+from pykbroker.diagnostics.event import BROKEN_BROKER_RULES
 from pykbroker.pending import in_thread
 from pykbroker.state.groups import coordinated_groups, subscribed_topics
 from pykbroker.state.lag import Lag
@@ -56,6 +57,7 @@ async def status(cluster: Cluster, name: str, events: list[EventFields], *, may_
         for event in events
         if name in (event["group"], event["topic"], event["client"])
         or (event["client"] is None and event["group"] in uses.member_of)
+        or event["rule"] in BROKEN_BROKER_RULES
     ]
     about = [
         f"{kind} {words.name(name)}{' is well' if works and may_be_well and not own else ''}: {', '.join(figures)}."

@@ -1,0 +1,19 @@
+"""A request, an HTTP route or a task has failed with an exception that pykbroker does not expect."""
+
+from pykbroker.diagnostics.bugs_loop import REPORTED_SECONDS
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
+from pykbroker.diagnostics.view import View
+from pykbroker.events.journal import Bug
+
+
+class UnexpectedException(Rule):
+    EVENTS = (Bug,)
+
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, Bug)
+        where = f" on broker {view.broker.node_id}" if event.is_in_broker else ""
+        text = (
+            f"Unexpected exception{where}: {event.message} ({event.exception}). "
+            "This is probably a bug in pykbroker. Please report it with the traceback from the log."
+        )
+        yield Finding(event.key, text, "error", lasts=REPORTED_SECONDS)

@@ -109,6 +109,9 @@ class DataCheck:
             image = check_snapshot(f"{folder}/{snapshot_id.file_name}", snapshot_id, self._report)
             if image is not None and snapshot_id != snapshot.BOOTSTRAP_ID:
                 images[snapshot_id] = image
+        if self.logs == 1 and os.listdir(native(folder)) == [snapshot.BOOTSTRAP_ID.file_name]:
+            self._report.note("metadata log", folder, "the directory is formatted, and has no records yet")
+            return
         defects = self._report.counts[Severity.DEFECT]
         replay = MetadataReplay(folder, images, self._report)
         # The log was flushed up to the newest snapshot.

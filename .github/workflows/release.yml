@@ -40,10 +40,10 @@ jobs:
           python-version: "3.11"
       - run: python tools/dev.py check
       - run: .venv/bin/python -m tools.dist --no-compiled
-      - name: Install the sdist and the wheel, and serve a record with each
+      - name: Run the tour on the sdist and on the wheel
         run: |
-          python -m compat_tests.install.installing records dist/*.tar.gz
-          python -m compat_tests.install.installing plain dist/*-none-any.whl
+          .venv/bin/python -m compat_tests.tour --package dist/*.tar.gz
+          .venv/bin/python -m compat_tests.tour --package dist/*-none-any.whl --build plain
       - uses: actions/upload-artifact@v7
         with:
           name: built-source
@@ -83,7 +83,7 @@ jobs:
     name: Try the compiled wheel (${{ matrix.os }}, Python ${{ matrix.python }})
     needs: wheels
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 10
+    timeout-minutes: 20
     strategy:
       fail-fast: false
       matrix:
@@ -105,8 +105,12 @@ jobs:
         with:
           name: built-${{ matrix.built-on || matrix.os }}
           path: dist
-      - name: Install the wheel, and serve a record with it
-        run: python -m compat_tests.install.installing records dist/*.whl
+      - name: Install the tour's client and browser
+        run: |
+          python -m pip install --constraint tools/requirements.txt confluent-kafka playwright trio
+          python -m playwright install --with-deps --only-shell chromium
+      - name: Run the tour on the wheel
+        run: python -m compat_tests.tour --package dist/*.whl
 
   image:
     name: Container image (${{ matrix.architecture }})
@@ -130,12 +134,17 @@ jobs:
           docker build --platform "linux/$ARCHITECTURE" --tag "pykbroker:$ARCHITECTURE"
           --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
           --file tools/image/Dockerfile .
-      - name: Produce and consume a record in a container
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.11"
+      - name: Install the tour's clients and browser
         run: |
-          docker run --detach --name kafka "pykbroker:$ARCHITECTURE"
-          timeout 60 sh -c 'until docker logs kafka 2>&1 | grep -q "pykbroker ready"; do sleep 1; done'
-          echo hello | docker exec --interactive kafka pykbroker produce orders -b localhost:9092
-          docker exec kafka pykbroker consume orders -e -b localhost:9092 | grep hello
+          python -m pip install --constraint tools/requirements.txt confluent-kafka playwright trio docker pyyaml
+          python -m playwright install --with-deps --only-shell chromium
+      - name: Run the tour on the image
+        run: python -m compat_tests.tour --image "pykbroker:$ARCHITECTURE"
+        env:
+          DOCKER_HOST: unix:///var/run/docker.sock
       - run: docker save --output "$ARCHITECTURE.tar" "pykbroker:$ARCHITECTURE"
       - uses: actions/upload-artifact@v7
         with:

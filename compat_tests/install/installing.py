@@ -1,12 +1,8 @@
-"""Installs pykbroker in a new virtual environment, and tries it there.
-
-The release workflow runs `python -m compat_tests.install.installing BUILD FILE`.
-"""
+"""Installs pykbroker in a new virtual environment, and tries it there."""
 
 import os
 import subprocess
 import sys
-import tempfile
 import venv
 from pathlib import Path
 
@@ -67,9 +63,3 @@ def assert_serves_a_record(folder: Path, build: str) -> None:
     assert f'build "{build}"' in (folder / "log").read_text(encoding="utf-8")
     (segment,) = (folder / "data" / "greetings-0").glob("*.log")
     assert b"\x04\x22\x4d\x18" in segment.read_bytes()  # the start of an LZ4 frame
-
-
-if __name__ == "__main__":
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as scratch:
-        install(Path(scratch).resolve(), *PINNED, Path(sys.argv[2]).resolve())
-        assert_serves_a_record(Path(scratch).resolve(), sys.argv[1])

@@ -45,3 +45,9 @@ def test_the_workflow_calls_each_step_with_valid_arguments(workflow):
     scripts = "\n".join(step.get("run", "") for job in workflow["jobs"].values() for step in job["steps"])
     calls = [parser().parse_args(shlex.split(line)) for line in re.findall(r"-m tools\.publish (.*)", scripts)]
     assert [call.step for call in calls] == ["check-tag", "sort", "begin", "finish"]
+
+
+def test_the_tour_runs_on_everything_that_is_installed_from_a_release(workflow):
+    scripts = "\n".join(step.get("run", "") for job in workflow["jobs"].values() for step in job["steps"])
+    toured = re.findall(r"-m compat_tests\.tour --(?:package|image) (\S+)", scripts)
+    assert toured == ["dist/*.tar.gz", "dist/*-none-any.whl", "dist/*.whl", '"pykbroker:$ARCHITECTURE"']

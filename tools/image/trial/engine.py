@@ -41,16 +41,20 @@ class Engine:
 
 
 @contextmanager
-def named(host: str) -> Iterator[Engine]:
-    """Uses a running engine on this machine. The image is built there, and stays for the next run."""
+def named(host: str, image: str | None = None) -> Iterator[Engine]:
+    """Uses a running engine on this machine. Unless `image` is given, the image is built there, and stays."""
     with closing(DockerClient(host, timeout=_API_SECONDS)) as client, tempfile.TemporaryDirectory() as folder:
         settings = os.environ.get("DOCKER_CONFIG") or str(Path.home() / ".docker")  # Compose may be installed there
         variables = _variables(host, Path(folder)) | {"DOCKER_CONFIG": settings}
-        with build.context() as (context, image):
-            if not client.images.list(image):
-                command = ["docker", "build", "--tag", image, "--file", str(build.DOCKERFILE), str(context)]
-                subprocess.run(command, env=variables, check=True)
-        yield Engine(client, image, Path(folder), variables)
+        yield Engine(client, image or _build_image(client, variables), Path(folder), variables)
+
+
+def _build_image(client: DockerClient, variables: dict[str, str]) -> str:
+    with build.context() as (context, image):
+        if not client.images.list(image):
+            command = ["docker", "build", "--tag", image, "--file", str(build.DOCKERFILE), str(context)]
+            subprocess.run(command, env=variables, check=True)
+    return image
 
 
 @contextmanager

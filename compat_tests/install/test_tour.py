@@ -1,0 +1,24 @@
+"""Each Python artifact passes the tour. compat_tests/image runs it on the image."""
+
+import pytest
+
+from compat_tests.install.installing import TIMEOUT_SECONDS
+from compat_tests.tour import nodes, stages
+from tools import build_hook
+from tools.oracle.cluster import free_ports
+
+pytestmark = [pytest.mark.own_broker, pytest.mark.browser, pytest.mark.timeout(TIMEOUT_SECONDS)]
+
+
+@pytest.mark.parametrize(
+    ("artifact", "build"),
+    [
+        pytest.param("stable_wheel", "records", marks=pytest.mark.program("cc")),
+        pytest.param("pure_wheel", "plain", marks=pytest.mark.full),
+        pytest.param("sdist", "records", marks=[pytest.mark.program("cc"), pytest.mark.full]),
+        pytest.param("git_url", "records", marks=[pytest.mark.program("git", "cc"), pytest.mark.full]),
+    ],
+)
+def test_the_artifact_passes_the_tour(artifact, build, request, tmp_path, monkeypatch):
+    monkeypatch.delenv(build_hook.VARIABLE, raising=False)
+    stages.tour(nodes.of_package(tmp_path, request.getfixturevalue(artifact), free_ports(nodes.PORT_COUNT)), build)

@@ -1,0 +1,146 @@
+"""Runs every command with each of its verbs, and every script of the image.
+
+Each line of a table is `COMMAND [<<< INPUT] => a text in its output`.
+"""
+
+import shlex
+
+from compat_tests.tour.nodes import Node
+from compat_tests.tour.state import SCHEMA
+
+# `watch` ends only with a signal.
+WATCH = """
+import subprocess, sys
+command = ["pykbroker", "watch", "--verbose", "-b", sys.argv[1]]
+with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as watch:
+    with subprocess.Popen(["pykbroker", "consume", "clicks", "-b", sys.argv[1]]) as consumer:
+        print(next((line for line in watch.stdout if "Fetch" in line), "no request"))
+        consumer.terminate()
+    watch.terminate()
+"""
+KIT = """
+from pykbroker.testing import KafkaBroker
+for process in (False, True):
+    with KafkaBroker(process=process) as kafka:
+        kafka.produce("greetings", "hello")
+        print(kafka.wait_for_records("greetings")[0].text, end=" ")
+"""
+FILES = {
+    "returns-value.avsc": SCHEMA,
+    "returns.csv": "item\ncoffee\n",
+    "node.properties": "node.id=1\nlog.dirs=formatted\n",
+    "watch.py": WATCH,
+    "kit.py": KIT,
+}
+COMMANDS = """
+pykbroker why -b {broker} => Nothing wrong
+pykbroker why billing -b {broker} => billing
+pykbroker open -b {broker} => http://
+pykbroker topics create returns -b {broker} => returns
+pykbroker topics alter returns -p 2 -b {broker} => returns
+pykbroker topics list -b {broker} => billing
+pykbroker topics describe stock -b {broker} => compact
+pykbroker schemas register returns-value.avsc -b {broker} => returns-value
+pykbroker schemas check returns-value.avsc -b {broker} => returns-value
+pykbroker schemas list -b {broker} => orders-value
+pykbroker schemas show orders-value -b {broker} => item
+pykbroker schemas diff orders-value 1 returns-value.avsc -b {broker} => do not differ
+pykbroker produce returns returns.csv --schema returns-value -z lz4 -b {broker} => 1 record
+pykbroker consume returns -g refunds -o start -e --decode -b {broker} => coffee
+pykbroker groups list -b {broker} => refunds
+pykbroker groups describe billing -b {broker} => orders
+pykbroker groups reset refunds returns --to start -y -b {broker} => returns
+pykbroker groups delete refunds -y -b {broker} => refunds
+pykbroker save orders orders.kafka -b {broker} => 5 records
+pykbroker load orders.kafka restored -b {broker} => 5 records
+pykbroker topics purge returns -y -b {broker} => returns
+pykbroker topics delete returns -y -b {broker} => returns
+pykbroker schemas delete returns-value -y -b {broker} => returns-value
+pykbroker dump-log {data}/stock-0/00000000000000000000.log => offset
+pykbroker random-uuid =>
+pykbroker format --config node.properties --cluster-id {cluster_id} => formatted
+pykbroker info --config node.properties => {cluster_id}
+pykbroker check-dir formatted => no records yet
+pykbroker wire show Produce => acks
+pykbroker completion bash => pykbroker
+pykbroker help start => pykbroker
+pykbroker kits => pykbroker http:
+pykbroker run --topic greetings -- pykbroker topics => greetings
+pykbroker demo --no-browser <<< quit => http://
+python kit.py => hello hello
+python watch.py {broker} => Fetch
+"""
+PROJECT_COMMANDS = """
+pykbroker clone . --records 10 -b {broker} => pykbroker.toml
+pykbroker up --brokers 2 --port 0 --http-port 0 --tls --user alice:secret => is ready
+pykbroker status => is running
+pykbroker env => BOOTSTRAP
+pykbroker apply => matches
+pykbroker cluster status => serving
+pykbroker restart => is ready
+pykbroker reset -y => declared state
+pykbroker down => Stopped
+pykbroker logs => pykbroker ready
+pykbroker check-dir .pykbroker/cluster/broker-1 => logs
+"""
+SCRIPTS = """
+kafka-topics --bootstrap-server {broker} --describe --topic stock => cleanup.policy=compact
+kafka-configs --bootstrap-server {broker} --describe --entity-type topics --entity-name stock => compact
+kafka-console-producer --bootstrap-server {broker} --topic clicks <<< home =>
+kafka-console-consumer --bootstrap-server {broker} --topic clicks --from-beginning --max-messages 1 => home
+kafka-consumer-groups --bootstrap-server {broker} --describe --group billing => orders
+kafka-get-offsets --bootstrap-server {broker} --topic orders => orders:0:2
+kafka-run-class kafka.tools.GetOffsetShell --broker-list {broker} --topic orders => orders:0:2
+kafka-broker-api-versions --bootstrap-server {broker} => Produce
+kafka-cluster cluster-id --bootstrap-server {broker} => Cluster ID
+kafka-metadata-quorum --bootstrap-server {broker} describe --status => LeaderId
+kafka-storage info --config node.properties => {cluster_id}
+"""
+# The broker has no authorizer, and its ports and its directory are in use.
+FAILING_SCRIPTS = """
+kafka-acls --bootstrap-server {broker} --list => No Authorizer
+kafka-server-start =>
+"""
+
+
+def run_all(node: Node) -> None:
+    node.run("python -", f"import pathlib\nfor name, text in {FILES!r}.items(): pathlib.Path(name).write_text(text)")
+    lines = ["pykbroker serve", "pykbroker watch", *_run_table(node, COMMANDS)]  # the node and watch.py run these two
+    if node.has_scripts:
+        _run_scripts(node)
+    try:
+        lines += _run_table(node, PROJECT_COMMANDS)
+    except BaseException:
+        node.run("pykbroker down")
+        raise
+    names = node.evaluate("pykbroker.cli.commands", "NAMES")
+    verbs = node.evaluate("pykbroker.cli.client.arguments.common", "VERBS")
+    names += [f"{name} {verb}" for name in verbs for verb in verbs[name]]
+    left_out = [name for name in names if not any(f"{line} ".startswith(f"pykbroker {name} ") for line in lines)]
+    assert not left_out, f"Add these commands to the tour: {left_out}"
+
+
+def _run_scripts(node: Node) -> None:
+    lines = [*_run_table(node, SCRIPTS), *_run_table(node, FAILING_SCRIPTS, code=1)]
+    files = node.run("ls /opt/kafka/bin /usr/bin").split()
+    names = {name.removesuffix(".sh") for name in files if name.startswith("kafka-")}
+    assert "kafka-topics" in names
+    for name in sorted(names - {line.split()[0] for line in lines}):
+        assert "lacks this script" in node.run(name, code=1), f"Add {name} to the tour"
+
+
+def _run_table(node: Node, table: str, code: int = 0) -> list[str]:
+    """Runs the table's commands, and returns them."""
+    values = {
+        "broker": node.bootstrap,
+        "data": shlex.quote(node.data_directory),
+        "cluster_id": "dG91ci1vZi1weWticm9rZQ",
+    }
+    lines = []
+    for row in table.format(**values).strip().splitlines():
+        action, _, expected = row.partition(" =>")
+        line, _, stdin = action.partition(" <<< ")
+        output = node.run(line, f"{stdin}\n" if stdin else "", code)
+        assert expected.strip() in output, f"`{line}` did not print {expected.strip()!r}:\n{output}"
+        lines.append(line)
+    return lines

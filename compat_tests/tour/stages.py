@@ -1,0 +1,33 @@
+"""The order of the tour."""
+
+from contextlib import ExitStack, closing
+
+from compat_tests.tour import commands, rolling_restart, routes, state, views
+from compat_tests.tour.nodes import NewNode
+
+
+def tour(new_node: NewNode, build: str) -> None:
+    one_broker(new_node, build)
+    three_brokers(new_node)
+
+
+def one_broker(new_node: NewNode, build: str) -> None:
+    with closing(new_node(0)) as node:
+        node.start()
+        node.wait_until_ready()
+        assert f'build "{build}"' in node.log
+        state.create(node)
+        routes.get_all(node)
+        views.open_all(node)
+        commands.run_all(node)
+        node.stop()
+
+
+def three_brokers(new_node: NewNode) -> None:
+    with ExitStack() as stack:
+        nodes = [stack.enter_context(closing(new_node(number))) for number in (1, 2, 3)]
+        rolling_restart.start_cluster(nodes)
+        state.create(nodes[0])
+        rolling_restart.restart_each(nodes)
+        routes.get_all_of_separate_node(nodes[0])
+        assert "Nothing wrong" in nodes[0].run(f"pykbroker why --url {nodes[0].url}")

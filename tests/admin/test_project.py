@@ -71,6 +71,7 @@ def test_schemas_are_registered_after_their_file_was_deleted(tmp_path):
         assert numbers(kafka) == [3]
 
 
+@pytest.mark.slow
 def test_a_load_that_is_interrupted_at_any_write_is_completed(declared, caplog):
     state = declared()
     for crash_at in count():
@@ -144,6 +145,7 @@ def test_a_default_of_too_many_replicas_is_named():
         kafka._call(apply, prepare(None, {"orders": 1}, pytest.fail))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("crash_at", "warning"), [(1, "has had records already"), (6, "is only partly loaded")])
 def test_records_of_a_client_do_not_count_as_loaded(kafka, declared, caplog, crash_at, warning):
     kafka._call(start, declared(), crash_at)

@@ -162,6 +162,7 @@ def test_check_dir_runs_as_a_subprocess(tmp_path: Path) -> None:
     assert subprocess.run(command, capture_output=True, check=True).stdout.startswith(b"sound: ")
 
 
+@pytest.mark.slow
 def test_a_directory_without_its_metadata_log_is_not_sound_and_is_not_served(run: Run, tmp_path: Path) -> None:
     path = golden("clean", tmp_path)
     shutil.rmtree(path / "__cluster_metadata-0")

@@ -218,6 +218,7 @@ def test_the_pages_are_shipped(wheel: zipfile.ZipFile) -> None:
     assert names == {f"pykbroker/manual/{page.name}.md" for page in read_pages()}
 
 
+@pytest.mark.slow
 def test_wheel_metadata_has_author_license_and_classifier(wheel: zipfile.ZipFile) -> None:
     (name,) = (name for name in wheel.namelist() if name.endswith("/METADATA"))
     metadata = wheel.read(name).decode().partition("\n\n")[0].splitlines()

@@ -35,6 +35,7 @@ def partitions(broker):
     return {name: broker.call("describe_topic", topic=name)["partitions"] for name in broker.call("topics")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", [[], ["--brokers=1"]])
 def test_a_client_that_connects_early_sees_the_whole_state(project, mode):
     [port] = free_ports(1)
@@ -53,6 +54,7 @@ def test_a_client_that_connects_early_sees_the_whole_state(project, mode):
             assert partitions(broker) == {"bills": 4, "orders": 2}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", [[], ["--brokers=2"]])
 def test_options_and_variables_take_precedence(project, mode, capfdbinary):
     variables = os.environ | {"KAFKA_NUM_PARTITIONS": "3"}
@@ -63,11 +65,13 @@ def test_options_and_variables_take_precedence(project, mode, capfdbinary):
     assert capfdbinary.readouterr().err.count(os.fsencode(f"Using the project {project}")) == 1
 
 
+@pytest.mark.slow
 def test_no_project_also_applies_to_the_brokers_of_a_cluster(project):
     with served("--no-project", "--brokers=1", cwd=project.parent) as broker:
         assert partitions(broker) == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "option", "message"),
     [

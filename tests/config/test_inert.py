@@ -95,6 +95,7 @@ def test_broker_config_is_inert_exactly_if_it_is_unused() -> None:
     assert mismatches(BROKER) == []
 
 
+@pytest.mark.slow
 def test_topic_config_is_inert_exactly_if_it_is_unused() -> None:
     assert mismatches(TOPIC) == []
 

@@ -2,6 +2,8 @@
 
 import sys
 
+import pytest
+
 from pykbroker.cli.main import main
 from tests.support import http_broker
 
@@ -13,6 +15,7 @@ runpy.run_module("pykbroker", run_name="__main__")
 """
 
 
+@pytest.mark.slow
 def test_a_crashed_rule_is_reported_and_is_logged_once(monkeypatch, capfd):
     monkeypatch.setattr(http_broker, "COMMAND", [sys.executable, "-c", WITH_A_BUG, *http_broker.COMMAND[3:]])
     with http_broker.served("--topic=orders") as api:

@@ -46,6 +46,7 @@ def test_zookeeper_mode_is_named_for_a_group_without_partitions_if_it_can_help(s
     assert event.text in caplog.text
 
 
+@pytest.mark.slow
 def test_an_early_rebalance_gives_a_note_but_is_no_problem(monkeypatch, capsys):
     # The broker assumes a long delay for Kafka, so that the second member is early even on a busy machine.
     program = (

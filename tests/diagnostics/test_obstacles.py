@@ -1,10 +1,13 @@
 """`pykbroker why` has notes on injected faults and lagging groups, which leave its exit code alone."""
 
+import pytest
+
 from pykbroker.cli.main import main
 from tests.support import http_broker
 from tests.support.waiting import eventually
 
 
+@pytest.mark.slow
 def test_faults_and_lagging_groups_give_notes(capsys):
     def why(*name):
         capsys.readouterr()

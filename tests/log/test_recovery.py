@@ -176,6 +176,7 @@ def test_log_that_ends_before_its_start_offset_restarts_there(tmp_path: Path) ->
     assert append(log, batch()) == 100
 
 
+@pytest.mark.slow
 def test_opening_keeps_no_files_open(tmp_path: Path) -> None:
     for partition in range(20):
         log = open_log(tmp_path / f"t-{partition}")

@@ -313,6 +313,7 @@ class TestTruncation:
 
 
 class TestEnding:
+    @pytest.mark.slow
     def test_a_sealed_segment_has_whole_trimmed_indexes_and_no_open_files(self, tmp_path: Path) -> None:
         segment = segment_in(tmp_path, index_interval_bytes=1)
         for offset in range(100, 104):

@@ -115,6 +115,7 @@ class Checkout:
             return self.result()
 
 
+@pytest.mark.slow
 @settings(max_examples=30)
 @given(st.lists(st.sampled_from([*EDITS, "two days", "setting", "damage", "delete"]), min_size=1, max_size=3))
 def test_a_cached_result_equals_a_new_one(tmp_path_factory, changes):
@@ -180,6 +181,7 @@ numbers = st.none() | st.integers(-1, 2**63 - 1)
 headers = st.none() | st.lists(st.tuples(st.text(max_size=3) | st.binary(max_size=3), data), max_size=2)
 
 
+@pytest.mark.slow
 @given(st.lists(st.lists(st.builds(NewRecord, data, data, headers, numbers, numbers, numbers), max_size=3), max_size=2))
 def test_kept_records_come_back_whole(parts):
     kept = KeptRecords()

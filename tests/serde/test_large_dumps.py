@@ -76,6 +76,7 @@ def test_memory_does_not_grow_with_the_dump(monkeypatch):
     assert peak(3000) < 1.5 * peak(750)
 
 
+@pytest.mark.slow
 def test_threads_iterate_concurrently_and_the_files_are_closed_with_the_last_iterator(files):
     records = read(rows(200)).records
     expected, unfinished = list(records), iter(records)

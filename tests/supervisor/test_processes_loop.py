@@ -65,6 +65,7 @@ def run(check: Callable[[Processes], Awaitable[None]]) -> None:
         trio.run(checked, channel)
 
 
+@pytest.mark.slow
 def test_non_ascii_output_arrives_unchanged_in_any_locale() -> None:
     async def check(processes: Processes) -> None:
         child = Watched()
@@ -89,6 +90,7 @@ def test_output_lines_and_the_exit_code_are_reported() -> None:
     run(check)
 
 
+@pytest.mark.slow
 def test_a_signal_ends_the_process() -> None:
     async def check(processes: Processes) -> None:
         watched = Watched()
@@ -101,6 +103,7 @@ def test_a_signal_ends_the_process() -> None:
     run(check)
 
 
+@pytest.mark.slow
 def test_a_signal_is_ignored_if_the_exit_is_not_reported_yet() -> None:
     async def check(processes: Processes) -> None:
         watched = Watched()
@@ -113,6 +116,7 @@ def test_a_signal_is_ignored_if_the_exit_is_not_reported_yet() -> None:
     run(check)
 
 
+@pytest.mark.slow
 def test_cancellation_ends_the_process_by_closing_its_stdin() -> None:
     async def check(processes: Processes) -> None:
         watched = Watched()

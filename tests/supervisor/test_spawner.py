@@ -72,6 +72,7 @@ class Child:
             return file.read()
 
 
+@pytest.mark.slow
 def test_a_process_gets_its_arguments_and_its_own_streams(channel: socket.socket) -> None:
     child = Child(channel, "return", "7")
     assert child.line() == [child.pid, child.pid, "hello", ["return", "7"]]
@@ -94,6 +95,7 @@ def test_exit_codes_and_signals_are_reported(channel: socket.socket) -> None:
     assert killed.errors() == ""
 
 
+@pytest.mark.slow
 def test_a_process_has_its_name_and_default_signal_handling(channel: socket.socket) -> None:
     child = Child(channel, "wait")
     child.line()
@@ -104,6 +106,7 @@ def test_a_process_has_its_name_and_default_signal_handling(channel: socket.sock
     child.errors()
 
 
+@pytest.mark.slow
 def test_a_process_sees_eof_when_its_stdin_pipe_is_closed(channel: socket.socket) -> None:
     first, second = Child(channel, "wait"), Child(channel, "wait")
     os.close(first.stdin)

@@ -223,6 +223,7 @@ def plain(config):
     return dict.fromkeys(NAMES, (2, config, [(b"k", 1, 2), (b"l", 1, None), (b"k", 1, None)], True))
 
 
+@pytest.mark.slow
 @settings(max_examples=25)
 @given(projects, steps_of(ANYWHERE | ALONE))
 @example(plain({"retention.ms": DAY_MS}), [("retention", "a")])

@@ -74,6 +74,7 @@ def test_a_wrong_signature_is_noticed(call: str) -> None:
         check(call, CLASSES["blocking"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("process", [False, True], ids=["thread", "process"])
 def test_positional_arguments_take_effect(process: bool, tmp_path: Path) -> None:
     with KafkaBroker(process=process) as kafka:

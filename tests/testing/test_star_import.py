@@ -4,6 +4,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from pykbroker import testing
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -20,5 +22,6 @@ def test_without_pytest_everything_except_kafka_fixture_is_imported() -> None:
     assert imported_names("__import__('sys').modules['pytest'] = None") == NAMES
 
 
+@pytest.mark.slow
 def test_with_pytest_the_fixture_factory_is_imported_too() -> None:
     assert imported_names("") == NAMES | {"kafka_fixture"}

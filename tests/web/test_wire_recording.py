@@ -74,6 +74,7 @@ def test_sustained_flood_is_sampled_until_its_rate_drops():
     assert kept(20, 100) == 2000
 
 
+@pytest.mark.slow
 def test_one_client_can_be_recorded_in_full_for_a_time():
     recording = Recording(set())
     flood = Connection(recording, "flood")

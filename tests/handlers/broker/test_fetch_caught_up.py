@@ -118,6 +118,7 @@ def test_shared_results_equal_fresh_ones(stand: MemoryBroker, monkeypatch: pytes
             assert shared == [ask(*request) for request in requests]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", [4, 5, 9, 11, 12, 13, 17])
 def test_any_order_and_repetition_of_partitions_gets_the_uncached_response(
     stand: MemoryBroker, monkeypatch: pytest.MonkeyPatch, version: int

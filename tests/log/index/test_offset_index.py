@@ -41,6 +41,7 @@ def test_truncation_keeps_entries_below_the_offset(tmp_path: Path) -> None:
         assert len(index) == kept, offset
 
 
+@pytest.mark.slow
 @settings(max_examples=50)
 @given(st.sets(st.integers(1, 300)), st.integers(0, 310))
 def test_truncation_and_lookup_match_a_list_model(offsets: set[int], cut: int) -> None:

@@ -48,10 +48,12 @@ def run_sound_seeds(wanted: Iterable[int]) -> Counter[str]:
     return counts
 
 
+@pytest.mark.slow
 def test_invariants_hold() -> None:
     assert run_sound_seeds(seeds(len(USUAL_SEEDS)))["starts"]
 
 
+@pytest.mark.slow
 def test_runs_have_every_kind_of_fault_and_event() -> None:
     assert EXPECTED - run_sound_seeds(COUNTED_SEEDS).keys() == set()
 

@@ -6,6 +6,8 @@ its last events.
 
 from pathlib import Path
 
+import pytest
+
 from tests.coordinator.simulation import seeds
 from tests.raft.simulation.cluster import run_seeds
 
@@ -31,10 +33,12 @@ EXPECTED = {
 }
 
 
+@pytest.mark.slow
 def test_invariants_hold() -> None:
     assert run_seeds(seeds(100))["records committed"]
 
 
+@pytest.mark.slow
 def test_runs_have_every_kind_of_fault_and_event() -> None:
     assert EXPECTED - run_seeds(range(1000, 1100)).keys() == set()
 

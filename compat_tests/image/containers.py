@@ -93,7 +93,7 @@ class Container:
             self.docker.remove(force=True, v=True)
             self.docker = None
             print(f"The log of {self._host}:\n{log}")
-            assert "Traceback" not in log
+            assert "Traceback" not in log, f"The log of {self._host} has a traceback"
 
     def run(self, line: str, expect: int = 0, **environment: str) -> str:
         """Runs a shell command in the running container, or else in a temporary one. Returns all its output."""

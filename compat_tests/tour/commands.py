@@ -1,6 +1,6 @@
 """Runs every command with each of its verbs, and every script of the image.
 
-Each line of a table is `COMMAND [<<< INPUT] => a text in its output`.
+Each line of a table is `COMMAND [<<< INPUT] [=> a text in its output]`.
 """
 
 import shlex
@@ -57,7 +57,7 @@ pykbroker topics purge returns -y -b {broker} => returns
 pykbroker topics delete returns -y -b {broker} => returns
 pykbroker schemas delete returns-value -y -b {broker} => returns-value
 pykbroker dump-log {data}/stock-0/00000000000000000000.log => offset
-pykbroker random-uuid =>
+pykbroker random-uuid
 pykbroker format --config node.properties --cluster-id {cluster_id} => formatted
 pykbroker info --config node.properties => {cluster_id}
 pykbroker check-dir formatted => no records yet
@@ -86,7 +86,7 @@ pykbroker check-dir .pykbroker/cluster/broker-1 => logs
 SCRIPTS = """
 kafka-topics --bootstrap-server {broker} --describe --topic stock => cleanup.policy=compact
 kafka-configs --bootstrap-server {broker} --describe --entity-type topics --entity-name stock => compact
-kafka-console-producer --bootstrap-server {broker} --topic clicks <<< home =>
+kafka-console-producer --bootstrap-server {broker} --topic clicks <<< home
 kafka-console-consumer --bootstrap-server {broker} --topic clicks --from-beginning --max-messages 1 => home
 kafka-consumer-groups --bootstrap-server {broker} --describe --group billing => orders
 kafka-get-offsets --bootstrap-server {broker} --topic orders => orders:0:2
@@ -96,11 +96,11 @@ kafka-cluster cluster-id --bootstrap-server {broker} => Cluster ID
 kafka-metadata-quorum --bootstrap-server {broker} describe --status => LeaderId
 kafka-storage info --config node.properties => {cluster_id}
 """
-# The broker has no authorizer, and its ports and its directory are in use.
-FAILING_SCRIPTS = """
-kafka-acls --bootstrap-server {broker} --list => No Authorizer
-kafka-server-start =>
-"""
+# The keys are exit codes. The broker has no authorizer, and its port is in use.
+FAILING_SCRIPTS = {
+    1: "kafka-acls --bootstrap-server {broker} --list => No Authorizer",
+    2: "kafka-server-start => is in use",
+}
 
 
 def run_all(node: Node) -> None:
@@ -121,7 +121,7 @@ def run_all(node: Node) -> None:
 
 
 def _run_scripts(node: Node) -> None:
-    lines = [*_run_table(node, SCRIPTS), *_run_table(node, FAILING_SCRIPTS, code=1)]
+    lines = [line for code, table in ({0: SCRIPTS} | FAILING_SCRIPTS).items() for line in _run_table(node, table, code)]
     files = node.run("ls /opt/kafka/bin /usr/bin").split()
     names = {name.removesuffix(".sh") for name in files if name.startswith("kafka-")}
     assert "kafka-topics" in names

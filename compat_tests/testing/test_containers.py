@@ -1,19 +1,27 @@
 """KafkaContainer and RedpandaContainer, used as a suite for testcontainers-python uses them."""
 
 import json
+import re
 import socket
+import time
 from contextlib import closing
 from urllib.request import urlopen
 
 import pytest
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import AdminClient, NewTopic
 from kafka import KafkaProducer
+from kafka.errors import InvalidTimestampError
 
+from pykbroker.admin.upgrade.observation import observe_removed
 from pykbroker.config.errors import ConfigError
 from pykbroker.testing.container_settings import convert
 from pykbroker.testing.containers import KafkaContainer, RedpandaContainer
+from pykbroker.testing.link import method
 from pykbroker.testing.own_address import OwnAddress
 
 pytestmark = pytest.mark.own_broker
+VERSION = "PYKBROKER_KAFKA_VERSION"
 LOGIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";'
 
 
@@ -68,6 +76,66 @@ def test_the_variables_of_a_kraft_node_start_one_broker():
         send(container)
 
 
+@pytest.mark.parametrize(
+    ("argument", "variable", "environment", "expected"),
+    [("3.5", "3.7", "3.8", "3.5"), (None, 3.7, "3.8", "3.7"), (None, None, "3.8", "3.8"), (None, None, "", None)],
+)
+def test_the_most_specific_version_applies_and_the_image_does_not(
+    monkeypatch, argument, variable, environment, expected
+):
+    monkeypatch.setenv(VERSION, environment)
+    with KafkaContainer("confluentinc/cp-kafka:7.6.0", version=argument).with_env(VERSION, variable) as container:
+        assert method(observe_removed)(container.broker).version == expected
+
+
+def advised_containers(advice):
+    yield KafkaContainer(version=re.search(r'in KafkaContainer[^:]*: version="(.+?)"', advice)[1])
+    yield KafkaContainer().with_env(*re.search(r"in the image: (\w+)=(.+?);", advice).groups())
+
+
+def test_the_advice_for_a_removed_request_version_works():
+    with KafkaContainer() as container:
+        send(container, api_version=(0, 10, 1), acks=0, enable_idempotence=False)
+        advice = container.broker.wait_for_event("old_client", timeout=30).text
+    for container in advised_containers(advice):
+        with container:
+            send(container, api_version=(0, 10, 1), enable_idempotence=False)
+
+
+def send_dated(container, timestamp):
+    with closing(KafkaProducer(bootstrap_servers=container.get_bootstrap_server())) as producer:
+        producer.send("orders", b"tea", timestamp_ms=int(timestamp)).get(30)
+
+
+@pytest.mark.parametrize(("rule", "factor"), [("repeated_error", 1001), ("timestamp_unit", 1e6)])
+def test_the_advice_for_a_future_timestamp_works(rule, factor):
+    with KafkaContainer() as container:
+        with pytest.raises(InvalidTimestampError):
+            send_dated(container, time.time() * factor)
+        advice = container.broker.wait_for_event(rule, timeout=30).text
+    for container in advised_containers(advice):
+        with container:
+            send_dated(container, time.time() * factor)
+
+
+def test_the_advice_for_a_removed_topic_setting_works(caplog):
+    def create_topic(container):
+        admin = AdminClient(container.broker.client_config())
+        admin.create_topics([NewTopic("old", 1, config={"message.format.version": "3.0"})])["old"].result(30)
+
+    with KafkaContainer() as container, pytest.raises(KafkaException, match="INVALID_CONFIG"):
+        create_topic(container)
+    for container in advised_containers(caplog.text):
+        with container:
+            create_topic(container)
+
+
+def test_a_variable_that_only_the_chosen_release_has_takes_effect():
+    container = KafkaContainer(version="3.5").with_env("KAFKA_LOG_MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS", 1000)
+    with container, pytest.raises(InvalidTimestampError):
+        send_dated(container, 1)
+
+
 def test_redpanda_has_a_registry():
     with RedpandaContainer() as container:
         send(container)
@@ -90,6 +158,8 @@ def test_a_directory_of_the_container_is_not_used_on_this_machine():
         (lambda it: it.with_kwargs(network="shop"), NotImplementedError, "network= needs Docker"),
         (lambda _: KafkaContainer(volumes=[("a", "b", "ro")]), NotImplementedError, "volumes= needs Docker"),
         (lambda it: it.with_bind_ports(8081, 8081).start(), NotImplementedError, "only a Kafka listener"),
+        (lambda _: KafkaContainer(version="7.6.0"), ConfigError, "version='7.6.0'.*write 3.6"),
+        (lambda it: it.with_env(VERSION, "latest").start(), ConfigError, f"{VERSION}='latest'"),
         (lambda it: it.with_enf("A", "b"), AttributeError, "with_enf"),
         (lambda it: it.with_env("KAFKA_NUM_PARTITIONS", "x").start(), ConfigError, "KAFKA_NUM_PARTITIONS"),
         (lambda it: it.with_env("KAFKA_BROKER_ID", 2).start(), ConfigError, "always 1"),

@@ -35,6 +35,7 @@ from pykbroker.protocol.headers import decode_request_header
 from pykbroker.protocol.message import Message
 from pykbroker.request import RawResponse, RequestContext
 from pykbroker.services import Services
+from pykbroker.text.release_option import release_option
 
 if TYPE_CHECKING:
     from pykbroker.quota.quota_managers import QuotaManagers, Usage
@@ -308,7 +309,7 @@ class Session:
                 note(SentRemovedVersion(caller, api.info.key, version))
                 if version >= api.info.oldest_version:
                     api.note_removed_version(caller.client, version, was_accepted=False)
-                    reason += ". A broker with --kafka-version 3.9 has this version"
+                    reason += f". A broker with {release_option('3.9')} has this version"
                 raise VersionRemoved(reason)
             raise MalformedFrame(reason)
         out = bytearray(8)

@@ -23,8 +23,8 @@ from pykbroker.config.values import checked_release
 from pykbroker.image import confluent_local, data_directory, data_report, wurstmeister
 from pykbroker.image.log_levels import level_of
 from pykbroker.project.location import PROJECT_VARIABLE, find_project
+from pykbroker.text.release_option import VERSION_VARIABLE
 
-VERSION_VARIABLE = "PYKBROKER_KAFKA_VERSION"
 PROJECT_FOLDER = "/etc/pykbroker/project"
 # The first of these files that exists is read.
 _MOUNTED = tuple(

@@ -1,11 +1,13 @@
 """KafkaContainer and RedpandaContainer with the interface of testcontainers-python, but without Docker."""
 
+import os
 import warnings
 from collections.abc import Iterable, Mapping
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, NoReturn, Self
 
-from pykbroker.testing.container_settings import HOST, convert
+from pykbroker.config.values import checked_release
+from pykbroker.testing.container_settings import HOST, convert, version_in
 from pykbroker.text.addresses import port_of
 
 if TYPE_CHECKING:
@@ -51,10 +53,13 @@ class Container:
         client_port: int,
         env: Mapping[str, object] | None = None,
         ports: Iterable[int | str] | None = None,
+        *,
+        version: str | None = None,
         **kwargs: object,
     ) -> None:
         self.image = image
         self.env = dict(env or {})
+        self._kafka_version = None if version is None else str(checked_release(version))
         self._client_port = client_port
         self._host_ports: dict[int, int] = {}
         self._listeners: dict[int, str] = {}
@@ -113,12 +118,14 @@ class Container:
         if self._broker is not None:
             return self
         self.configure()
-        settings, self._listeners = convert(self.env, self._host_ports)
+        # `pytest --kafka-versions` overrides the environment of the process, but not the container's own version.
+        version = self._kafka_version or version_in(self.env)
+        settings, self._listeners = convert(self.env, self._host_ports, version or version_in(os.environ))
         self._listener_of(self._client_port)
         for port, host_port in self._host_ports.items():
             if host_port and port not in self._listeners:
                 _reject(f"with_bind_ports({port}, {host_port})", "only a Kafka listener can have a fixed port")
-        self._broker = KafkaBroker(settings=settings).start()
+        self._broker = KafkaBroker(settings=settings, version=version).start()
         return self
 
     def stop(self, force: bool = True, delete_volume: bool = True) -> None:
@@ -190,7 +197,11 @@ class KafkaContainer(Container):
         """Stores the options. `image` and `wait_strategy_check_string` have no effect.
 
         `port`, `listener_name` and `security_protocol` describe the listener for clients. As in a container, its real
-        port is a free one, unless you call with_bind_ports(). `kwargs` may have `env`, and what with_kwargs() accepts.
+        port is a free one, unless you call with_bind_ports(). `kwargs` may have `env`, `version`, and what
+        with_kwargs() accepts.
+
+        `version` is the Kafka release that the broker behaves like, such as "3.6". The default is the variable
+        `PYKBROKER_KAFKA_VERSION`, from with_env() or else from the environment, or else the latest release.
         """
         super().__init__(image, port, **kwargs)
         self.port = port
@@ -224,7 +235,7 @@ class RedpandaContainer(Container):
     """
 
     def __init__(self, image: str = "docker.redpanda.com/redpandadata/redpanda:v23.1.13", **kwargs: Any) -> None:
-        """Stores the options. `image` has no effect. `kwargs` may have `env`, and what with_kwargs() accepts."""
+        """Stores the options. `image` has no effect. `kwargs` are those of KafkaContainer."""
         self.redpanda_port = 9092
         self.schema_registry_port = 8081
         super().__init__(image, self.redpanda_port, **kwargs)

@@ -8,6 +8,7 @@ from pykbroker.config.definitions import Row
 from pykbroker.config.types import LATEST, Definitions, is_valid
 from pykbroker.events.removed import RemovedInKafka4, note_removed
 from pykbroker.protocol.releases.configs import CHANGES
+from pykbroker.text.release_option import release_option
 
 Kind = Literal["broker", "topic"]
 
@@ -28,7 +29,7 @@ def is_of_other_release(definitions: Definitions, kind: Kind, name: str, text: s
 def version_hint(kind: Kind, name: str, text: str) -> str:
     """Returns the end of a message about a rejected config, which names the option to accept it. It may be empty."""
     release = last_release_with(kind, name, text)
-    return "" if release is None else f"; Kafka {release} accepts it, and so does --kafka-version {release}"
+    return "" if release is None else f"; Kafka {release} accepts it, and so does {release_option(release)}"
 
 
 def note_settings(definitions: Definitions, kind: Kind, texts: Mapping[str, str], client_id: str | None) -> list[str]:

@@ -8,6 +8,7 @@ from pykbroker.diagnostics.view import View
 from pykbroker.ids import COMMANDS_CLIENT_ID
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.text import words
+from pykbroker.text.release_option import release_option
 
 _TIMES = 3
 _GIVES_UP_WITHIN = 10.0  # seconds
@@ -45,7 +46,8 @@ _REMEDIES = {
     "INVALID_REQUIRED_ACKS": "Set acks to 0, 1 or all.",
     "INVALID_TOPIC_EXCEPTION": "Choose a name of up to 249 ASCII letters, digits, dots, dashes and underscores "
     "that is not an internal topic's and differs from others in more than dots and underscores.",
-    "INVALID_TIMESTAMP": "Set its clock, or raise message.timestamp.after.max.ms or message.timestamp.before.max.ms.",
+    "INVALID_TIMESTAMP": "Set its clock, or raise message.timestamp.after.max.ms or message.timestamp.before.max.ms. "
+    f"By default, Kafka 3 has neither limit, and nor does {release_option('3.9')}.",
     "INVALID_GROUP_ID": "Set a group.id.",
     "RECORD_LIST_TOO_LARGE": "Send smaller batches, or raise the topic's segment.bytes.",
     "JoinGroup GROUP_MAX_SIZE_REACHED": "Stop a member, or raise group.max.size.",

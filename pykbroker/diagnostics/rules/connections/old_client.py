@@ -5,6 +5,7 @@ from pykbroker.diagnostics.view import View
 from pykbroker.events.connections import SentRemovedVersion
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.text import words
+from pykbroker.text.release_option import release_option
 
 
 class OldClient(Rule):
@@ -20,8 +21,5 @@ class OldClient(Rule):
             "Remove the fixed Kafka version from its settings (api_version), or update its library."
         )
         if event.version >= api.oldest_version:
-            text += (
-                " To serve it as Kafka 3 does, start pykbroker with --kafka-version 3.9 "
-                '(in the image: PYKBROKER_KAFKA_VERSION=3.9; in the test kit: version="3.9").'
-            )
+            text += f" To serve it as Kafka 3 does, start pykbroker with {release_option('3.9')}."
         yield Finding(caller, text, "error", client=caller.client or None)

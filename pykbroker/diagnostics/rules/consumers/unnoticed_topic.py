@@ -13,6 +13,7 @@ from pykbroker.errors import MalformedFrame
 from pykbroker.ids import TopicPartition
 from pykbroker.state.groups import GroupView
 from pykbroker.text import words
+from pykbroker.text.release_option import release_option
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.group.classic.group import ClassicGroup
@@ -65,7 +66,8 @@ class UnnoticedTopic(Rule):
                 "Clients look for changes every 5 min by default (metadata.max.age.ms): lower it or restart them."
             )
             if not known and _zookeeper_mode_differs(view):
-                text += " If they rely on Kafka with ZooKeeper to auto-create it, use --kafka-version 3.9-zookeeper."
+                option = release_option("3.9-zookeeper")
+                text += f" If they rely on Kafka with ZooKeeper to auto-create it, use {option}."
             self._open_subjects.append((group, name))
             yield Finding((group, name), text, group=group, topic=name, after=CERTAIN_AFTER)
 

@@ -8,6 +8,7 @@ from pykbroker.events.produced import BatchRejected
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
+from pykbroker.text.release_option import release_option
 
 _MILLISECONDS_IN = {"seconds": 1e3, "microseconds": 1e-3, "nanoseconds": 1e-6}
 _NEAR_MS = 2 * 365 * 86_400_000
@@ -22,7 +23,8 @@ class TimestampUnit(Rule):
         if event.code == ErrorCode.INVALID_TIMESTAMP and (unit := _wrong_unit(event.timestamp, view)):
             effect = f"the topic refuses them (message.timestamp.{'before' if unit == 'seconds' else 'after'}.max.ms)"
             finding = _finding(event.client, event.host, event.partition.topic, unit, effect)
-            yield finding._replace(level="error")
+            older = f" By default, Kafka 3 accepts them, and so does {release_option('3.9')}."
+            yield finding._replace(level="error", text=finding.text + ("" if unit == "seconds" else older))
 
     def on_response(self, sampled: SampledResponse, view: View) -> Findings:
         if (batch := stored_batch(sampled, view)) is None:

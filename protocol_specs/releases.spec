@@ -13,6 +13,7 @@ behaviours
   no_token_acls             # rejects ACLs for CREATE_TOKENS and DESCRIBE_TOKENS (KIP-373)
   no_two_phase_acls         # rejects ACLs for TWO_PHASE_COMMIT (KIP-939)
   broker_topic_defaults     # an automatically created topic ignores the controller's defaults (KAFKA-19655)
+  prefixed_scram_nonce      # accepts a final SCRAM nonce with a prefix, which librdkafka before 2.6.1 sends
   leaderless_new_topics     # Metadata reports LEADER_NOT_AVAILABLE for a topic that it creates
   asynchronous_admin        # an admin request with a timeout of 0 takes effect (KIP-4)
 
@@ -28,7 +29,7 @@ release 2.8 zookeeper
   apis AlterUserScramCredentials=0 UpdateFeatures=0 DescribeCluster=0 DescribeProducers=0
   starts removed_request_versions old_group_coordinator unverified_transactions hidden_assignments
   starts groups_end_with_offsets old_min_isr kept_transaction_start zstd_needs_fetch_10 explicit_delete_policy
-  starts no_token_acls no_two_phase_acls broker_topic_defaults
+  starts no_token_acls no_two_phase_acls broker_topic_defaults prefixed_scram_nonce
   zookeeper starts leaderless_new_topics asynchronous_admin
 
 release 3.0 zookeeper
@@ -85,6 +86,7 @@ release 4.0 kraft
   apis DescribeCluster=2 ConsumerGroupHeartbeat=1 ConsumerGroupDescribe=1
   features metadata.version=25 eligible.leader.replicas.version=1 group.version=1 transaction.version=2
   ends removed_request_versions old_group_coordinator hidden_assignments groups_end_with_offsets zstd_needs_fetch_10
+  ends prefixed_scram_nonce
 
 release 4.1 kraft
   apis Produce=13 Fetch=18 AlterPartitionReassignments=1 ListTransactions=2 ListConfigResources=1

@@ -1,5 +1,6 @@
 """Diagnoses for clients that cannot connect or authenticate."""
 
+import re
 import socket
 import struct
 import subprocess
@@ -113,6 +114,29 @@ def test_wrong_password_is_reported_without_the_credentials(kafka, caplog):
     assert "alice" not in text
     assert "hunter2" not in text
     assert any(one.levelname == "WARNING" and one.message.startswith("Refused connection") for one in caplog.records)
+
+
+@with_login
+@pytest.mark.parametrize("handshake", [0, 1])
+def test_repeated_scram_nonce_is_reported_as_the_cause(kafka, caplog, handshake):
+    def exchange(request):
+        connection.sendall(request)
+        return responses.read(int.from_bytes(responses.read(4)))
+
+    def send_token(token):
+        sized = struct.pack(">i", len(token)) + token
+        return exchange(frame(36, 0, sized) if handshake else sized)
+
+    for _ in range(3):
+        with socket.create_connection(address(kafka), 30) as connection, connection.makefile("rb") as responses:
+            exchange(frame(17, handshake, b"\0\x0dSCRAM-SHA-256"))
+            nonce = re.search(rb"r=(abc[^,]+)", send_token(b"n,,n=alice,r=abc"))[1]
+            send_token(b"c=biws,r=abc" + nonce + b",p=AAAA")
+    text = only_diagnosis(kafka, "wrong_password")
+    assert "confluent-kafka before 2.6.1" in text
+    assert 'version="3.9"' in text
+    assert "password" not in text
+    assert any(line.startswith("Refused connection") and "before 2.6.1" in line for line in caplog.messages)
 
 
 @with_login

@@ -8,6 +8,7 @@ from pykbroker.config.types import InvalidValue, parse_valid
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.protocol.releases.release import Release
 
 
 class ListenerConfig:
@@ -19,6 +20,10 @@ class ListenerConfig:
         self.listener = listener
         self._config = config
         self._prefix = f"listener.name.{listener.lower()}."
+
+    @property
+    def release(self) -> "Release | None":
+        return self._config.release
 
     def own(self, name: str) -> str | None:
         """Returns the raw value that is set with this listener's prefix, if any."""

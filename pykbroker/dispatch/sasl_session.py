@@ -13,7 +13,7 @@ from pykbroker.events.journal import note
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.request import ANONYMOUS, RequestContext
-from pykbroker.security.sasl.conversation import Refused
+from pykbroker.security.sasl.conversation import Refused, RepeatedNonce
 from pykbroker.security.sasl.login import NOT_YET, AuthenticationRejected, Login, SaslListener, Step
 
 if TYPE_CHECKING:
@@ -128,7 +128,7 @@ class SaslSession(Session):
             if key == ApiKey.SASL_HANDSHAKE:
                 note(LoginMismatch(self.caller, request.mechanism[:MAX_NAME_LENGTH], tuple(self._listener.mechanisms)))
             elif login.step is Step.AUTHENTICATE:
-                note(CredentialsRejected(self.caller, login.mechanism))
+                note(CredentialsRejected(self.caller, login.mechanism, isinstance(error.__cause__, RepeatedNonce)))
             reply = None if error.response is None else encode_response_frame(api, ctx, error.response)
             raise self._authentication_error(str(error), reply) from None
         self._take_identity()
@@ -138,7 +138,7 @@ class SaslSession(Session):
         try:
             response = self._login.token(data)
         except Refused as error:
-            note(CredentialsRejected(self.caller, self._login.mechanism))
+            note(CredentialsRejected(self.caller, self._login.mechanism, isinstance(error, RepeatedNonce)))
             raise self._authentication_error(str(error), None) from None
         self._take_identity()
         return bytearray(_INT32.pack(len(response)) + response)

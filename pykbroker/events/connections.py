@@ -46,6 +46,7 @@ class CredentialsRejected(NamedTuple):
 
     caller: Caller
     mechanism: str
+    has_repeated_nonce: bool = False  # the SCRAM bug of librdkafka before 2.6.1
 
 
 class SentRemovedVersion(NamedTuple):

@@ -14,7 +14,12 @@ _LAST_WITH_ZOOKEEPER = [name for name in RELEASES if "zookeeper" in MODES[name]]
 # Kafka has no such release. A broker with ZooKeeper settings and no version acts as this one, which serves the clients
 # of both the latest release and the last one with ZooKeeper.
 LATEST_WITH_ZOOKEEPER = f"{RELEASES[-1]}-zookeeper"
-_FOR_OLD_CLIENTS: set[Behaviour] = {"removed_request_versions", "leaderless_new_topics", "asynchronous_admin"}
+_FOR_OLD_CLIENTS: set[Behaviour] = {
+    "removed_request_versions",
+    "prefixed_scram_nonce",
+    "leaderless_new_topics",
+    "asynchronous_admin",
+}
 
 
 @dataclass(frozen=True, eq=False)

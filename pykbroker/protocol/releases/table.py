@@ -17,6 +17,7 @@ Behaviour = Literal[
     'no_token_acls',
     'no_two_phase_acls',
     'broker_topic_defaults',
+    'prefixed_scram_nonce',
     'leaderless_new_topics',
     'asynchronous_admin',
 ]
@@ -104,6 +105,7 @@ CHANGES: list[tuple[str, str | None, str, str, int]] = [
     ('2.8', None, 'behaviours', 'no_token_acls', 1),
     ('2.8', None, 'behaviours', 'no_two_phase_acls', 1),
     ('2.8', None, 'behaviours', 'broker_topic_defaults', 1),
+    ('2.8', None, 'behaviours', 'prefixed_scram_nonce', 1),
     ('2.8', 'zookeeper', 'behaviours', 'leaderless_new_topics', 1),
     ('2.8', 'zookeeper', 'behaviours', 'asynchronous_admin', 1),
     ('3.0', None, 'apis', 'ListOffsets', 7),
@@ -197,6 +199,7 @@ CHANGES: list[tuple[str, str | None, str, str, int]] = [
     ('4.0', None, 'behaviours', 'hidden_assignments', 0),
     ('4.0', None, 'behaviours', 'groups_end_with_offsets', 0),
     ('4.0', None, 'behaviours', 'zstd_needs_fetch_10', 0),
+    ('4.0', None, 'behaviours', 'prefixed_scram_nonce', 0),
     ('4.1', None, 'apis', 'Produce', 13),
     ('4.1', None, 'apis', 'Fetch', 18),
     ('4.1', None, 'apis', 'AlterPartitionReassignments', 1),

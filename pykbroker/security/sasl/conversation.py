@@ -14,6 +14,10 @@ class Refused(Exception):
         self.client_message = client_message
 
 
+class RepeatedNonce(Refused):
+    """A SCRAM client has sent its own part of the nonce twice. Its password was not checked."""
+
+
 class Identity(NamedTuple):
     """An authenticated principal. `expires` is its token's expiry in epoch milliseconds, or None without an expiry."""
 

@@ -62,6 +62,7 @@ class SaslSettings:
         self.name = config.listener
         self.mechanisms: dict[str, LoginModule | None] = {}
         self._image = image
+        self._release = config.release
         self._written: dict[tuple[str, str], _JaasScramUser] = {}
         self._clock = clock or SystemClock()
         self._check_token: Callable[[str], Identity] | None = None
@@ -155,7 +156,7 @@ class SaslSettings:
 
             assert self._check_token is not None
             return OAuthBearerServer(self._check_token)
-        return ScramServer(SCRAM_MECHANISMS[mechanism], lambda name, is_token: self._account(mechanism, name, is_token))
+        return ScramServer(SCRAM_MECHANISMS[mechanism], partial(self._account, mechanism), self._release)
 
     def _account(self, mechanism: str, name: str, is_token: bool) -> Account | None:
         if is_token:

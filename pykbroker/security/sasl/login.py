@@ -63,7 +63,10 @@ class _PreviousSession(NamedTuple):
 
 
 class AuthenticationRejected(AuthenticationFailed):
-    """Authentication failed. `response`, if not None, is sent to the client before the connection is closed."""
+    """Authentication failed. `response`, if not None, is sent to the client before the connection is closed.
+
+    If the mechanism has rejected the client, `__cause__` is its Refused.
+    """
 
     def __init__(self, reason: str, response: "Message | None" = None) -> None:
         super().__init__(reason)
@@ -130,7 +133,7 @@ class Login:
             message = (
                 f"Authentication failed during {kind} due to invalid credentials with SASL mechanism {self._mechanism}"
             )
-            raise _rejection(error.client_message or message, str(error)) from None
+            raise _rejection(error.client_message or message, str(error)) from error
         lifetime = 0 if self.step is not Step.LOGGED_IN or self.ends == FOR_EVER else self._left()
         return SaslAuthenticateResponse(auth_bytes=response, session_lifetime_ms=lifetime)
 

@@ -7,11 +7,14 @@ import hmac
 import re
 import secrets
 from collections.abc import Callable
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pykbroker.metadata.image import ScramCredential
-from pykbroker.security.sasl.conversation import Identity, Refused
+from pykbroker.security.sasl.conversation import Identity, Refused, RepeatedNonce
 from pykbroker.security.scram import DEFAULT_ITERATIONS, Mechanism, random_salt, salt_of
+
+if TYPE_CHECKING:
+    from pykbroker.protocol.releases.release import Release
 
 _FIRST: Final = (
     r"n,(?:a=((?:[^=,]|=2C|=3D)*))?,(n=((?:[^=,]|=2C|=3D)+),r=([\x21-\x2B\x2D-\x7E]+)((?:,[A-Za-z]+=[^\0,]+)*))"
@@ -44,16 +47,24 @@ def is_password(mechanism: Mechanism, account: Account | None, user: str, passwo
     return hmac.compare_digest(mechanism.stored_key(salted), credential.stored_key) and account is not None
 
 
+def accepts_prefixed_nonce(release: "Release | None") -> bool:
+    """Returns whether librdkafka before 2.6.1 can use SCRAM with `release`, which is None for the default."""
+    return release is not None and "prefixed_scram_nonce" in release.behaviours
+
+
 class ScramServer:
     """The server side of SCRAM. `find(name, is_token)` returns the account, or None if it does not exist."""
 
-    def __init__(self, mechanism: Mechanism, find: Callable[[str, bool], Account | None]) -> None:
+    def __init__(
+        self, mechanism: Mechanism, find: Callable[[str, bool], Account | None], release: "Release | None" = None
+    ) -> None:
         self._mechanism = mechanism
         self._find = find
+        self._release = release
         self._account: Account | None = None
         self._unknown_user_reason = ""  # the failure reason if the user is unknown, raised only at the final message
         self._transcript = self._user = ""
-        self._nonce = ""
+        self._client_nonce = self._nonce = ""
         self.identity: Identity | None = None
 
     def respond(self, message: bytes) -> bytes:
@@ -78,6 +89,7 @@ class ScramServer:
             raise Refused(reason, f"Authentication failed: {reason}")
         credential = account.credential
         self._account, self._user = account, user
+        self._client_nonce = nonce
         self._nonce = nonce + random_salt().decode()
         salt = base64.b64encode(credential.salt).decode()
         server_first = f"r={self._nonce},s={salt},i={credential.iterations}"
@@ -86,8 +98,9 @@ class ScramServer:
 
     def _final(self, text: str, account: Account) -> bytes:
         match = re.fullmatch(_FINAL, text)
-        if match is None or match[3] != self._nonce:
+        if match is None:
             raise Refused("Invalid SCRAM client final message")
+        self._check_nonce(match[3])
         signed = f"{self._transcript},{match[1]}".encode()
         hash_name = self._mechanism.hash_name
         signature = hmac.digest(account.credential.stored_key, signed, hash_name)
@@ -97,6 +110,17 @@ class ScramServer:
             raise Refused(self._unknown_user_reason or f"the password of {self._user} is wrong")
         self.identity = account.identity
         return b"v=" + base64.b64encode(hmac.digest(account.credential.server_key, signed, hash_name))
+
+    def _check_nonce(self, nonce: str) -> None:
+        # Releases before 3.7.2 accept any nonce (CVE-2024-56128), which is not emulated.
+        if nonce == self._nonce or (accepts_prefixed_nonce(self._release) and nonce.endswith(self._nonce)):
+            return
+        if nonce == self._client_nonce + self._nonce:
+            raise RepeatedNonce(
+                "Invalid SCRAM client final message: the client repeats its nonce, as librdkafka and confluent-kafka "
+                "before 2.6.1 do, and Kafka 4 rejects that. Update its library"
+            )
+        raise Refused("Invalid SCRAM client final message")
 
 
 def _fake_credential(mechanism: Mechanism, user: str) -> ScramCredential:

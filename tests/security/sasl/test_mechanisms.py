@@ -10,7 +10,7 @@ from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.listener_config import ListenerConfig
 from pykbroker.ids import TokenPrincipal
 from pykbroker.metadata.image import DelegationTokenImage, MetadataImage, ScramCredential
-from pykbroker.security.sasl.conversation import Identity, Refused
+from pykbroker.security.sasl.conversation import Identity, Refused, RepeatedNonce
 from pykbroker.security.sasl.listener import SaslSettings
 from pykbroker.security.sasl.plain import PlainServer
 from pykbroker.security.sasl.scram import Account, ScramServer
@@ -58,14 +58,14 @@ def credential(mechanism, password):
     return ScramCredential(b"salt", mechanism.stored_key(salted), mechanism.server_key(salted), 4096)
 
 
-def log_in(mechanism, password, server, first="n,,n=alice,r=abc"):
+def log_in(mechanism, password, server, first="n,,n=alice,r=abc", final_nonce="{}"):
     """Authenticates as an RFC 5802 client, and verifies the server's signature."""
     answer = server.respond(first.encode()).decode()
     nonce, salt, iterations = (part[2:] for part in answer.split(","))
     assert nonce.startswith("abc")
     assert len(nonce) > 20
     salted = mechanism.salted_password(password, base64.b64decode(salt), int(iterations))
-    final = f"c=biws,r={nonce}"
+    final = f"c=biws,r={final_nonce.format(nonce)}"
     signed = f"{first.split(',', 2)[2]},{answer},{final}".encode()
     name = mechanism.hash_name
     key = hmac.digest(salted, b"Client Key", name)
@@ -154,6 +154,37 @@ def test_scram_rejects_an_invalid_final_message(final):
     nonce = server.respond(b"n,,n=alice,r=abc").decode().split(",")[0][2:]
     with pytest.raises(Refused, match="Invalid SCRAM client final message"):
         server.respond(final.format(nonce).encode())
+
+
+def scram_of(version):
+    mechanism = MECHANISMS["SCRAM-SHA-256"]
+    image = MetadataImage.empty()._replace(scram={(mechanism.type, "alice"): credential(mechanism, "secret")})
+    config = BrokerConfig({"sasl.enabled.mechanisms": mechanism.name, "pykbroker.kafka.version": version})
+    return mechanism, SaslSettings(ListenerConfig(config, "SASL"), lambda: image).start_conversation(mechanism.name)
+
+
+@pytest.mark.parametrize("version", ["2.8", "3.9", "4.4-zookeeper"])
+def test_scram_accepts_a_repeated_nonce_before_kafka_4(version):
+    mechanism, server = scram_of(version)
+    log_in(mechanism, "secret", server, final_nonce="abc{}")
+    assert server.identity == Identity("User:alice")
+
+
+@pytest.mark.parametrize(
+    ("version", "password", "nonce", "error"),
+    [
+        ("", "secret", "abc{}", RepeatedNonce),
+        ("4.0", "secret", "abc{}", RepeatedNonce),
+        ("4.0", "secret", "xyz{}", Refused),
+        ("3.9", "guessed", "abc{}", Refused),
+        ("2.8", "secret", "abc", Refused),
+    ],
+)
+def test_scram_distinguishes_a_repeated_nonce_from_other_failures(version, password, nonce, error):
+    mechanism, server = scram_of(version)
+    with pytest.raises(Refused) as refused:
+        log_in(mechanism, password, server, final_nonce=nonce)
+    assert (refused.type, refused.value.client_message, server.identity) == (error, None, None)
 
 
 def test_scram_rejects_oversized_messages():

@@ -5,6 +5,7 @@ from pykbroker.diagnostics.rule import Findings
 from pykbroker.diagnostics.view import View
 from pykbroker.events.connections import CredentialsRejected
 from pykbroker.text import words
+from pykbroker.text.release_option import release_option
 
 
 class WrongPassword(RejectionRule):
@@ -16,6 +17,12 @@ class WrongPassword(RejectionRule):
         caller = event.caller
         if event.mechanism == "OAUTHBEARER":
             cause = "its token is not accepted. Give it a valid one; the broker's log says what is wrong with this one."
+        elif event.has_repeated_nonce:
+            cause = (
+                "it repeats its nonce, as librdkafka and confluent-kafka before 2.6.1 do, and Kafka 4 rejects that. "
+                "Update its library, or set its sasl.mechanism=PLAIN if the listener has that user for PLAIN. "
+                f"To serve it as Kafka 3 does, start pykbroker with {release_option('3.9')}."
+            )
         else:
             cause = "its user name or password is probably wrong. Give it those of a user of this listener."
         failed = f"has failed to log in by {event.mechanism} at port {caller.port}"

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 import trio
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.diagnostics.container import mark_as_served
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.features import default_levels
 from pykbroker.node.broker import Broker
@@ -258,6 +259,7 @@ class OwnBroker:
             if self._port is not None:
                 self._nursery.start_soon(self._port.serve, self.cluster, name="http")
 
+        mark_as_served(self._config)
         self._first = Broker(self._config)
         self._first.why.listeners += self.listeners
         if self._before_ready.has_step or os.environ.get(HAS_SUPERVISOR) == IS_LOADING:

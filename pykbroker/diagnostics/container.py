@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING
 
+from pykbroker.config.directories import log_directories
 from pykbroker.config.listeners import client_listeners, inter_broker_listener
 from pykbroker.config.sources import hosts
 
@@ -10,10 +11,19 @@ if TYPE_CHECKING:
     from pykbroker.ids import Endpoint
 
 _ADDED_BY_IMAGE = "PLAINTEXT_29092"  # see image/confluent_local.py
+_SERVED_DIRECTORIES: set[str] = set()
+
+
+def mark_as_served(config: "BrokerConfig") -> None:
+    """Marks the broker of `pykbroker serve`, because kits share its environment and bind to localhost on purpose.
+
+    The data directories identify that broker across its restarts.
+    """
+    _SERVED_DIRECTORIES.update(log_directories(config))
 
 
 def unreachable_listeners(config: "BrokerConfig") -> "list[Endpoint]":
-    if not hosts.has_clients_outside_container():
+    if not hosts.has_clients_outside_container() or _SERVED_DIRECTORIES.isdisjoint(log_directories(config)):
         return []
     listeners = client_listeners(config)
     local = [endpoint for endpoint in listeners if hosts.is_loopback(endpoint.host)]

@@ -85,13 +85,19 @@ def start(options: Namespace, on_failure: "Callable[[str, BindError | None], Non
 
 
 def _with_owner(taken: "BindError") -> "BindError":
-    """Adds how to stop the broker that has the port, if it is one of this user's."""
+    """Adds how to stop or use the broker that has the port, if it is one of this user's."""
     from pykbroker.discovery.projects import broker_with_port
     from pykbroker.network.listener import BindError
     from pykbroker.system.terminal import for_shell
 
     if (broker := broker_with_port(taken.port)) is None:
         return taken
+    if broker.is_container_service:  # stopping it would end the container
+        advice = (
+            f"that is this container's own broker: use it at {broker.addresses[0]}, "
+            "or start a second one with --port 0 --ephemeral"
+        )
+        return BindError(taken.errno, taken.cause, advice, taken.port, taken.option)
     owner = f"the project in {for_shell(broker.folder)}" if broker.folder else "no project"
     advice = f"stop it with `{broker.stop_command}`, or choose another port, such as --port 0"
     return BindError(taken.errno, f"{taken.cause}, for {owner}", advice, taken.port, taken.option)

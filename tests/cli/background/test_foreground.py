@@ -11,11 +11,17 @@ from pykbroker.system.terminal import KILL_COMMAND
 pytestmark = pytest.mark.slow
 EXIT_CODES = {"status": 1, "apply": 1, "logs": 1, "restart": 1, "reset --yes": 1, "env": 1, "down": 0}
 PROJECT = "ports = { kafka = 0, http = 0 }\n[topics.orders]\n"
+AS_IN_IMAGE = """
+import runpy
+from pykbroker.cli.background.presence import Presence
+Presence.is_image = True
+runpy.run_module("pykbroker", run_name="__main__")
+"""
 
 
 @contextmanager
-def serving(folder):
-    command = [sys.executable, "-m", "pykbroker", "--port=0", "--stop-with-stdin"]
+def serving(folder, program=("-m", "pykbroker")):
+    command = [sys.executable, *program, "--port=0", "--stop-with-stdin"]
     with subprocess.Popen(command, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         try:
             yield process.stdout.readline().split()[-1].decode(), process.pid
@@ -41,3 +47,11 @@ def test_a_foreground_broker_is_named_with_advice_that_works(cli, make_project, 
         cli(shop, "topics alter bills -c retention.ms=-1")
     cli.follow(shop, advice, "up")
     assert "matches its project" in cli(shop, "apply")
+
+
+def test_up_does_not_advise_killing_the_broker_of_a_container(cli, make_project):
+    shop = make_project(text=PROJECT)
+    with serving(shop, ("-c", AS_IN_IMAGE)) as (address, pid):
+        message = cli(shop, f"up --port {address.rpartition(':')[2]}", 1)
+        assert f"own broker: use it at {address}, or start a second one with --port 0 --ephemeral" in message
+        assert f"{KILL_COMMAND} {pid}" not in message + cli(shop, "up --port 0 --ephemeral")

@@ -9,6 +9,7 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.timing.timeouts import wait_for
+from pykbroker.diagnostics.bugs_loop import has_unowned_bugs
 from pykbroker.diagnostics.event import Event
 from pykbroker.text.near_names import closest
 
@@ -45,7 +46,8 @@ async def broker_events(local: LocalBroker, sweep: bool) -> BrokerEvents:
 
 
 async def events_by_broker(cluster: Cluster, *, sweep: bool) -> dict[int, BrokerEvents]:
-    await cluster.hand_over_bugs()
+    if has_unowned_bugs():
+        await cluster.hand_over_bugs()
     return await cluster.brokers.call_all(broker_events, sweep)
 
 

@@ -5,6 +5,7 @@ the next, `extra={"failed": ...}` can name what has failed, such as an API.
 """
 
 import logging
+import re
 from collections.abc import Iterator
 from traceback import format_exception_only, walk_tb
 
@@ -15,6 +16,7 @@ from pykbroker.events.journal import JOURNAL, MAX_BUGS, Bug
 
 REPORTED_SECONDS = 600.0  # how long a bug is reported after its last occurrence
 _MAX_TEXT_LENGTH = 200
+_DEFAULT_REPR = re.compile(r"<(?:function )?(?:\w+\.|<locals>\.)*(\w+|<lambda>)(?: object)? at 0x[0-9a-fA-F]+>")
 # The bugs of an event loop that belong to no running broker, such as those of a controller, each with Trio's time.
 _UNOWNED: trio.lowlevel.RunVar[dict[str, tuple[float, Bug]]] = trio.lowlevel.RunVar("unowned bugs")
 
@@ -38,6 +40,10 @@ _COLLECTOR = _Collector(logging.WARNING)
 def collect_bugs() -> None:
     """Starts collecting in this process. Further calls have no effect."""
     logging.getLogger("pykbroker").addHandler(_COLLECTOR)
+
+
+def has_unowned_bugs() -> bool:
+    return bool(_UNOWNED.get({}))
 
 
 def take_unowned_bugs() -> list[Bug]:
@@ -71,9 +77,10 @@ def _bug_of(record: logging.LogRecord, error: BaseException) -> Bug:
     origin = [(frame.f_code.co_filename, line) for frame, line in walk_tb(error.__traceback__)][-1:]
     message = f"{failed} failed" if failed else record.getMessage()
     key = f"{failed or record.msg} {type(error).__name__} {origin}"
-    return Bug(key, _shortened(message), _shortened("".join(format_exception_only(error))), is_in_broker=False)
+    exception = _shortened("".join(format_exception_only(error)))
+    return Bug(key, _shortened(message), exception, is_in_broker=False, is_import_error=isinstance(error, ImportError))
 
 
 def _shortened(text: str) -> str:
-    text = " ".join(redact_text(text).split())
+    text = " ".join(_DEFAULT_REPR.sub(r"\1", redact_text(text)).split())
     return text if len(text) <= _MAX_TEXT_LENGTH else text[:_MAX_TEXT_LENGTH] + "…"

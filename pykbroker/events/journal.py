@@ -18,6 +18,7 @@ class Bug(NamedTuple):
     message: str
     exception: str
     is_in_broker: bool  # false for a separate controller or a supervisor
+    is_import_error: bool = False
 
 
 class Journal:

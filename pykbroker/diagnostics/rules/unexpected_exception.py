@@ -5,6 +5,12 @@ from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.events.journal import Bug
 
+_REPORT = "This is probably a bug in pykbroker. Please report it with the traceback from the log."
+_REINSTALL = (
+    "The installed files may have changed since the start. Restart pykbroker, and reinstall it if the error returns. "
+    "If neither helps, please report it with the traceback from the log."
+)
+
 
 class UnexpectedException(Rule):
     EVENTS = (Bug,)
@@ -12,8 +18,6 @@ class UnexpectedException(Rule):
     def on_event(self, event: object, view: View) -> Findings:
         assert isinstance(event, Bug)
         where = f" on broker {view.broker.node_id}" if event.is_in_broker else ""
-        text = (
-            f"Unexpected exception{where}: {event.message} ({event.exception}). "
-            "This is probably a bug in pykbroker. Please report it with the traceback from the log."
-        )
+        advice = _REINSTALL if event.is_import_error else _REPORT
+        text = f"Unexpected exception{where}: {event.message} ({event.exception}). {advice}"
         yield Finding(event.key, text, "error", lasts=REPORTED_SECONDS)

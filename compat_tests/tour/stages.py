@@ -4,6 +4,7 @@ from contextlib import ExitStack, closing
 
 from compat_tests.tour import commands, rolling_restart, routes, state, views
 from compat_tests.tour.nodes import NewNode
+from tests.support.waiting import eventually
 
 
 def tour(new_node: NewNode, build: str) -> None:
@@ -30,4 +31,4 @@ def three_brokers(new_node: NewNode) -> None:
         state.create(nodes[0])
         rolling_restart.restart_each(nodes)
         routes.get_all_of_separate_node(nodes[0])
-        assert "Nothing wrong" in nodes[0].run(f"pykbroker why --url {nodes[0].url}")
+        eventually(lambda: nodes[0].run(f"pykbroker why --url {nodes[0].url}"), lambda out: "Nothing wrong" in out)

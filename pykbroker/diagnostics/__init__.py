@@ -11,6 +11,7 @@ recent           a bounded dict for the state of a rule
 sampling         chooses which requests are written to the journal
 diagnosis        finds and runs the rules
 episodes, event  merges findings into episodes; the public form of an episode
+replication      finds replicas that are out of sync, and wrong inter-broker addresses
 bugs_loop        collects the exceptions that are logged
 why_loop         the background task, which also writes the log lines
 

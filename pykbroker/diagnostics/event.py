@@ -3,7 +3,8 @@
 from typing import NamedTuple
 
 BUG_RULE = "unexpected_exception"
-BROKEN_BROKER_RULES = (BUG_RULE, "out_of_sync")  # their problems may affect any group, topic or client
+OUT_OF_SYNC_RULE = "out_of_sync"
+BROKEN_BROKER_RULES = (BUG_RULE, OUT_OF_SYNC_RULE)  # their problems may affect any group, topic or client
 
 
 class Event(NamedTuple):

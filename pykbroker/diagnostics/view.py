@@ -3,11 +3,12 @@
 from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
+from pykbroker.config.listeners import inter_broker_listener
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.remote.facts import Facts
 from pykbroker.diagnostics.remote.strangers import Strangers
 from pykbroker.diagnostics.requests import Peer
-from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.ids import Endpoint, TopicPartition, Uuid
 from pykbroker.state.groups import GroupView, coordinated_groups, find_group
 
 if TYPE_CHECKING:
@@ -52,6 +53,14 @@ class View:
     @cached_property
     def is_cluster(self) -> bool:
         return len(self.broker.image.brokers) > 1
+
+    @cached_property
+    def endpoints(self) -> dict[int, Endpoint]:
+        """Returns the inter-broker endpoint that each live broker advertises."""
+        brokers, listener = self.broker.image.brokers.values(), inter_broker_listener(self.broker.config)
+        return {
+            broker.id: endpoint for broker in brokers if broker.is_active and (endpoint := broker.endpoint(listener))
+        }
 
     def group(self, name: str) -> GroupView | None:
         """Returns a group that this broker coordinates, even if it has no members."""

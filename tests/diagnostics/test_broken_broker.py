@@ -33,6 +33,13 @@ BROKEN_CREATE_TOPICS = """
 from pykbroker.handlers.controller import create_topics
 create_topics.handle = lambda *_: 1 / 0
 """
+FAILED_IMPORT = """
+import random
+from pykbroker.handlers.controller import create_topics
+def fail(*_):
+    raise ImportError(random.Random())
+create_topics.handle = fail
+"""
 SHORT_WAITS = """
 from pykbroker.diagnostics.remote import facts
 from pykbroker.diagnostics.rules.cluster import out_of_sync
@@ -55,7 +62,7 @@ def why(capsys):
         capsys.readouterr()
         code = main(["why", "--url", api.url, *name])
         output = capsys.readouterr().out
-        assert code == (0 if output.startswith("Nothing wrong") else 1)
+        assert code == (0 if output.startswith("Nothing wrong") or "may still be catching up" in output else 1)
         return output
 
     return run
@@ -116,9 +123,24 @@ def test_every_separate_node_reports_a_replica_that_cannot_catch_up(tmp_path, wh
         nodes[2].call("start")
 
         stuck = "Broker 2 is running, but stays out of sync in 1 partition (orders-0) and makes no progress."
+        stuck += f" It fetches from broker 1 at 127.0.0.1:{ports[1]}. Check advertised.listeners"
         for node in nodes.values():
             eventually(lambda node=node: why(node), lambda output: stuck in output)
         assert f"Unexpected exception on broker 1: Fetch failed {TYPE_ERROR}" in why(nodes[1])
+
+
+def test_a_replica_that_is_out_of_sync_is_named_before_the_rule_confirms_it(why):
+    with http_broker.served("--brokers=2") as api:
+        api.call("create_topic", name="orders", replicas=2, settings={"min.insync.replicas": 2})
+        api.call("below_min_isr", topic="orders")  # the rule pauses during a fault
+        assert "is out of sync in 1 partition (orders-0), and may still be catching up." in why(api)
+
+
+def test_an_import_error_advises_a_restart_and_objects_have_plain_names(plant, why):
+    plant(FAILED_IMPORT)
+    with http_broker.served() as api:
+        assert main(["topics", "create", "orders", "-b", api.bootstrap]) == 1
+        assert "(ImportError: Random). The installed files may have changed since the start. Restart" in why(api)
 
 
 def test_a_kit_reports_the_exception_of_a_fetcher_and_other_kits_do_not(monkeypatch):

@@ -8,14 +8,15 @@ from pykbroker.diagnostics.diagnosis import Diagnosis
 from pykbroker.diagnostics.remote.facts import Result
 from pykbroker.diagnostics.rules.cluster.out_of_sync import OutOfSync
 from pykbroker.diagnostics.view import View
-from pykbroker.ids import Uuid
+from pykbroker.ids import Endpoint, Uuid
 from pykbroker.metadata.topics import NO_LEADER, PartitionImage, TopicImage, TopicsImage
 
 
 class Observer:
     """Watches broker 2, which follows broker 1."""
 
-    def __init__(self):
+    def __init__(self, hosts=("one", "two")):
+        self.endpoints = {number: Endpoint("A", "PLAINTEXT", host, 9092) for number, host in enumerate(hosts, 1)}
         self.diagnosis = Diagnosis([OutOfSync])
         self.now = self.end = 0
 
@@ -32,7 +33,9 @@ class Observer:
         for _ in range(sweeps):
             self.now += step
             self.end += rate
-            list(self.diagnosis.play([], View(broker, self.now, 0.0, 0.0)))
+            view = View(broker, self.now, 0.0, 0.0)
+            view.endpoints = self.endpoints
+            list(self.diagnosis.play([], view))
             for query in list(self.diagnosis.facts.queries):
                 ends = dict.fromkeys(query.partitions, self.end) if responds else None
                 self.diagnosis.facts.store(query, Result(self.now, ends))
@@ -76,3 +79,17 @@ def test_restarts_and_jumps_of_the_clock_do_not_add_up():
     observer = Observer()
     assert [observer.run(12, epoch=epoch) for epoch in range(3)] == [[], [], []]
     assert Observer().run(6, step=3600) == []
+
+
+@pytest.mark.parametrize(
+    ("hosts", "cause"),
+    [
+        (("one", "two"), "Check advertised.listeners"),
+        (("one", "localhost"), "Check advertised.listeners"),
+        (("two", "two"), "Brokers 1 and 2 advertise the same address, two:9092"),
+        (("localhost", "two"), "Broker 1 advertises localhost:9092"),
+    ],
+)
+def test_the_address_of_the_leader_is_named(hosts, cause):
+    [report] = Observer(hosts).run(20)
+    assert f"It fetches from broker 1 at {hosts[0]}:9092. {cause}" in report

@@ -64,7 +64,7 @@ These are also served under `/api/kits/{kit}`. Each [diagnosis](why.md) is an [e
 with the same rule, group, topic and client are merged, and have the `broker` and `id` of the first.
 
 The response of `why` has `events`, `absent_brokers`, the problems of the quorum and the brokers in `cluster`, and what
-may be intended in `notes`. `obstacles` repeats the notes on injected faults and lagging groups.
+may be intended in `notes`. `obstacles` repeats the notes on injected faults, lagging groups and replication.
 `about` has the status of the group, topic or client `name`. If that is unknown, `similar`
 has up to three names.
 

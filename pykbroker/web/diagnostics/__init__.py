@@ -7,7 +7,7 @@ routes        /api/events, its stream and /api/why
 cluster_state missing controllers and brokers, and partitions without a leader
 missing_files partitions whose files have been deleted while the broker runs
 notes         remarks on healthy groups, which are not problems
-obstacles     the notes on injected faults and lagging groups
+obstacles     the notes on injected faults, and on lagging groups and replicas
 status        describes a group, topic or client from the reports of all brokers
 tail          the requests of one broker, for one watcher
 """

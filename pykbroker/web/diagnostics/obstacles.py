@@ -1,4 +1,4 @@
-"""The notes of `pykbroker why` on injected faults and on groups that lag. Either may be intended.
+"""The notes of `pykbroker why` on injected faults, and on groups and replicas that lag. Each may be harmless.
 
 A group gets a note if it has unread records and no members, as with assign(), or if the page shows it in red. Trends
 are known only if the page was open in the last 15 minutes.
@@ -7,8 +7,11 @@ are known only if the page was open in the last 15 minutes.
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.registry import Faults
 from pykbroker.admin.groups import describe_groups
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.admin.report import shortened
 from pykbroker.admin.topics import describe_topics
+from pykbroker.diagnostics import replication
 from pykbroker.pending import in_turns
 from pykbroker.state.lag import Lag
 from pykbroker.state.model import Group
@@ -27,6 +30,18 @@ def fault_notes(cluster: Cluster) -> list[str]:
             for fault in active
         ]
     )
+
+
+@broker_call(timeout=5.0)
+async def replica_notes(local: LocalBroker) -> list[str]:
+    """Lists what the metadata shows before the rule out_of_sync can confirm a problem."""
+    image, endpoints = local.broker.image, local.broker.why.view().endpoints
+    notes, cause = [], replication.shared_address(endpoints)
+    for (number, _), partitions in sorted(replication.out_of_sync_replicas(image).items()):
+        where = replication.describe_partitions(partitions)
+        notes.append(f"Broker {number} is out of sync in {where}, and may still be catching up.")
+        cause = cause or replication.loopback_leader(number, partitions, image, endpoints)
+    return list(filter(None, [*shortened(notes), cause]))
 
 
 async def group_notes(cluster: Cluster, name: str | None) -> list[str]:

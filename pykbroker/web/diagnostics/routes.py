@@ -16,7 +16,7 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.events import BrokerEvents, events_by_broker
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import AsyncFunction, broker_call
-from pykbroker.diagnostics.event import BUG_RULE
+from pykbroker.diagnostics.event import BUG_RULE, OUT_OF_SYNC_RULE
 from pykbroker.supervisor.merging import EventFields, Merger
 from pykbroker.text import words
 from pykbroker.web.diagnostics.cluster_state import ClusterState, cluster_state
@@ -29,7 +29,7 @@ from pykbroker.web.diagnostics.notes import (
     stray_partitions,
     unused_volume,
 )
-from pykbroker.web.diagnostics.obstacles import fault_notes, group_notes
+from pykbroker.web.diagnostics.obstacles import fault_notes, group_notes, replica_notes
 from pykbroker.web.diagnostics.status import status
 from pykbroker.web.diagnostics.tail import Tail
 from pykbroker.web.messages import STREAM, STREAM_COMMENT, HttpError, Request, Response, Route, json_response
@@ -163,6 +163,9 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
     hints = [unused_volume()]
     if not absent:  # an absent broker would delay each further call by another timeout
         unchecked = [note for notes in (await cluster.brokers.call_all(failed_checks)).values() for note in notes]
+        if all(event["rule"] != OUT_OF_SYNC_RULE for event in events):
+            with checks.of("the replicas"):
+                obstacles += await cluster.brokers.call_any(replica_notes)
         with checks.of("the groups"):
             obstacles += await group_notes(cluster, name)
             by_coordinator = await cluster.brokers.call_all(rebalanced_early, name)

@@ -4,15 +4,14 @@ Every broker reports this, even for partitions that it does not store. The metad
 sync, and a query to their broker shows whether they make progress.
 """
 
-from collections import defaultdict
-
+from pykbroker.diagnostics import replication
 from pykbroker.diagnostics.remote.facts import ReplicaEnds
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.image import MetadataImage
-from pykbroker.metadata.topics import NO_LEADER
 from pykbroker.text import words
+from pykbroker.text.addresses import host_and_port
 
 _QUERY_AFTER = 5.0  # seconds; most replicas have caught up by then
 _MAX_STALL = 10.0  # seconds without progress
@@ -63,7 +62,7 @@ class OutOfSync(Rule):
 
     def _track(self, image: MetadataImage) -> None:
         before, self._image, self._followers = self._followers, image, {}
-        for key, partitions in _out_of_sync(image).items():
+        for key, partitions in replication.out_of_sync_replicas(image).items():
             follower = self._followers[key] = before.get(key) or _Follower()
             follower.since = {tp: follower.since.get(tp, self._now) for tp in partitions}
 
@@ -84,17 +83,6 @@ class OutOfSync(Rule):
             yield _finding(number, slow, f"has not caught up in {words.duration(_MAX_CATCH_UP)}", view)
 
 
-def _out_of_sync(image: MetadataImage) -> dict[tuple[int, int], list[TopicPartition]]:
-    """Returns the partitions with a leader in which each active broker is out of sync, by broker id and epoch."""
-    by_broker = defaultdict(list)
-    for topic, index, partition in image.topics.partitions() if len(image.brokers) > 1 else ():
-        if len(partition.isr) < len(partition.replicas) and partition.leader != NO_LEADER:
-            for number in set(partition.replicas).difference(partition.isr):
-                if (broker := image.brokers.get(number)) is not None and broker.is_active:
-                    by_broker[number, broker.epoch].append(TopicPartition(topic.name, index))
-    return by_broker
-
-
 def _is_throttled(topic: str, view: View) -> bool:
     config = view.broker.dynamic_config.log_config(topic)
     return bool(config.leader_replication_throttled_replicas or config.follower_replication_throttled_replicas)
@@ -106,12 +94,18 @@ def _is_added(number: int, tp: TopicPartition, view: View) -> bool:
 
 
 def _finding(number: int, partitions: list[TopicPartition], state: str, view: View) -> Finding:
-    leaders = {str(image.leader) for tp in partitions if (image := view.broker.image.topics.partition(*tp))}
+    image, endpoints = view.broker.image, view.endpoints
+    leaders = [
+        f"{leader} at {host_and_port(endpoint.host, endpoint.port)}"
+        if (endpoint := endpoints.get(leader))
+        else str(leader)
+        for leader in replication.leaders_of(partitions, image)
+    ]
     plural = "s" if len(leaders) > 1 else ""
+    cause = replication.shared_address(endpoints) or replication.loopback_leader(number, partitions, image, endpoints)
+    advice = cause or f"Check advertised.listeners, and the logs of broker {number} and the leader{plural}."
     text = (
-        f"Broker {number} is running, but stays out of sync in {words.count(len(partitions), 'partition')} "
-        f"({words.names(map(str, partitions))}) and {state}. "
-        f"Look for the cause in the logs of that broker and of the leader{plural}, "
-        f"broker{plural} {words.names(leaders)}."
+        f"Broker {number} is running, but stays out of sync in {replication.describe_partitions(partitions)} "
+        f"and {state}. It fetches from broker{plural} {words.listed(leaders)}. {advice}"
     )
     return Finding(number, text)

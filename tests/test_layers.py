@@ -35,7 +35,7 @@ MAX_LOOSE_MODULES = 10
 # From low to high. A package may import its own layer and those below it, as long as no cycle arises.
 # An entry with a slash is a folder or a module that is in another layer than its package.
 LAYERS: list[set[str]] = [
-    {"errors", "ids", "clock", "verify", "system", "text", "events"},
+    {"errors", "ids", "clock", "verify", "system", "text", "events", "isolation"},
     {"protocol", "record"},
     {"metadata", "log", "config", "security", "serde", "request", "pending", "channel", "services", "observability"}
     | {"schemas", "discovery"},

@@ -1,6 +1,5 @@
 """Logs what an operation has deleted from a broker whose data is persistent."""
 
-import logging
 from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -12,12 +11,13 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.groups import describe_groups
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.topic_names import is_hidden
 from pykbroker.state.groups import is_coordinator
 from pykbroker.state.model import Group
 from pykbroker.text import words
 
-LOG = logging.getLogger("pykbroker.testing")
+LOG = get_logger("pykbroker.testing")
 _MAX_LISTED = 50
 
 

@@ -2,16 +2,15 @@
 
 # ruff: noqa: A002  # `id` is the public name of the parameter
 
-import logging
-
 import trio
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.operation import operation
 from pykbroker.admin.settling import settle
+from pykbroker.isolation.kit import get_logger
 from pykbroker.node.plan import MAX_BROKERS
 
-LOG = logging.getLogger("pykbroker.http")
+LOG = get_logger("pykbroker.http")
 
 
 @operation

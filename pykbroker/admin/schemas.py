@@ -1,6 +1,5 @@
 """The operations that register schemas and return their texts. The registry is imported when it is first needed."""
 
-import logging
 from collections.abc import Sequence
 from functools import partial
 from importlib import import_module
@@ -10,6 +9,7 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.operation import operation
 from pykbroker.admin.topics import topic_id
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
 from pykbroker.pending import in_thread
 from pykbroker.schemas.base import AVRO
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from pykbroker.registry.service_loop import Registry
     from pykbroker.registry.state import State
 
-LOG = logging.getLogger("pykbroker.registry")
+LOG = get_logger("pykbroker.registry")
 
 
 class LatestSchema(NamedTuple):

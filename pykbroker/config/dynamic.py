@@ -1,6 +1,5 @@
 """The node's current config: the static config plus dynamic overrides from metadata (DynamicBrokerConfig, KIP-226)."""
 
-import logging
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
@@ -17,6 +16,7 @@ from pykbroker.config.topic_config import GroupConfig, TopicConfig
 from pykbroker.config.types import INERT, READ_ONLY, Definitions, InvalidValue, parse_valid
 from pykbroker.config.validation.validate_coordinator import clamp_intervals
 from pykbroker.config.values import definitions_for, kafka_timing_in, release_in
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.image import BROKER_RESOURCE, MetadataImage
 from pykbroker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pykbroker.log.log_config import LogConfig
     from pykbroker.metadata.delta import MetadataDelta
 
-LOG = logging.getLogger("pykbroker.config")
+LOG = get_logger("pykbroker.config")
 CLUSTER_DEFAULT = ""  # the resource name of the cluster-wide default config
 _NO_LIMIT = 2**63 - 1
 

@@ -1,6 +1,5 @@
 """Loads a node's static config. Precedence, lowest first: defaults, project, server.properties, environment, --set."""
 
-import logging
 import os
 import re
 import stat
@@ -34,8 +33,9 @@ from pykbroker.config.types import INERT, InvalidValue, is_valid, parse_valid
 from pykbroker.config.validation.validate import validate_broker
 from pykbroker.config.validation.validate_coordinator import clamp_intervals
 from pykbroker.config.values import definitions_for, is_enabled, release_in
+from pykbroker.isolation.kit import get_logger
 
-LOG = logging.getLogger("pykbroker.config")
+LOG = get_logger("pykbroker.config")
 
 # Alternative names for the same setting, in addition to BROKER_SYNONYMS.
 _ALSO_SYNONYMS = {

@@ -9,7 +9,6 @@ import random
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from logging import getLogger
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
@@ -21,6 +20,7 @@ from pykbroker.controller.election.periodic_elections import PeriodicElections
 from pykbroker.controller.result import MAX_RECORDS_PER_USER_OP, TURN, ControllerResult, Deciding, run_to_completion
 from pykbroker.errors import KafkaError
 from pykbroker.ids import ZERO_UUID, Endpoint, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.delta import MetadataDelta, full_delta
 from pykbroker.metadata.features import (
     allows_controller_registration,
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
 MAX_ATTEMPTS = 3
 MANY_RECORDS = 500  # replaying and writing this many records takes a few milliseconds
 T = TypeVar("T")
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 
 
 class _Write(NamedTuple):

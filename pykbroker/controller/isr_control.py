@@ -3,7 +3,6 @@
 Kafka: ReplicationControlManager.alterPartition.
 """
 
-import logging
 from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
@@ -14,6 +13,7 @@ from pykbroker.controller.election.leader_election import partition_change
 from pykbroker.controller.new_partitions import default_directory
 from pykbroker.controller.result import ControllerResult
 from pykbroker.ids import Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.metadata.partition_change import NO_LEADER_CHANGE, merge
 from pykbroker.metadata.topics import RECOVERED, RECOVERING, PartitionImage, TopicImage
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.protocol.message import Message
 
-LOG = logging.getLogger(__name__)
+LOG = get_logger(__name__)
 # Placeholder that skips the broker epoch check (AlterPartition before v3).
 ANY_EPOCH = -1
 

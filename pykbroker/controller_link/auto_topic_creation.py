@@ -1,13 +1,13 @@
 """Creates topics on demand, with one request in flight per topic (DefaultAutoTopicCreationManager)."""
 
 from collections.abc import Awaitable, Callable, Collection, Iterable
-from logging import getLogger
 from typing import TYPE_CHECKING, cast
 
 from pykbroker.errors import KafkaError
 from pykbroker.events.connections import MAX_NAME_LENGTH
 from pykbroker.events.journal import note
 from pykbroker.events.topics import MAX_TOPICS, TopicsAutoCreated
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.topic_names import (
     GROUP_METADATA_TOPIC,
     SHARE_GROUP_STATE_TOPIC,
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.protocol.messages.create_topics import CreatableTopic, CreateTopicsResponse
 
-LOG = getLogger(__name__)
+LOG = get_logger(__name__)
 
 _NAMES_IN_A_LINE = 5
 KAFKAS_MIN_ISR = 2  # the default of transaction.state.log.min.isr in Kafka

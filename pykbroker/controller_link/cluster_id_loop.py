@@ -1,13 +1,13 @@
 """Fetches the cluster id from the controllers, for a node with empty directories (DescribeCluster, KIP-919)."""
 
 from collections.abc import Sequence
-from logging import getLogger
 from math import inf
 from typing import TYPE_CHECKING, Final, cast
 
 import trio
 
 from pykbroker.errors import KafkaError, MalformedFrame, NodeUnreachable
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message_classes import error_of
@@ -16,7 +16,7 @@ from pykbroker.protocol.messages.describe_cluster import DescribeClusterRequest,
 if TYPE_CHECKING:
     from pykbroker.channel import Connect
 
-LOG = getLogger("pykbroker.broker")
+LOG = get_logger("pykbroker.broker")
 RETRY_PAUSE: Final = 0.2
 REQUEST_TIMEOUT: Final = 2.0
 # Seconds without a response before a warning is logged.

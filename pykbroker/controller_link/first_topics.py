@@ -1,12 +1,12 @@
 """Creates the topics listed in create.topics at broker startup. Existing topics are left unchanged."""
 
-from logging import getLogger
 from typing import TYPE_CHECKING, cast
 
 from pykbroker.config.known_names import CREATE_TOPICS
 from pykbroker.config.quorum import has_other_voters
 from pykbroker.config.sources.first_topics import FirstTopic, parse
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest
@@ -16,7 +16,7 @@ from pykbroker.services import Services
 if TYPE_CHECKING:
     from pykbroker.protocol.messages.create_topics import CreateTopicsResponse
 
-LOG = getLogger(__name__)
+LOG = get_logger(__name__)
 _VARIABLE = "KAFKA_CREATE_TOPICS"
 
 

@@ -4,7 +4,6 @@ A partition's leader does this, because only brokers have the replication settin
 so it continues after a restart or a controller failover.
 """
 
-from logging import getLogger
 from typing import TYPE_CHECKING, Any
 
 import trio
@@ -13,6 +12,7 @@ from pykbroker.config.known_names import REASSIGNED
 from pykbroker.controller_link import internal_replicas
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.image import BROKER_RESOURCE, TOPIC_RESOURCE, MetadataImage
 from pykbroker.metadata.topics import NO_LEADER, TopicImage
 from pykbroker.protocol.apis import API_TABLE, ApiKey
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.protocol.message import Message
 
-LOG = getLogger(__name__)
+LOG = get_logger(__name__)
 _CHECK_INTERVAL = 1.0  # seconds; a change of the voters causes no metadata update
 _MIN_ISR = "min.insync.replicas"
 

@@ -3,7 +3,6 @@
 Kafka: BrokerLifecycleManager.
 """
 
-import logging
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Protocol, cast
 
@@ -11,6 +10,7 @@ import trio
 
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Endpoint, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.features import allows_cordoned_directories, allows_directories, supported_features
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.metadata.registration import security_protocol_number
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.protocol.message import Message
 
-LOG = logging.getLogger("pykbroker.lifecycle")
+LOG = get_logger("pykbroker.lifecycle")
 # Seconds between heartbeats while waiting for the controller to grant a state change.
 RETRY_PAUSE = 0.05
 # Seconds between heartbeats while catching up with the metadata log.

@@ -4,7 +4,6 @@ Kafka: DefaultAutoTopicCreationManager.createStreamsInternalTopics, ExpiringErro
 """
 
 from collections.abc import Iterable, Mapping
-from logging import getLogger
 from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
@@ -12,6 +11,7 @@ import trio
 
 from pykbroker.controller_link.auto_topic_creation import create_topics_context
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.request import RequestContext
 from pykbroker.services import ControllerLink
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.streams.configured_topology import ConfiguredInternalTopic
     from pykbroker.protocol.messages.create_topics import CreatableTopic, CreateTopicsResponse
 
-LOG = getLogger(__name__)
+LOG = get_logger(__name__)
 
 _MAX_ERRORS: Final = 1000
 _BROKER_DEFAULT: Final = -1

@@ -14,11 +14,12 @@ from pykbroker.coordinator.partition_writer import PartitionWriter
 from pykbroker.coordinator.shard import Computation, CoordinatorRecord, Outcome, Replies, Shard
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.coordinator_records import frame_record
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.sentinels import NO_PRODUCER_ID
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 S = TypeVar("S", bound=Shard)
 

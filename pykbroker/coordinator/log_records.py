@@ -1,11 +1,11 @@
 """Coordinator records ↔ record batches of an internal topic (CoordinatorRecordSerde, CoordinatorLoaderImpl)."""
 
-import logging
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
 from pykbroker.coordinator.shard import CoordinatorRecord, Producer, Shard
 from pykbroker.errors import MalformedFrame
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.coordinator_records import UnknownRecordType, frame_record, parse_key, parse_value
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.sentinels import NO_PRODUCER_EPOCH, NO_PRODUCER_ID
@@ -16,7 +16,7 @@ from pykbroker.record.control import ControlType, control_type_of
 from pykbroker.record.damage import CorruptBatch
 from pykbroker.record.reader import iterate_batch
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 # Encodes (key, value, value version) into (key bytes, value bytes).
 FrameRecord: TypeAlias = "Callable[[Message, Message | None, int], tuple[bytes, bytes | bytearray | None]]"

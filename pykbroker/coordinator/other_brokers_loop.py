@@ -3,7 +3,6 @@
 Kafka: InterBrokerSendThread, NetworkUtils.buildNetworkClient.
 """
 
-import logging
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -11,6 +10,7 @@ import trio
 
 from pykbroker.coordinator.broker_queue import BrokerQueue, BrokerRequest
 from pykbroker.errors import KafkaError, MalformedFrame, NodeUnreachable
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.error_codes import ErrorCode
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.protocol.message import Message
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 
 class OtherBrokers:

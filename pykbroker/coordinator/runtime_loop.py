@@ -1,6 +1,5 @@
 """Runs the shards of one internal topic that this broker leads, in a single task (CoordinatorRuntime)."""
 
-import logging
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
@@ -16,10 +15,11 @@ from pykbroker.coordinator.partition_writer import PartitionWriter
 from pykbroker.coordinator.shard import Computation, Outcome, Shard
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.pending import Pending, in_thread
 from pykbroker.protocol.error_codes import ErrorCode
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 S = TypeVar("S", bound=Shard)
 T = TypeVar("T")

@@ -7,7 +7,6 @@ from functools import cache, partial
 from importlib import import_module
 from itertools import chain
 from math import inf
-from pkgutil import walk_packages
 
 from pykbroker.diagnostics import rules
 from pykbroker.diagnostics.bugs_loop import REPORTED_SECONDS
@@ -19,6 +18,7 @@ from pykbroker.diagnostics.requests import Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import SampledFetch, View
 from pykbroker.ids import COMMANDS_CLIENT_ID
+from pykbroker.isolation.unpatched import real_os
 
 LOG = logging.getLogger("pykbroker.why")
 _MAX_LATEST_FETCHES = 100  # each has up to 500 partitions
@@ -27,13 +27,24 @@ _MAX_LATEST_FETCHES = 100  # each has up to 500 partitions
 @cache
 def all_rules() -> list[type[Rule]]:
     """Imports and returns all rule classes. Call it in a worker thread, because importing blocks."""
-    modules = [import_module(module_info.name) for module_info in walk_packages(rules.__path__, f"{rules.__name__}.")]
+    modules = map(import_module, _module_names(rules.__path__[0], rules.__name__))
     return [
         kind
         for module in modules
         for kind in vars(module).values()
         if isinstance(kind, type) and issubclass(kind, Rule) and kind.__module__ == module.__name__
     ]
+
+
+def _module_names(folder: str, package: str) -> Iterator[str]:
+    """Yields the names of all modules in a package. pkgutil would find none while a test mocks os.listdir."""
+    for entry in sorted(real_os.scandir(folder), key=lambda entry: entry.name):
+        name = entry.name.removesuffix(".py").removesuffix(".pyc")
+        if name.isidentifier() and not name.startswith("__"):
+            if entry.is_dir():
+                yield from _module_names(entry.path, f"{package}.{name}")
+            elif name != entry.name:
+                yield f"{package}.{name}"
 
 
 def rule_names() -> list[str]:

@@ -1,6 +1,5 @@
 """Turns a handler's result into a response frame, immediately or after a wait."""
 
-import logging
 import struct
 from collections.abc import Callable, Coroutine
 from functools import partial
@@ -10,6 +9,7 @@ from pykbroker.dispatch.served import ServedApi
 from pykbroker.errors import KafkaError, MalformedFrame, drop_traceback
 from pykbroker.handlers.errors import UNEXPECTED, error_response, shorten_messages
 from pykbroker.handlers.large_messages import GC_TUNING, count_entries, free_gradually
+from pykbroker.isolation.kit import get_logger
 from pykbroker.pending import eventually, in_thread
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_request_header
@@ -17,7 +17,7 @@ from pykbroker.protocol.message import Message
 from pykbroker.request import RawResponse, RequestContext
 from pykbroker.services import Services
 
-LOG = logging.getLogger("pykbroker.dispatch")
+LOG = get_logger("pykbroker.dispatch")
 LARGE_REQUEST = 32 * 1024  # decoding this many bytes takes about ten milliseconds
 MANY_ENTRIES = 1000  # encoding this many entries takes a few milliseconds
 PREFIX = struct.Struct(">ii")  # frame length, correlation id

@@ -4,7 +4,6 @@ A forwarding broker has done most of these checks, but a tool with --bootstrap-c
 """
 
 import itertools
-import logging
 from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import Any, Protocol, TypeVar
 
@@ -12,6 +11,7 @@ from pykbroker.config.releases.removed import Kind, note_settings, version_hint
 from pykbroker.config.types import Definitions
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import Guarded, may, refusal
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.image import CLUSTER_NAME
 from pykbroker.observability.repeats import once
 from pykbroker.pending import pause_after
@@ -20,7 +20,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.request import RequestContext
 from pykbroker.text import words
 
-LOG = logging.getLogger("pykbroker.config")
+LOG = get_logger("pykbroker.config")
 
 Key = tuple[int, str]  # (resource type, resource name)
 

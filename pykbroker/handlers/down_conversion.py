@@ -1,9 +1,8 @@
 """Converts fetched partitions to old message sets, for Fetch v0-3. (KafkaApis.maybeConvertFetchedData in Kafka 3)"""
 
-import logging
-
 from pykbroker import system
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.pending import in_limited_thread, in_turns
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.legacy import MessageSet
@@ -12,7 +11,7 @@ from pykbroker.replica.fetch.fetch_read import FetchParams
 from pykbroker.replica.fetch.fetched_partition import FetchedPartition
 from pykbroker.replica.replica_manager import ReplicaManager
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 MAGIC_1_FROM = 2
 # From this version on, the first batch is returned even if it exceeds the partition's limit (KIP-74).

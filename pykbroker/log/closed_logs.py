@@ -8,11 +8,11 @@ Kafka has used the directory, or in a copied directory. Kafka ignores this file.
 import json
 import os
 from collections.abc import Callable, Iterable, Sequence
-from logging import getLogger
 from typing import NamedTuple
 
 from pykbroker.clock import Clock
 from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.leftovers import LEFTOVER_SUFFIXES
 from pykbroker.log.directory.log_dir import CLEAN_SHUTDOWN
 from pykbroker.log.files import Files
@@ -24,7 +24,7 @@ from pykbroker.log.segment import LogSegment
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.system.paths import native
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 FILE_NAME = "closed-logs-checkpoint"
 # The checkpoint is written only if there are at least this many logs. With fewer logs it saves no time.
 MIN_LOGS = 100

@@ -6,13 +6,14 @@ Segments keep their files open only for speed. When descriptors run low, those f
 import errno
 import os
 from functools import cache
-from logging import getLogger
 from typing import Protocol
 from weakref import WeakSet
 
 from pykbroker import system
+from pykbroker.isolation.kit import get_logger
+from pykbroker.isolation.unpatched import real_os
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 SHORTAGE = frozenset((errno.EMFILE, errno.ENFILE))
 # The number of file descriptors that are reserved for briefly opened files, such as indexes and checkpoints. Segment
 # files must leave this many descriptors free. Network connections must leave twice as many.
@@ -70,10 +71,10 @@ def make_room(below: int = 0) -> bool:
     for holder in list(HOLDERS):
         holder.close_files()
     try:
-        lowest = os.open(os.devnull, os.O_RDONLY)
+        lowest = real_os.open(os.devnull, os.O_RDONLY)
     except OSError:
         return False
-    os.close(lowest)
+    real_os.close(lowest)
     return lowest < (below or first_spare())
 
 

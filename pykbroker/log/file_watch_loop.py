@@ -7,10 +7,10 @@ the event loop, like every change that the broker makes to an active segment, an
 import os
 from collections.abc import Callable
 from functools import partial
-from logging import getLogger
 
 import trio
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.log_dir import META_PROPERTIES
 from pykbroker.log.files import ChangedFile, LogFile
 from pykbroker.log.log_manager import LogDirectory, LogManager
@@ -18,7 +18,7 @@ from pykbroker.log.segment import LogSegment
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.system.paths import native
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 INTERVAL_SECONDS = 1.0
 # Logs without new records take turns, so that thousands of them cost no more than this many.
 MAX_IDLE_PER_CHECK = 50

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from pykbroker import system
+from pykbroker.isolation.unpatched import exists, real_os
 from pykbroker.log.descriptors import SHORTAGE, first_spare, make_room, open_descriptor
 from pykbroker.log.held_files import HeldForNow, briefly, report, try_again, waiting_for_held_files, without_waiting
 from pykbroker.system.paths import native
@@ -28,13 +29,13 @@ class Files:
         return _open(path, flags)
 
     def close(self, fd: int) -> None:
-        os.close(fd)
+        real_os.close(fd)
 
     def size(self, fd: int) -> int:
-        return os.fstat(fd).st_size
+        return real_os.fstat(fd).st_size
 
     def size_of(self, path: str) -> int:
-        return os.stat(native(path)).st_size
+        return real_os.stat(native(path)).st_size
 
     def pread(self, fd: int, length: int, position: int) -> bytes:
         return system.read_at(fd, length, position)
@@ -62,7 +63,7 @@ class Files:
         try:
             system.replace(old, new)
         except PermissionError as error:
-            try_again(lambda: system.replace(old, new), new if os.path.exists(native(new)) else old, error)
+            try_again(lambda: system.replace(old, new), new if exists(native(new)) else old, error)
 
     def unlink(self, path: str) -> None:
         """Removes a file if it exists."""
@@ -98,7 +99,7 @@ class Files:
     def make_directory(self, path: str) -> bool:
         """Creates a directory, whose parent must exist. Returns False if the directory already exists."""
         try:
-            os.mkdir(native(path))
+            real_os.mkdir(native(path))
         except FileExistsError:
             if not os.path.isdir(native(path)):
                 raise
@@ -117,7 +118,7 @@ class Files:
 
     def set_modified(self, path: str, time_ns: int) -> None:
         """Sets the modification time, in nanoseconds since the epoch."""
-        os.utime(native(path), ns=(time_ns, time_ns))
+        real_os.utime(native(path), ns=(time_ns, time_ns))
 
     def read_bytes(self, path: str) -> bytes:
         """Reads a whole file that is not being written.
@@ -126,16 +127,16 @@ class Files:
         """
         fd = _open(newest(path), os.O_RDONLY)
         try:
-            size = os.fstat(fd).st_size
-            data = os.read(fd, size)
-            while len(data) < size and (more := os.read(fd, size - len(data))):
+            size = real_os.fstat(fd).st_size
+            data = real_os.read(fd, size)
+            while len(data) < size and (more := real_os.read(fd, size - len(data))):
                 data += more
             return data
         except OSError as error:
             error.filename = path  # Python sets the file name for open errors, but not for read errors
             raise
         finally:
-            os.close(fd)
+            real_os.close(fd)
 
     def overwrite(self, path: str, data: bytes) -> None:
         """Overwrites a small file in place with one write. `data` must be at least as long as the old content.
@@ -192,7 +193,7 @@ class Files:
 
 def newest(path: str) -> str:
     """Returns the file with the latest content for `path`: path.pending if it exists, else `path`."""
-    return path + PENDING if system.FILES_CAN_BE_HELD and os.path.exists(native(path + PENDING)) else path
+    return path + PENDING if system.FILES_CAN_BE_HELD and exists(native(path + PENDING)) else path
 
 
 def _open(path: str, flags: int) -> int:

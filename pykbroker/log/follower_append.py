@@ -5,10 +5,10 @@ again.
 """
 
 from collections.abc import Iterator, Sequence
-from logging import getLogger
 from typing import NamedTuple
 
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.records.soundness import has_right_checksum, header_at
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.protocol.error_codes import ErrorCode
@@ -18,7 +18,7 @@ from pykbroker.record.control import ControlType, control_type_of, end_transacti
 from pykbroker.record.damage import CorruptBatch
 from pykbroker.record.reader import iterate_records
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 ANY_EPOCH = 0x7FFFFFFF
 
 

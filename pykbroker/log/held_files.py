@@ -7,13 +7,13 @@ is then retried later. This does not count as a disk failure.
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
-from logging import getLogger
 from threading import local
 from typing import TypeVar
 
 from pykbroker import system
+from pykbroker.isolation.kit import get_logger
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 # The default wait for a locked file, in seconds. It is short because it may block the event loop.
 SHORT_WAIT_SECONDS = 0.25
 LONG_WAIT_SECONDS = 10.0

@@ -6,7 +6,6 @@ unlink) run in a thread on immutable lists. (LogManager.startup)
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from logging import getLogger
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 import trio
@@ -15,6 +14,7 @@ from pykbroker import system
 from pykbroker.clock import clients_wall_ms
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.kit import get_logger, is_in_kit
 from pykbroker.log.directory import checkpoints
 from pykbroker.log.directory.offset_checkpoints import CheckpointWrite
 from pykbroker.log.file_watch_loop import FileWatch
@@ -26,7 +26,7 @@ from pykbroker.log.unified_log import UnifiedLog
 if TYPE_CHECKING:
     from pykbroker.log.directory.space import Growth
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 MIN_REMOVAL_INTERVAL_MS = 1000  # The interval needs a lower bound, because log.initial.task.delay.ms may be 0.
 HELD_RETRY_MS = 1000
 SPACE_CHECK_MS = 30_000
@@ -103,7 +103,7 @@ class Housekeeping:
         self.logs = logs
         self._rolled = RolledSegments(logs) if flushes_rolls else None
         self.schedule = schedule
-        self.watch = FileWatch(logs)
+        self.watch = None if is_in_kit() else FileWatch(logs)
         self._growth: dict[str, Growth] = {}
 
     def jobs(self) -> list[Job]:
@@ -123,14 +123,15 @@ class Housekeeping:
             Job(watermarks, watermarks, self.checkpoint_high_watermarks),
             Job(expiration, expiration, self.expire_producers),
             Job(soon, max(soon, MIN_REMOVAL_INTERVAL_MS), self.remove_deleted),
-            Job(SPACE_CHECK_MS, SPACE_CHECK_MS, self.check_space),
+            *([] if is_in_kit() else [Job(SPACE_CHECK_MS, SPACE_CHECK_MS, self.check_space)]),
             *([Job(HELD_RETRY_MS, HELD_RETRY_MS, self.logs.retry_held)] if system.FILES_CAN_BE_HELD else []),
         ]
 
     async def run(self) -> None:
         """Runs the jobs until cancelled."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self.watch.run, name="file watch")
+            if self.watch is not None:
+                nursery.start_soon(self.watch.run, name="file watch")
             if self._rolled is not None:
                 nursery.start_soon(self._rolled.run, name="flushes of rolled segments")
             await self._run_jobs()

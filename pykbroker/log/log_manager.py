@@ -3,12 +3,12 @@
 import os
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
-from logging import getLogger
 from typing import Protocol
 
 from pykbroker.clock import Clock
 from pykbroker.errors import KafkaError
 from pykbroker.ids import DIRECTORY_UNASSIGNED, TopicPartition, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.closed_logs import close_all
 from pykbroker.log.descriptors import HOLDERS, SHORTAGE
 from pykbroker.log.directory import checkpoints, log_dir
@@ -29,7 +29,7 @@ from pykbroker.log.recovery import create_log, load_log
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.protocol.error_codes import ErrorCode
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 
 
 def _unassigned(_: TopicPartition) -> Uuid:

@@ -5,16 +5,16 @@ must end at such a hole. Otherwise a lost abort marker would let the producer's 
 """
 
 from collections.abc import Iterator, Sequence
-from logging import getLogger
 
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.saved_copies import CopyKind, save_copy
 from pykbroker.log.files import Files
 from pykbroker.log.segment import SCAN_CHUNK, LogSegment
 from pykbroker.protocol.primitives import INT32_MAX
 from pykbroker.record.batch import HEADER_SIZE, LOG_OVERHEAD, batch_length_at, unpack_header
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 _PAGE_BYTES = 4096
 
 

@@ -4,12 +4,12 @@ Synchronous and limited to one directory, so each log can be loaded in its own t
 """
 
 from collections.abc import Iterable, Sequence
-from logging import getLogger
 from typing import TYPE_CHECKING
 
 from pykbroker.clock import Clock, clients_wall_ms
 from pykbroker.errors import KafkaError
 from pykbroker.ids import METADATA_TOPIC_ID, TopicPartition, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.checkpoints import CorruptCheckpoint
 from pykbroker.log.directory.leftovers import DIGITS, last_cleaned, tidy
 from pykbroker.log.directory.partition_metadata import FILE_NAME as PARTITION_METADATA
@@ -33,7 +33,7 @@ from pykbroker.system import shared_drive_flush
 if TYPE_CHECKING:
     from pykbroker.log.resume_point import ResumePoint
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 ALL_OFFSETS = 2**63  # above every offset
 
 

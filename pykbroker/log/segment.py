@@ -1,13 +1,13 @@
 """One segment: the .log file and its indexes. (LogSegment)"""
 
-import os
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
-from logging import getLogger
 from random import Random
 from typing import Final, NamedTuple
 
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
+from pykbroker.isolation.unpatched import exists, real_os
 from pykbroker.log.files import ChangedFile, Files, LogFile, sync_path, write_all
 from pykbroker.log.held_files import waiting_for_held_files
 from pykbroker.log.index.offset_index import OffsetIndex
@@ -25,7 +25,7 @@ from pykbroker.record.damage import CorruptBatch
 from pykbroker.system import is_cached
 from pykbroker.system.paths import native
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 # Segments use their own random generator, because a test that embeds the broker may have seeded the global one.
 _RANDOM = Random()
 _SUFFIXES: Final = (".log", ".index", ".timeindex", ".txnindex")
@@ -334,7 +334,7 @@ class LogSegment:
         return timestamp, offset
 
     def last_modified_ms(self) -> int:
-        return os.stat(native(self.path(".log"))).st_mtime_ns // 1_000_000
+        return real_os.stat(native(self.path(".log"))).st_mtime_ns // 1_000_000
 
     def should_roll(self, size: int, max_timestamp: int, max_offset: int, now_ms: int) -> bool:
         """Returns whether appending `size` bytes up to `max_offset` needs a new segment (LogSegment.shouldRoll)."""
@@ -565,7 +565,7 @@ class LogSegment:
         renamed = []
         for suffix in _SUFFIXES:
             path = self.path(suffix)
-            if os.path.exists(native(path)):
+            if exists(native(path)):
                 self._files.rename(path, path + DELETED_SUFFIX)
                 renamed.append(path + DELETED_SUFFIX)
         return renamed

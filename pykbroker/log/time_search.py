@@ -1,13 +1,13 @@
 """Finds offsets by timestamp in a log's segments. (UnifiedLog.searchOffsetInLocalLog, searchForTimestamp)"""
 
 from collections.abc import Iterable, Iterator
-from logging import getLogger
 from typing import NamedTuple
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.segment import BatchAt, LogSegment
 from pykbroker.record.reader import MAX_RECORD_BYTES, iterate_records
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 
 
 class TimestampOffset(NamedTuple):

@@ -2,14 +2,14 @@
 
 from collections import deque
 from collections.abc import Callable, Iterator
-from logging import getLogger
 from typing import Protocol, TypeAlias
 
 from pykbroker import verify
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.delta import MetadataDelta, full_delta
 from pykbroker.metadata.image import MetadataImage
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 # An iterator that performs a subscriber's update one step at a time. Each step yields None, or a slow function that
 # must be run, usually in a thread, before the next step.
 Steps: TypeAlias = Iterator[Callable[[], None] | None]

@@ -1,19 +1,19 @@
 """Per-IP connection_creation_rate quotas, which may also be set for host names (ConnectionQuotas, KIP-612)."""
 
-import logging
 from collections.abc import Mapping
 from functools import partial
 from typing import Final
 
 import trio
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.image import QuotaEntity
 from pykbroker.network.ip_overrides import is_address
 from pykbroker.network.listener import addresses_of
 from pykbroker.quota.connection_rates import ConnectionRates
 from pykbroker.quota.rate import Windows
 
-LOG = logging.getLogger("pykbroker.network")
+LOG = get_logger("pykbroker.network")
 NAME: Final = "connection_creation_rate"
 _FEW: Final = 500  # up to this many IP addresses are parsed on the event loop, in a few milliseconds
 

@@ -25,6 +25,7 @@ from pykbroker.errors import (
 )
 from pykbroker.events.connections import Caller
 from pykbroker.events.journal import JOURNAL, note
+from pykbroker.isolation.kit import get_logger
 from pykbroker.network.buffer_pool import BufferPool
 from pykbroker.network.guess_protocol import guess_mistake, guess_protocol
 from pykbroker.network.memory_budget import Claim, MemoryBudget
@@ -37,7 +38,7 @@ from pykbroker.network.unread_responses import UnreadResponses
 from pykbroker.observability.metrics import NetworkMetrics
 from pykbroker.observability.repeats import once
 
-LOG = logging.getLogger("pykbroker.network")
+LOG = get_logger("pykbroker.network")
 FLUSH_AT: Final = 256 * 1024  # a connection's turn ends once this many response bytes are buffered, excluding files
 MAX_REASON_LENGTH: Final = 500  # the logged reason for closing a connection is cut to this many characters
 SLOW: Final = 0.05  # seconds; requests that block the event loop for longer are reported

@@ -1,7 +1,6 @@
 """Accepts the connections of one Kafka listener, and starts a task for each. Kafka: Acceptor (SocketServer)."""
 
 import errno
-import logging
 import os
 import socket
 from collections.abc import Callable
@@ -10,6 +9,7 @@ from typing import NamedTuple
 import trio
 
 from pykbroker import system
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.descriptors import SHORTAGE, first_spare, make_room
 from pykbroker.network.connection import Connection, Session, SharedState
 from pykbroker.network.connection_limits import ConnectionLimits
@@ -19,7 +19,7 @@ from pykbroker.observability.repeats import once
 from pykbroker.system import ports
 from pykbroker.text.addresses import host_and_port
 
-LOG = logging.getLogger("pykbroker.network")
+LOG = get_logger("pykbroker.network")
 BACKLOG = 1024  # minimum listen backlog; the kernel caps it at somaxconn
 _BURST = 64  # connections accepted before yielding to other tasks
 _OUT_OF_RESOURCES = frozenset((errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM))

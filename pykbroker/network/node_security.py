@@ -4,7 +4,6 @@ Connections to brokers use inter.broker.listener.name or security.inter.broker.p
 the first of controller.listener.names. Kafka: ChannelBuilders.clientChannelBuilder.
 """
 
-import logging
 import ssl
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -18,13 +17,14 @@ from pykbroker.config.listeners import (
 )
 from pykbroker.errors import AuthenticationFailed
 from pykbroker.ids import Endpoint
+from pykbroker.isolation.kit import get_logger
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.security.sasl.client import Steps
 
 
-LOG = logging.getLogger("pykbroker.network")
+LOG = get_logger("pykbroker.network")
 
 
 class Login(NamedTuple):

@@ -1,7 +1,6 @@
 """All listeners of a broker and the connections on them. Kafka: SocketServer."""
 
 import errno
-import logging
 import socket
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
@@ -12,6 +11,7 @@ from pykbroker.config.definitions import BROKER
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.listener_config import ListenerConfig
 from pykbroker.config.listeners import SASL_PROTOCOLS, TLS_PROTOCOLS, WILDCARDS, inter_broker_listener
+from pykbroker.isolation.kit import get_logger, is_in_kit
 from pykbroker.network.connection import Connection, Session, SharedState
 from pykbroker.network.connection_limits import UNLIMITED, ConnectionLimits
 from pykbroker.network.ip_overrides import by_address, has_names
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from pykbroker.network.address_quotas import AddressQuotas
     from pykbroker.security.tls.ssl_factory import SslFactory
 
-LOG = logging.getLogger("pykbroker.network")
+LOG = get_logger("pykbroker.network")
 
 _BUFFERS = {"socket.send.buffer.bytes": socket.SO_SNDBUF, "socket.receive.buffer.bytes": socket.SO_RCVBUF}
 
@@ -118,7 +118,8 @@ class SocketServer:
         """`client_quotas` returns the cluster's current quotas."""
         limit = config.queued_max_request_bytes
         budget = MemoryBudget(limit if limit > 0 else DEFAULT_LIMIT)
-        self.shared = SharedState(clock, budget, config.socket_request_max_bytes, SlowReports(clock))
+        on_slow = None if is_in_kit() else SlowReports(clock)
+        self.shared = SharedState(clock, budget, config.socket_request_max_bytes, on_slow)
         self.connections: set[Connection] = set()
         self._config = config
         self._ssl_factories: dict[str, SslFactory] = {}

@@ -40,8 +40,7 @@ class Sweep:
             now = clock.monotonic()
             if clock.advancement is not None:
                 due += self._leave_out_advance(clock.advancement.advanced_seconds, now)
-            is_explained = self._time_jumps.explain_delay()
-            if now - due > STALL and not is_explained and self._shared.on_slow is not None:
+            if self._shared.on_slow is not None and not self._time_jumps.explain_delay() and now - due > STALL:
                 self._shared.on_slow("work of its own", now - due)
             self.once(now)
 

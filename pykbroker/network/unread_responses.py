@@ -4,10 +4,11 @@ A small request can have a response of many megabytes. Above the limit, the conn
 closed. Kafka has no such limit.
 """
 
-import logging
 from typing import Protocol
 
-LOG = logging.getLogger("pykbroker.network")
+from pykbroker.isolation.kit import get_logger
+
+LOG = get_logger("pykbroker.network")
 DEFAULT_LIMIT = 256 * 1024 * 1024
 
 

@@ -5,7 +5,6 @@ system nursery       the embedded controller or the metadata observer   stops la
         SocketServer listeners and connections                          stops first
 """
 
-import logging
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
 from functools import cached_property, partial
@@ -29,6 +28,7 @@ from pykbroker.dispatch.session import Session
 from pykbroker.errors import KafkaError
 from pykbroker.events.journal import JOURNAL
 from pykbroker.ids import DIRECTORY_UNASSIGNED, Endpoint, TopicPartition, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.cleaner.cleaner_loop import CleanerLoop
 from pykbroker.log.directory.log_dir import LogDirError, is_ephemeral
 from pykbroker.log.flush_loop import flush_overdue
@@ -69,7 +69,7 @@ if TYPE_CHECKING:
     from pykbroker.share.share_partition_manager import SharePartitionManager
     from pykbroker.telemetry.client_metrics_manager import ClientMetricsManager
 
-LOG = logging.getLogger("pykbroker.broker")
+LOG = get_logger("pykbroker.broker")
 DRAIN_TIMEOUT = 5.0  # seconds in which requests in progress may finish when the broker stops
 
 
@@ -392,7 +392,7 @@ class Broker:
             if self._static.log_cleaner_enable:
                 data.start_soon(self.cleaner.run, name="log cleaner")
             await self._serve(lifecycle, on_ready)
-            if self.dynamic_config.has_persistent_data:
+            if self.dynamic_config.has_persistent_data and housekeeping.watch is not None:
                 await housekeeping.watch.check()  # a loss in the last second must not look like a clean stop
             data.cancel_scope.cancel()
         self._lifecycle = None

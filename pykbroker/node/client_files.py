@@ -5,20 +5,20 @@ and detects them by the checksums in client-files.sha256 (in the format of `sha2
 """
 
 import json
-import logging
 import os
 import re
 import struct
 from hashlib import sha256
 from typing import Final
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.log_dir import CLIENT_FILES
 from pykbroker.node.secured import Secured
 from pykbroker.security.private_file import write
 from pykbroker.security.sasl.jaas import as_jaas
 from pykbroker.system.terminal import for_shell
 
-LOG = logging.getLogger("pykbroker.broker")
+LOG = get_logger("pykbroker.broker")
 JAVA: Final = "client.properties"
 KAFKA_PYTHON: Final = "kafka-python.json"
 CONFLUENT: Final = "confluent-kafka.json"

@@ -12,7 +12,6 @@ If KAFKA_INITIAL_CONTROLLERS lists several nodes, their addresses are added to t
 are not used, because they would hide that a node was emptied.
 """
 
-import logging
 import os
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -31,6 +30,7 @@ from pykbroker.dispatch.dispatcher import Dispatcher
 from pykbroker.dispatch.served import ServedApi, advertised
 from pykbroker.errors import MalformedFrame, NodeUnreachable
 from pykbroker.handlers.api_versions_view import api_versions
+from pykbroker.isolation.kit import get_logger
 from pykbroker.network.socket_server import BoundListener, SocketServer
 from pykbroker.node.shared_server import logins
 from pykbroker.protocol.apis import API_TABLE, ApiKey
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from pykbroker.request import RequestContext
     from pykbroker.services import Services
 
-LOG = logging.getLogger("pykbroker.controller")
+LOG = get_logger("pykbroker.controller")
 RETRY_PAUSE: Final = 0.1
 # Seconds of waiting for other nodes before that is logged.
 LOG_AFTER: Final = 5.0

@@ -1,18 +1,26 @@
-"""Reads the machine's real time, even while a test fakes the time with freezegun or time-machine."""
+"""Reads the machine's real time, even while a test fakes the time with a mock, freezegun or time-machine."""
 
 import datetime
 import sys
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from importlib.machinery import BuiltinImporter, ModuleSpec
+from importlib.util import module_from_spec
+from types import ModuleType
+
+
+def _unpatched_time() -> ModuleType:
+    """Returns a new instance of the `time` module, because a test may have patched the shared one already."""
+    module = module_from_spec(ModuleSpec("time", BuiltinImporter))  # type: ignore[arg-type]
+    BuiltinImporter.exec_module(module)
+    return module
 
 
 class Machine:
-    def __init__(self) -> None:
-        # freezegun patches module attributes but not instance attributes, so store the real functions here.
-        freezegun = sys.modules.get("freezegun.api")
-        self.monotonic: Callable[[], float] = freezegun.real_monotonic if freezegun else time.monotonic
-        self._time_ns: Callable[[], int] = freezegun.real_time_ns if freezegun else time.time_ns
+    def __init__(self, time: ModuleType | None = None) -> None:
+        time = time or _unpatched_time()
+        self.monotonic: Callable[[], float] = time.monotonic
+        self._time_ns: Callable[[], int] = time.time_ns
         self.synchronize()
 
     def synchronize(self) -> None:

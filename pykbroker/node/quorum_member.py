@@ -4,7 +4,6 @@ RaftManager.
 A controller that is the only voter does not load this module until a second voter is added.
 """
 
-import logging
 from typing import TYPE_CHECKING, Final, Protocol
 
 import trio
@@ -12,6 +11,7 @@ import trio
 from pykbroker.config.quorum import bootstrap_controllers, quorum_voters
 from pykbroker.controller_link.remote_loop import RemoteControllerLink
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.delta import MetadataDelta
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.node import replaced_voters
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from pykbroker.node.shared_server import SharedServer
     from pykbroker.raft.replicated_log import ReplicatedLog
 
-LOG = logging.getLogger("pykbroker.controller")
+LOG = get_logger("pykbroker.controller")
 AUTO_JOIN: Final = "controller.quorum.auto.join.enable"
 # Seconds without a leader before a warning names the missing nodes.
 WARN_AFTER: Final = 5.0

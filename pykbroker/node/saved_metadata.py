@@ -5,7 +5,6 @@ record in the log, or is in a newer copy that is kept. That is checked at each s
 the node has caught up with the leader.
 """
 
-import logging
 from collections.abc import Hashable, Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -14,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 import trio
 
 from pykbroker.errors import KafkaError, MalformedFrame
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.saved_copies import copies_in
 from pykbroker.metadata.snapshot_records import image_to_records
 from pykbroker.protocol.metadata_records import parse_record
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from pykbroker.raft.quorum.observer import Observer
     from pykbroker.raft.replicated_log import ReplicatedLog
 
-LOG = logging.getLogger("pykbroker.raft")
+LOG = get_logger("pykbroker.raft")
 _MAX_NAMES: Final = 5
 # A partition is its topic's id and its index. An ACL or a credential has the index 0.
 _Item = tuple[Hashable, int]

@@ -1,6 +1,5 @@
 """What the roles of one node share: its directories, its cluster id, the newest metadata image. Kafka: SharedServer."""
 
-import logging
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
@@ -12,6 +11,7 @@ from pykbroker.config.errors import ConfigError
 from pykbroker.config.listeners import SASL_PROTOCOLS
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import Endpoint, Uuid
+from pykbroker.isolation.kit import get_logger, is_in_kit
 from pykbroker.log.directory.checkpoints import CorruptCheckpoint
 from pykbroker.log.directory.failures import reason
 from pykbroker.log.directory.log_dir import LogDirError
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from pykbroker.security.authorizer import StandardAuthorizer
     from pykbroker.security.sasl.listener import SaslSettings
 
-LOG = logging.getLogger("pykbroker.broker")
+LOG = get_logger("pykbroker.broker")
 # Expected startup errors from ports, directories or metadata. Each has a one-line message for the user.
 CANNOT_START = (
     ConfigError,
@@ -223,7 +223,8 @@ class SharedServer:
 
     async def watch_metadata(self) -> None:
         """Stops the node if another program deletes, replaces or truncates the metadata log's active segment."""
-        self.metadata_failed(await watch_log(self.metadata_log, self.metadata_directory))
+        if not is_in_kit():
+            self.metadata_failed(await watch_log(self.metadata_log, self.metadata_directory))
 
     def replication_failed(self, error: Exception) -> None:
         """Stops the node because it cannot replicate the metadata log."""

@@ -1,6 +1,9 @@
 """The file system for data that need not survive a power cut, such as a test's."""
 
+from pykbroker import system
+from pykbroker.isolation.unpatched import exists, remove_tree
 from pykbroker.log.files import Files
+from pykbroker.system.paths import native
 
 
 class UnsyncedFiles(Files):
@@ -13,3 +16,8 @@ class UnsyncedFiles(Files):
 
     def fsync_directory(self, path: str) -> None:
         return
+
+    def remove_tree(self, path: str) -> None:
+        remove_tree(native(path))
+        if system.FILES_CAN_BE_HELD and exists(native(path)):
+            super().remove_tree(path)  # also removes read-only files

@@ -5,7 +5,6 @@ thread that runs on demand. If the queue is full, lines are dropped, and their n
 """
 
 import atexit
-import logging
 import os
 import select
 import stat
@@ -14,9 +13,10 @@ from collections import deque
 from threading import Condition, Thread
 from typing import ClassVar, TextIO
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.system import terminal
 
-LOG = logging.getLogger("pykbroker.log")
+LOG = get_logger("pykbroker.log")
 # The maximum size of the queued lines.
 MAX_QUEUED_BYTES = 1 << 20
 # Seconds to wait at process exit for the queued lines to be written.

@@ -1,11 +1,10 @@
 """Logs rate-limited warnings about work that blocked the event loop for too long."""
 
-import logging
-
 from pykbroker.clock import Clock
+from pykbroker.isolation.kit import get_logger
 from pykbroker.observability.time_jumps import OF_THIS_PROCESS, TimeJumps
 
-LOG = logging.getLogger("pykbroker.slow")
+LOG = get_logger("pykbroker.slow")
 QUIET = 10.0  # minimum seconds between two reports
 
 

@@ -1,14 +1,14 @@
 """Logs a warning when time jumps, because the machine slept, the process was suspended, or the clock was set."""
 
-import logging
 import time
 from collections.abc import Callable
 from typing import NamedTuple
 
 from pykbroker import system
 from pykbroker.clock import SystemClock
+from pykbroker.isolation.kit import get_logger
 
-LOG = logging.getLogger("pykbroker.time")
+LOG = get_logger("pykbroker.time")
 # The smallest jumps to log, in seconds. NTP corrections and the delays of a busy machine are smaller.
 SHORTEST_SLEEP, SHORTEST_STOP, SMALLEST_CORRECTION = 2.0, 2.0, 10.0
 _UNITS = (("d", 86_400), ("h", 3600), ("min", 60), ("s", 1))

@@ -3,11 +3,12 @@
 import os
 from collections.abc import Callable, Iterator, Sequence
 from itertools import pairwise
-from logging import getLogger
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from pykbroker import system
 from pykbroker.errors import KafkaError, MalformedFrame
+from pykbroker.isolation.kit import get_logger
+from pykbroker.isolation.unpatched import real_os
 from pykbroker.log.directory.partition_metadata import FILE_NAME as PARTITION_METADATA
 from pykbroker.log.files import sync_path
 from pykbroker.log.records.soundness import has_right_checksum
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from pykbroker.raft.quorum.voter_set import VoterSet
     from pykbroker.record.batch import BatchHeader, Buffer
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 READ_BYTES = 1024 * 1024
 # KafkaRaftClient.MAX_BATCH_SIZE_BYTES
 MAX_BATCH_BYTES = 8 * 1024 * 1024
@@ -424,7 +425,9 @@ class MetadataLog:
         return dropped
 
     def _is_surplus(self, old: SnapshotId, *, max_bytes: int, max_ms: int, now_ms: int) -> bool:
-        sizes = [os.stat(native(self.snapshot_path(each))).st_size for each in snapshot.find_snapshots(self.directory)]
+        sizes = [
+            real_os.stat(native(self.snapshot_path(each))).st_size for each in snapshot.find_snapshots(self.directory)
+        ]
         if max_bytes >= 0 and self._log.size + sum(sizes) > max_bytes:
             return True
         if max_ms < 0:

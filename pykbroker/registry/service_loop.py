@@ -8,7 +8,6 @@ schemas are still found, but lists, `latest` and unknown schemas get status 500,
 """
 
 import json
-import logging
 import re
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
@@ -19,6 +18,7 @@ from urllib.parse import urlencode
 import trio
 
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.pending import in_thread
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.registry.call import Decision
@@ -33,7 +33,7 @@ from pykbroker.serde.record import NewRecord
 T = TypeVar("T")
 BatchT = TypeVar("BatchT", bound=Batch)
 _Row = tuple[int, bytes | None, bytes | None, int]  # offset, key, value and timestamp
-LOG = logging.getLogger("pykbroker.registry")
+LOG = get_logger("pykbroker.registry")
 STORE_TIMEOUT = 10.0  # real seconds that a call waits for a leader of the topic
 MAX_REPLICAS: Final = 3
 _RETRY_DELAY: Final = 0.02

@@ -4,11 +4,11 @@ Kafka: AlterPartitionManager; KIP-497. isr_loop sends the requests.
 """
 
 from collections.abc import Callable
-from logging import getLogger
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.ids import Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message_classes import error_of
 from pykbroker.protocol.messages.alter_partition import (
@@ -24,7 +24,7 @@ from pykbroker.replica.isr import Peers, PendingPartitionChange
 if TYPE_CHECKING:
     from pykbroker.replica.partition import Partition
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 # Seconds before a retry.
 RETRY_PAUSE = 0.05
 # The LeaderRecoveryState that a leader always reports, because it has no recovery step to perform (KIP-704).

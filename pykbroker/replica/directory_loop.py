@@ -4,13 +4,13 @@ Kafka: ReplicaAlterLogDirsManager, AssignmentsManager.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from logging import getLogger
 from typing import TYPE_CHECKING, Protocol, cast
 
 import trio
 
 from pykbroker.errors import KafkaError
 from pykbroker.ids import DIRECTORY_LOST, TopicIdPartition, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.log_copy import CopyError, Round
 from pykbroker.log.held_files import HeldForNow
 from pykbroker.metadata.features import allows_directories
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
         AssignReplicasToDirsResponse,
     )
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 # Seconds before a failed assignment or move is retried.
 RETRY_PAUSE = 1.0
 # AssignReplicasToDirsRequest.MAX_ASSIGNMENTS_PER_REQUEST

@@ -5,11 +5,11 @@ directory_loop does the copying and sending. Kafka: ReplicaManager.alterReplicaL
 
 import os
 from collections.abc import Callable, Collection
-from logging import getLogger
 from typing import TYPE_CHECKING, Protocol
 
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicIdPartition, TopicPartition, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.log_copy import CopyError, LogCopy, Round, copy_file
 from pykbroker.log.directory.log_dir import is_too_long_for_a_future
 from pykbroker.log.held_files import HeldForNow
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.replica.partition import Partition
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 # Limit on preferred log directories kept for partitions that do not exist yet. Kafka has no limit.
 MAX_PREFERRED = 10_000
 

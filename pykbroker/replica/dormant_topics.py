@@ -7,12 +7,12 @@ together, which therefore must run on one event loop.
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import Context, copy_context
-from logging import getLogger
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicIdPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.log_config import LogConfig, max_segment_ms
 from pykbroker.metadata.image import TOPIC_RESOURCE
 from pykbroker.replica.partition import Partition
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.metadata.topics import PartitionImage, TopicImage
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 
 
 class Replicas(Protocol):

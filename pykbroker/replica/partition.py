@@ -1,11 +1,12 @@
 """One local partition replica: its leader, epoch, high watermark and delayed operations. (kafka.cluster.Partition)"""
 
 from collections.abc import Callable
-from logging import INFO, WARNING, getLogger
+from logging import INFO, WARNING
 from typing import TYPE_CHECKING, Final, Protocol
 
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.append_info import LogAppendInfo
 from pykbroker.log.unified_log import CLIENT, UnifiedLog
 from pykbroker.metadata.topics import RECOVERING
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
     from pykbroker.replica.fetcher.tail_copy import TailCopy
     from pykbroker.replica.isr import InSyncReplicas, PendingPartitionChange
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 HighWatermarkListener = Callable[[int], None]
 ACKS_ALL: Final = -1
 TO_HIGH_WATERMARK: Final = -1

@@ -1,13 +1,13 @@
 """Hands out producer ids from blocks that the controller allocates. (RPCProducerIdManager, KIP-730)"""
 
-from logging import getLogger
 from typing import Protocol
 
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.pending import Pending
 from pykbroker.protocol.error_codes import ErrorCode
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 
 
 class BlockSource(Protocol):

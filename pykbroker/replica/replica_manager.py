@@ -1,7 +1,6 @@
 """All partitions of this broker, kept in step with the metadata image. (ReplicaManager)"""
 
 from collections.abc import Callable, Iterable, Iterator
-from logging import getLogger
 from typing import TYPE_CHECKING
 
 from pykbroker import verify
@@ -9,6 +8,7 @@ from pykbroker.clock import Clock
 from pykbroker.errors import KafkaError
 from pykbroker.events.journal import note
 from pykbroker.ids import DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, TopicIdPartition, TopicPartition, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.held_files import HeldForNow
 from pykbroker.log.log_config import LogConfig
 from pykbroker.log.log_manager import LogManager
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from pykbroker.replica.fetch.idle.cache import CaughtUpCache
     from pykbroker.replica.replication import Replication, ReplicationSettings
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 _LAST_ATTRIBUTES_BYTE = ATTRIBUTES_OFFSET + 1
 
 

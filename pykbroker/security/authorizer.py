@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pykbroker.events.journal import note
 from pykbroker.events.permissions import Denied
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
 from pykbroker.request import NODE
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
     from pykbroker.request import RequestContext
     from pykbroker.security.access_log import AccessLog
 
-AUDIT = logging.getLogger("kafka.authorizer.logger")
+AUDIT = get_logger("kafka.authorizer.logger")
 WILDCARD: Final = "*"
 WILDCARD_PRINCIPAL: Final = "User:*"
 # Maps an operation to the operations whose ALLOW ACLs imply it. DENY ACLs imply nothing.

@@ -3,7 +3,6 @@
 (DelayedShareFetch, ShareFetchUtils)
 """
 
-import logging
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
@@ -11,6 +10,7 @@ from random import Random
 from typing import NamedTuple
 
 from pykbroker.errors import KafkaError, drop_traceback
+from pykbroker.isolation.kit import get_logger
 from pykbroker.pending import Pending, Turn, compute, long_poll
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.share_fetch import PartitionData
@@ -24,7 +24,7 @@ from pykbroker.share.share_partition_manager import SharePartitionManager
 from pykbroker.share.share_session import PartitionKey
 from pykbroker.share.start_offset import move_to_log_start
 
-LOG = logging.getLogger("pykbroker.share")
+LOG = get_logger("pykbroker.share")
 _CONSUMER = -1
 FEW = 100  # Reading this many partitions takes about a millisecond. A fetch with more partitions yields to other tasks.
 _random = Random()  # picks the partition that gets the remainder of max.bytes

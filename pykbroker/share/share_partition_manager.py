@@ -3,7 +3,6 @@
 Persister calls run as jobs in `share_loop`, so they finish even if the client disconnects. The rest is synchronous.
 """
 
-import logging
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
@@ -14,6 +13,7 @@ from pykbroker.clock import Clock
 from pykbroker.coordinator.share.persister import Persister
 from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import TopicIdPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.features import SHARE_VERSION
 from pykbroker.pending import MANY, Pending, in_thread
 from pykbroker.protocol.error_codes import ErrorCode
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.share.dead_letters.dead_letter_queue import DeadLetterQueue
 
-LOG = logging.getLogger("pykbroker.share")
+LOG = get_logger("pykbroker.share")
 NOT_HOSTED = "This server does not host this topic-partition."
 _CONSUMER = -1
 

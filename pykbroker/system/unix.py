@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from pykbroker.isolation.unpatched import real_os
 from pykbroker.system.drive_cache import sync_file
 
 assert sys.platform != "win32"  # also makes the type checker skip this module on Windows
@@ -39,11 +40,11 @@ _probe: Final = [bytearray(1)]
 _GONE: Final = select.POLLHUP | select.POLLERR | getattr(select, "POLLRDHUP", 0)
 
 seconds_awake = time.monotonic
-read_at = os.pread
-write_at = os.pwrite
-truncate = os.ftruncate
-replace = os.replace
-delete = os.unlink
+read_at = real_os.pread
+write_at = real_os.pwrite
+truncate = real_os.ftruncate
+replace = real_os.replace
+delete = real_os.unlink
 
 
 if sys.platform == "linux":
@@ -63,7 +64,7 @@ else:
 
 def open_file(path: str, flags: int, mode: int = 0o644) -> int:
     """Opens a file, and returns a descriptor that child processes do not inherit. Raises OSError."""
-    return os.open(path, flags | os.O_CLOEXEC, mode)
+    return real_os.open(path, flags | os.O_CLOEXEC, mode)
 
 
 def is_held(error: OSError) -> bool:
@@ -103,12 +104,12 @@ def sync_directory(path: str) -> None:
     try:
         sync_file(fd)
     finally:
-        os.close(fd)
+        real_os.close(fd)
 
 
 def make_read_only(fd: int, mode: int = 0o400) -> None:
     """Removes the write permission of an open file by setting its mode. Raises OSError."""
-    os.fchmod(fd, mode)
+    real_os.fchmod(fd, mode)
 
 
 def lock(fd: int, *, is_shared: bool = False) -> None:
@@ -158,7 +159,7 @@ def send_file(socket_fd: int, file_fd: int, position: int, length: int) -> int:
     """Sends part of a file to a socket, and returns the number of bytes sent. Raises OSError."""
     if sys.platform == "darwin":
         # When network memory is short, macOS's sendfile() blocks even on a non-blocking socket, and ignores SIGKILL.
-        sent = os.write(socket_fd, os.pread(file_fd, min(length, _COPY_BYTES), position))
+        sent = os.write(socket_fd, real_os.pread(file_fd, min(length, _COPY_BYTES), position))
     else:
         sent = os.sendfile(socket_fd, file_fd, position, length)
     return sent

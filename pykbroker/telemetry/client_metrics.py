@@ -6,6 +6,7 @@ from itertools import islice
 from typing import Final
 
 from pykbroker.ids import Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.telemetry.otlp import Attributes, Metric
 
 MAX_CLIENTS: Final = 16_384
@@ -14,7 +15,7 @@ MAX_SHOWN: Final = 500  # metrics in one log line
 # A large push is stored in steps of this many metrics. Each step takes a few milliseconds.
 _METRICS_PER_STEP: Final = 1000
 
-LOG = logging.getLogger(__name__)
+LOG = get_logger(__name__)
 
 _MetricsByKey = dict[tuple[str, Attributes], Metric]
 

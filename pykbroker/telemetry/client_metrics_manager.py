@@ -3,7 +3,6 @@
 Kafka: ClientMetricsManager, ClientMetricsInstance. Times are monotonic milliseconds.
 """
 
-import logging
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from math import inf
@@ -13,6 +12,7 @@ from pykbroker.config.definitions import CLIENT_METRICS
 from pykbroker.config.types import InvalidValue, parse_valid
 from pykbroker.errors import KafkaError
 from pykbroker.ids import METADATA_TOPIC_ID, ZERO_UUID, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.compression import Codec, decompress
 from pykbroker.record.crc32c import crc32c
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.messages.push_telemetry import PushTelemetryRequest
     from pykbroker.telemetry.otlp import Metric
 
-LOG = logging.getLogger(__name__)
+LOG = get_logger(__name__)
 
 ACCEPTED_CODECS: Final = (Codec.ZSTD, Codec.LZ4, Codec.GZIP, Codec.SNAPPY)  # in order of preference
 ALL_METRICS: Final = "*"

@@ -28,6 +28,7 @@ class LoopThread:
     def __init__(self, clock: trio.abc.Clock | None = None) -> None:
         self._clock = clock
         self.context = Context()  # all tasks inherit the variables that are set here before start()
+        self.explain_failure: Callable[[str], str] = str  # the owner may add its advice to the message
         self._ready: Future[None] = Future()
         self._failure: BaseException | None = None
         self._token: trio.lowlevel.TrioToken
@@ -104,7 +105,7 @@ class LoopThread:
     def _ended(self) -> RuntimeError:
         if self._failure is None:
             return RuntimeError("this KafkaBroker was closed before the call had finished")
-        return RuntimeError(f"this KafkaBroker has crashed: {self._failure!r}")
+        return RuntimeError(self.explain_failure(f"this KafkaBroker has crashed: {self._failure!r}"))
 
     def run(self, work: Callable[..., Awaitable[T]], *arguments: Any) -> T:
         """Runs `work` on the loop, and returns its result or raises its exception.

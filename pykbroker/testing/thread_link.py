@@ -16,6 +16,7 @@ from pykbroker.admin.project.served import ServedProject
 from pykbroker.admin.topics import ProjectTopics
 from pykbroker.config.errors import KIT_SETTINGS, ConfigError, error_in, parts_of
 from pykbroker.events.removed import REMOVED_USES, RemovedUses
+from pykbroker.isolation.kit import KIT, KitUse
 from pykbroker.node.advanceable_clock import AdvanceableClock
 from pykbroker.testing import forks
 from pykbroker.testing.link import Operation, P, T
@@ -24,7 +25,7 @@ from pykbroker.testing.monkey_patching import patching_library
 
 
 class ThreadLink:
-    def __init__(self, options: Options) -> None:
+    def __init__(self, options: Options, *, in_test_process: bool = False) -> None:
         """Starts the thread, and returns when the brokers are serving. Raises ConfigError or StartError."""
         own_settings = options.settings
         options, state, declared = _start_of(options)
@@ -33,6 +34,10 @@ class ThreadLink:
         self._nodes = Nodes(options)
         self._pid = os.getpid()
         thread.context.run(REMOVED_USES.set, RemovedUses())
+        self._use = KitUse()
+        thread.context.run(KIT.set, self._use)
+        if in_test_process:
+            thread.explain_failure = self._nodes.explain_failure = _with_process_advice
         thread.start()
         forks.LOOPS[thread] = lambda: self._nodes.folder
         atexit.register(self.close)  # otherwise an unclosed kit's data would stay in /dev/shm until a reboot
@@ -60,9 +65,11 @@ class ThreadLink:
                 f"{library} patched this process after this KafkaBroker had started in a thread, which cannot work. "
                 "Patch before the start, or use KafkaBroker(process=True)"
             )
+        self._use.note()
         return self._thread.run(partial(operation, self._kit, *arguments, **named))
 
     def listeners(self) -> dict[str, str]:
+        self._use.note()
         return self._nodes.listeners()
 
     def check_brokers(self) -> None:
@@ -78,6 +85,13 @@ class ThreadLink:
         finally:
             forks.LOOPS.pop(self._thread, None)
             self._nodes.remove_data()
+
+
+def _with_process_advice(failure: str) -> str:
+    return (
+        f"{failure}\nThe broker ran in a thread of this process, so a test's mocks can affect it. "
+        "To isolate it, use KafkaBroker(process=True), or set `pykbroker_process = true` in pytest's configuration"
+    )
 
 
 def _start_of(options: Options) -> tuple[Options, StartState | None, dict[str, str]]:

@@ -1,7 +1,6 @@
 """The socket of the HTTP port. The HTTP server's modules are imported when the first client connects."""
 
 import ipaddress
-import logging
 import os
 import socket
 import sys
@@ -13,6 +12,7 @@ import trio
 
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.listeners import listeners, security_protocols
+from pykbroker.isolation.kit import get_logger
 from pykbroker.network.listener import BindError, bind
 from pykbroker.node.shared_server import StartError, start_error
 from pykbroker.observability.line_writer import say
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pykbroker.admin.cluster import Cluster
     from pykbroker.config.broker_config import BrokerConfig
 
-LOG = logging.getLogger("pykbroker.http")
+LOG = get_logger("pykbroker.http")
 MAX_CONNECTIONS = 384  # further clients wait in the backlog
 MAX_STREAMS = 128  # event streams never end, so they may take only a part of the connections
 REGISTRY_SITE = "pykbroker.web.registry.own_site"

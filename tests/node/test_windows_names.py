@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from pykbroker.cli.offline import check_dir, dump_log
+from pykbroker.isolation.unpatched import real_os
 from pykbroker.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicState
 from pykbroker.protocol.messages.describe_log_dirs import DescribeLogDirsRequest
 from pykbroker.system import paths
@@ -47,7 +48,8 @@ def refused(monkeypatch):
             if name.startswith("pykbroker.") and module is not paths and vars(module).get("native") is paths.native:
                 monkeypatch.setattr(module, "native", marked)
     for name in ("stat", "listdir", "scandir", "mkdir", "utime"):
-        monkeypatch.setattr(os, name, strict(getattr(os, name)))
+        for module in (os, real_os):
+            monkeypatch.setattr(module, name, strict(getattr(module, name)))
     monkeypatch.setattr(builtins, "open", strict(open))
     return found
 

@@ -84,7 +84,7 @@ def _replace_time(scheduler: Scheduler) -> None:
         setattr(time, name, function)
     _replace(system.seconds_since_boot, time.monotonic)
     SystemClock.follow(None)
-    MACHINE.__init__()  # it has stored the real functions
+    MACHINE.__init__(time)  # it has stored the real functions
 
 
 def _replace_randomness(draws: Random) -> None:

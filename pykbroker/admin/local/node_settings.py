@@ -40,6 +40,7 @@ CLUSTER_DEFAULTS = {
     "replica.fetch.backoff.ms": "10",
 }
 _LAST_PORT = 65535
+_DIRECTORIES = frozenset({"log.dirs", "metadata.log.dir"})
 _OWN_OF_ONE_BROKER = frozenset({"broker.id", "node.id", "process.roles"})
 _INTER_BROKER = ("inter.broker.listener.name", "security.inter.broker.protocol")
 _PROTOCOL_MAP = "listener.security.protocol.map"
@@ -54,6 +55,8 @@ class NodeSettings:
         _check(options)
         self._is_cluster = options.brokers > 1
         self._chosen = chosen = dict(options.settings)
+        for name in chosen.keys() & _DIRECTORIES:  # a later test may change the working directory
+            chosen[name] = _with_absolute_paths(chosen[name])
         if options.version is not None:
             chosen[KAFKA_VERSION] = str(checked_release(options.version))
         texts = {"listeners": f"{secured.protocol}://{host_and_port(options.host, options.port)}"}
@@ -130,6 +133,11 @@ def on_ports(config: BrokerConfig, bound: Sequence[Endpoint]) -> BrokerConfig:
         return config
     kept = {each.listener: each for each in (*listeners(config), *bound)}
     return config.with_overrides({"listeners": _as_setting(kept.values())})
+
+
+def _with_absolute_paths(text: str) -> str:
+    paths = map(str.strip, text.split(","))
+    return ",".join(os.path.abspath(path) if path and not os.path.isabs(path) else path for path in paths)
 
 
 def _as_setting(endpoints: Iterable[Endpoint], shift: int = 0) -> str:

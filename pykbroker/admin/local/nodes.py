@@ -55,6 +55,7 @@ class Nodes:
         self.controller: Controller | None = None
         self.failure: BrokerFailure | None = None
         self.is_failure_reported = False
+        self.explain_failure: Callable[[str], str] = str  # the front end may add its advice to the message
         self.on_failure: Callable[[BrokerFailure], None] = lambda _: None
         self.on_broker: Callable[[Node], None]
         self.on_metadata: list[Callable[[Node], None]] = []  # called when a broker has applied new metadata
@@ -132,7 +133,7 @@ class Nodes:
     def failed(self, name: str, error: Exception) -> None:
         if self.failure is None:
             first = _first(error)
-            self.failure = BrokerFailure(f"{name} has failed: {type(first).__name__}: {first}")
+            self.failure = BrokerFailure(self.explain_failure(f"{name} has failed: {type(first).__name__}: {first}"))
             self.failure.__cause__ = error
             self.changes.happened()
             self.on_failure(self.failure)

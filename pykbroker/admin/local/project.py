@@ -8,13 +8,14 @@ from typing import Final
 from pykbroker.admin.local.options import Options
 from pykbroker.admin.project import StartState, prepare
 from pykbroker.config.known_names import KAFKA_VERSION
+from pykbroker.isolation.kit import get_logger
 from pykbroker.node.plan import OWN_SETTINGS
 from pykbroker.project.model import Project
 from pykbroker.project.reader import read_project
 from pykbroker.project.stamps import Stamp, named_files, stamp_of
 from pykbroker.text.escaping import one_line
 
-LOG = logging.getLogger("pykbroker.project")
+LOG = get_logger("pykbroker.project")
 _MAX_CACHED: Final = 8
 
 

@@ -1,6 +1,5 @@
 """Applies a StartState to a cluster. The code for schemas and records is imported only if the state has any."""
 
-import logging
 from functools import cache
 from math import inf
 from typing import Final
@@ -16,10 +15,11 @@ from pykbroker.admin.project.state import StartState, Warn
 from pykbroker.admin.project.topics import create_missing
 from pykbroker.config.errors import ConfigError
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.node.client_gate import ClientGate
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 
-LOG = logging.getLogger("pykbroker.project")
+LOG = get_logger("pykbroker.project")
 _RETRY_TIMEOUT: Final = 120.0  # seconds for the other nodes to start
 _RETRY_DELAY: Final = 0.2
 _TRANSIENT: Final = frozenset((*RETRIABLE, ErrorCode.INVALID_REPLICATION_FACTOR))

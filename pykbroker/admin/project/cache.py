@@ -5,7 +5,6 @@ optimization: a file that cannot be read or written is skipped.
 """
 
 import hashlib
-import logging
 import os
 import stat
 import time
@@ -16,6 +15,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 from pykbroker.admin.project.packing import Deferred, Unpackable, pack, unpack
 from pykbroker.admin.project.state import Checked, StartState
 from pykbroker.clock import SystemClock
+from pykbroker.isolation.kit import get_logger
 from pykbroker.project.stamps import named_files, stamp_of
 from pykbroker.system.installation import code_name
 from pykbroker.system.processes import create_private
@@ -24,7 +24,7 @@ from pykbroker.system.runtime import is_private, private_home
 if TYPE_CHECKING:
     from pykbroker.project.model import Project
 
-LOG = logging.getLogger("pykbroker.project")
+LOG = get_logger("pykbroker.project")
 MIN_FILES, MIN_BYTES = 50, 256 * 1024  # a project below both is checked about as fast as its result is read
 _MAX_STORED: Final = 48  # files; the least recently used are deleted
 _DIGEST_BYTES: Final = 32

@@ -9,7 +9,6 @@ on a separate node's disk, and release 0.5.0 did not keep it. So a topic that en
 note. Deleting records never lowers an end offset, so deleted records are not loaded again.
 """
 
-import logging
 from collections.abc import Container, Iterator, Mapping, Sized
 from contextlib import closing
 from functools import partial
@@ -35,6 +34,7 @@ from pykbroker.admin.project.state import StartRecords, Warn
 from pykbroker.admin.records.flushing import flush_topics
 from pykbroker.admin.records.sending import Batch, RecordRejected, Target, send
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.topic_names import PROJECT_TOPIC
 from pykbroker.project.model import ProjectError, RecordsFile
 from pykbroker.protocol.error_codes import ErrorCode
@@ -43,7 +43,7 @@ from pykbroker.registry.store import TailPosition
 from pykbroker.serde.record import NewRecord
 from pykbroker.text import words
 
-LOG = logging.getLogger("pykbroker.project")
+LOG = get_logger("pykbroker.project")
 _QUICK_BYTES: Final = 256 * 1024  # kept records up to this size are encoded on the event loop
 
 

@@ -1,6 +1,5 @@
 """The offsets of the partitions whose leaders were started separately."""
 
-import logging
 from collections.abc import Iterable
 from functools import partial
 from typing import Final
@@ -13,10 +12,11 @@ from pykbroker.admin.records.remote_log import END, LIST_VERSION, RemoteLog
 from pykbroker.admin.rpc.other_nodes import OtherNodes
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
 from pykbroker.state.model import Offsets
 
-LOG: Final = logging.getLogger("pykbroker.http")
+LOG: Final = get_logger("pykbroker.http")
 
 
 def led_by(local: LocalBroker, leader: int, topic: str) -> list[int]:

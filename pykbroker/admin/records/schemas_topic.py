@@ -5,7 +5,6 @@ Without DESCRIBE on the cluster, a node can miss another registry, and responds 
 the topic was created or has a new leader.
 """
 
-import logging
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -24,6 +23,7 @@ from pykbroker.admin.rpc.other_nodes import OtherNodes, catch_up_with_controller
 from pykbroker.admin.topics import ensure_topic
 from pykbroker.errors import KafkaError
 from pykbroker.events.schemas import SchemaHazard
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, SCHEMAS_TOPIC
 from pykbroker.pending import in_thread, in_turns
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
@@ -38,7 +38,7 @@ from pykbroker.registry.errors import LOST_SCHEMAS_ADVICE, OVERTAKEN, Code, Regi
 from pykbroker.registry.store import Overtaken, StoreUnavailable, Tail, TailPosition, TopicView
 from pykbroker.state.groups import coordinated_groups
 
-LOG = logging.getLogger("pykbroker.registry")
+LOG = get_logger("pykbroker.registry")
 TOPIC: Final = SCHEMAS_TOPIC
 CLEANUP_POLICY: Final = "cleanup.policy"
 # the protocol type of the group in which Confluent's registry and Karapace elect their writer

@@ -1,6 +1,5 @@
 """Operations on the records of whole topics: save, load, copy and clear."""
 
-import logging
 from functools import partial
 from importlib import import_module
 from inspect import iscoroutinefunction
@@ -14,6 +13,7 @@ from pykbroker.admin.records import saved_schemas
 from pykbroker.admin.records.read import TopicReader
 from pykbroker.admin.topics import describe_topic
 from pykbroker.config.types import LATEST
+from pykbroker.isolation.kit import get_logger
 from pykbroker.loading.options import LoadOptions
 from pykbroker.log.housekeeping_loop import wake_in_turns
 from pykbroker.metadata.topic_names import is_hidden
@@ -24,7 +24,7 @@ from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.serde.saved_topic import SavedTopic
 from pykbroker.text import words
 
-LOG = logging.getLogger("pykbroker.testing")
+LOG = get_logger("pykbroker.testing")
 _REMOVED_IN_KAFKA_4 = ("message.downconversion.enable", "message.format.version", "message.timestamp.difference.max.ms")
 
 

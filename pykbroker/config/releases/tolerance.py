@@ -1,17 +1,17 @@
 """Handles what an earlier Kafka release rejects or ignores, although pykbroker accepts it by default."""
 
-import logging
 from collections.abc import Iterator
 from functools import cache
 from typing import NamedTuple
 
 from pykbroker.config.values import BrokerValues
 from pykbroker.events.removed import Tolerated, note_tolerated
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.releases.configs import ADDED
 from pykbroker.protocol.releases.release import RELEASES, Release
 from pykbroker.protocol.releases.table import Behaviour
 
-LOG = logging.getLogger("pykbroker.config")
+LOG = get_logger("pykbroker.config")
 OWN_SETTINGS = "the broker's configuration"
 _MAX_ELEMENTS = 10  # more than any list with a later value can have
 

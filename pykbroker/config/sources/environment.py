@@ -1,13 +1,13 @@
 """Settings in environment variables, named as Kafka's own container image names them (KafkaDockerWrapper)."""
 
-import logging
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.isolation.kit import get_logger
 
-LOG = logging.getLogger("pykbroker.config")
+LOG = get_logger("pykbroker.config")
 
 PREFIX = "KAFKA_"
 # Bitnami's image uses this prefix for settings. The other images use plain KAFKA_.

@@ -4,16 +4,16 @@ Quotes around a value are removed in the JVM's own three variables. In the other
 Kafka's scripts, unless the value is a path or has a space. JAVA_DEBUG_OPTS counts only if KAFKA_DEBUG is set.
 """
 
-import logging
 import os
 import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.system import paths
 
-LOG = logging.getLogger("pykbroker.config")
+LOG = get_logger("pykbroker.config")
 JAAS_FILE: Final = "java.security.auth.login.config"
 # The variables that hold JVM options, in the order in which Kafka's JVM gets them. Later variables take precedence.
 VARIABLES: Final = (

@@ -1,17 +1,17 @@
 """Validates the broker configs of the group and share coordinators (GroupCoordinatorConfig, ShareGroupConfig)."""
 
-import logging
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
 from pykbroker.config.definitions import OUR_DEFAULTS
 from pykbroker.config.types import LIST, parse
 from pykbroker.config.validation.validate_node import require
+from pykbroker.isolation.kit import get_logger
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-LOG = logging.getLogger("pykbroker.config")
+LOG = get_logger("pykbroker.config")
 
 _KINDS: Final = ("consumer", "share", "streams")
 _HEARTBEAT: Final = "heartbeat.interval.ms"

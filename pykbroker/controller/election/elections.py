@@ -3,7 +3,6 @@
 Kafka: ReplicationControlManager.electLeaders.
 """
 
-import logging
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -12,6 +11,7 @@ from pykbroker.controller.election.leader_election import PREFERRED, UNCLEAN, Po
 from pykbroker.controller.result import PARTITION_CHECKS_PER_YIELD, ControllerResult, Deciding
 from pykbroker.controller.topic_control import check_size
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.metadata.topics import NO_LEADER, PartitionImage, TopicImage
 from pykbroker.protocol.enums import ElectionType
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
     from pykbroker.protocol.persisted.metadata.partition_change_record import PartitionChangeRecord
 
-LOG = logging.getLogger(__name__)
+LOG = get_logger(__name__)
 NOT_NEEDED = "Leader election not needed for topic partition."
 _NOT_AVAILABLE = {
     ElectionType.PREFERRED: (

@@ -1,6 +1,5 @@
 """All groups and offsets of one partition of `__consumer_offsets` (GroupCoordinatorShard)."""
 
-import logging
 import os
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -21,6 +20,7 @@ from pykbroker.coordinator.timeline import Timeline
 from pykbroker.coordinator.timers import Timers
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.persisted.group.group_metadata import GroupMetadataKey
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.persisted.group.legacy_offset_commit import LegacyOffsetCommitKey, LegacyOffsetCommitValue
     from pykbroker.security.authorizer import StandardAuthorizer
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 EXPIRATION_TIMER: Final = ("expiration", "")
 LEGACY_OFFSET_COMMIT: Final = 0

@@ -14,6 +14,7 @@ from pykbroker.coordinator.share.errors import ShareStateRejected
 from pykbroker.coordinator.share.share_partition_key import SharePartitionKey
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.topic_names import SHARE_GROUP_STATE_TOPIC
 from pykbroker.pending import Pending, pause_after
 from pykbroker.protocol.error_codes import ErrorCode
@@ -49,7 +50,7 @@ if TYPE_CHECKING:
         WriteShareGroupStateResponse,
     )
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 T = TypeVar("T")
 P = TypeVar("P", bound="PartitionEntry")

@@ -1,12 +1,12 @@
 """Routes each partition of a share state request to its local or remote coordinator (PersisterStateManager)."""
 
-import logging
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
 from pykbroker.coordinator.share.persister import Persister
 from pykbroker.coordinator.share.share_partition_key import SharePartitionKey
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.pending import Pending, pause_after
 from pykbroker.protocol.message_classes import response_class
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
         WriteShareGroupStateResponse,
     )
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 R = TypeVar("R")
 Method = Callable[[Any], Awaitable[Any]]

@@ -4,7 +4,6 @@
 sends the remote ones and retries failures.
 """
 
-import logging
 from math import inf
 from typing import TYPE_CHECKING, Final, Protocol
 
@@ -14,13 +13,14 @@ from pykbroker.coordinator.shard import Marker
 from pykbroker.coordinator.transaction.transaction_metadata import PREPARE_COMMIT, TransactionMetadata
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.pending import Pending
 from pykbroker.protocol.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from pykbroker.clock import Clock
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 RETRY_SECONDS: Final = 0.1
 # Added to the request timeout, so that the remote broker's own timeout error can arrive first.

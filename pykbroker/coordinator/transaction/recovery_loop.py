@@ -4,7 +4,6 @@ Only a broker that coordinates every transactional id can know that no coordinat
 lost in another power failure is repeated at the next start.
 """
 
-import logging
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -13,6 +12,7 @@ import trio
 from pykbroker.coordinator.transaction.recovery import OpenTransaction, above, committed_by, marker_for, will_end
 from pykbroker.coordinator.transaction.transaction_metadata import ProducerIdentity, TransactionMetadata
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.producer.entry import NO_TRANSACTION
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.transaction.transaction_shard import TransactionShard
     from pykbroker.services import Services
 
-LOG = logging.getLogger("pykbroker.coordinator.transaction")
+LOG = get_logger("pykbroker.coordinator.transaction")
 
 
 class TransactionRecovery:

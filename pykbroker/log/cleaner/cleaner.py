@@ -10,6 +10,7 @@ from functools import partial
 from itertools import compress
 from typing import NamedTuple
 
+from pykbroker.isolation.unpatched import real_os
 from pykbroker.log.cleaner.batch_filter import (
     Filtered,
     Retention,
@@ -203,7 +204,7 @@ class Cleaner:
         try:
             modified_ns = 0
             for segment in group:
-                modified_ns = os.stat(native(segment.path)).st_mtime_ns
+                modified_ns = real_os.stat(native(segment.path)).st_mtime_ns
                 keeps_deletes = modified_ns // 1_000_000 > round_.legacy_horizon_ms
                 for data, size in self._batches(segment):
                     filtered = self._filter(data, round_, transactions, keeps_deletes)

@@ -5,7 +5,6 @@ The slow jobs of a cleaning run in a thread. The steps between them run on the e
 
 from collections.abc import Callable
 from contextlib import suppress
-from logging import getLogger
 from threading import Event
 from typing import TYPE_CHECKING
 
@@ -13,6 +12,7 @@ import trio
 
 from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.cleaner.manager import LogToClean, dirtiest_log
 from pykbroker.log.cleaner.metrics import CleanerMetrics
 from pykbroker.log.cleaner.state import CleaningAborted
@@ -28,7 +28,7 @@ from pykbroker.system.threads import SHORT_TURNS
 if TYPE_CHECKING:
     from pykbroker.log.cleaner.cleaning import CleanerConfig, Steps
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 _CHECK_BYTES = 64 * 1024
 # A throttled thread sleeps in slices of this length, so that it notices a changed rate.
 MAX_PAUSE_SECONDS = 0.5

@@ -4,13 +4,13 @@ The cleaning is a generator that yields its slow jobs. Each job runs in a thread
 jobs run without interruption, and abort the cleaning if the log was truncated or deleted meanwhile.
 """
 
-import os
 from collections.abc import Callable, Generator, Sequence
 from functools import partial
 from itertools import pairwise
-from logging import getLogger
 from typing import Any, Protocol
 
+from pykbroker.isolation.kit import get_logger
+from pykbroker.isolation.unpatched import exists
 from pykbroker.log.cleaner.cleaned_segment import CleanedSegment
 from pykbroker.log.cleaner.cleaned_transactions import CleanedTransactions
 from pykbroker.log.cleaner.cleaner import Cleaner, LastRecord, Round, SourceSegment
@@ -25,7 +25,7 @@ from pykbroker.log.segment import LogSegment
 from pykbroker.protocol.primitives import INT32_MAX
 from pykbroker.system.paths import native
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 MEGABYTE = 1024 * 1024
 # Kafka's limit on the offset map of one cleaner thread.
 MAX_OFFSET_MAP_BYTES = 2**31 - 1
@@ -151,7 +151,7 @@ class Cleaning:
         return self._size_of(segment.offset_index.path), self._size_of(segment.time_index.path)
 
     def _size_of(self, path: str) -> int:
-        return self._log.files.size_of(path) if os.path.exists(native(path)) else 0
+        return self._log.files.size_of(path) if exists(native(path)) else 0
 
     def _sources(self, segments: Sequence[LogSegment]) -> list[SourceSegment]:
         log = self._log

@@ -1,13 +1,13 @@
 """Chooses the next log to clean, and the range of offsets. (LogCleanerManager, LogToClean)"""
 
 from collections.abc import Iterable
-from logging import getLogger
 from typing import NamedTuple
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.segment import LogSegment
 from pykbroker.log.unified_log import UnifiedLog
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 
 
 class Range(NamedTuple):

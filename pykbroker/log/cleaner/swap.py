@@ -5,9 +5,9 @@ new ones get their final names. If this is interrupted, the next startup finishe
 Kafka. (LocalLog.replaceSegments)
 """
 
-import os
 from collections.abc import Sequence
 
+from pykbroker.isolation.unpatched import exists
 from pykbroker.log.cleaner.cleaned_segment import SUFFIXES, CleanedSegment
 from pykbroker.log.directory.leftovers import CLEANED, SWAP
 from pykbroker.log.files import Files
@@ -43,5 +43,5 @@ def _rename(files: Files, segment: CleanedSegment, before: str, after: str) -> N
     for suffix in SUFFIXES:
         name = segment_path(segment.directory, segment.base_offset, suffix)
         # A .txnindex file exists only if it has entries.
-        if suffix != ".txnindex" or os.path.exists(native(name + before)):
+        if suffix != ".txnindex" or exists(native(name + before)):
             files.rename(name + before, name + after)

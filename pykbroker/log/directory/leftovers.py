@@ -2,14 +2,14 @@
 
 import os
 from collections.abc import Iterable
-from logging import getLogger
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.files import Files, LogFile
 from pykbroker.log.log_config import LogConfig
 from pykbroker.log.segment import LogSegment
 from pykbroker.system.paths import native
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 DIGITS = 20
 SWAP = ".swap"
 CLEANED = ".cleaned"

@@ -6,13 +6,13 @@ recovery.py opens each log. This module decides which logs exist, and which copy
 import os
 from collections.abc import Callable, Iterator
 from functools import cache
-from logging import getLogger
 from operator import attrgetter
 from typing import Protocol
 
 from pykbroker.clock import Clock
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory import checkpoints, log_dir
 from pykbroker.log.directory.checkpoints import CorruptCheckpoint
 from pykbroker.log.directory.log_dir import LogDirError
@@ -27,7 +27,7 @@ from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.system.paths import native
 
 # Users select loggers by name, and these lines belong with the manager's.
-logger = getLogger("pykbroker.log.log_manager")
+logger = get_logger("pykbroker.log.log_manager")
 
 
 class Manager(Protocol):

@@ -13,17 +13,17 @@ captured last.
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
-from logging import getLogger
 from threading import RLock
 from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory import checkpoints, log_dir
 from pykbroker.log.directory.checkpoints import CorruptCheckpoint, read_offsets, write_offsets
 from pykbroker.log.files import Files
 from pykbroker.log.unified_log import UnifiedLog
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 
 
 class CheckpointWrite:

@@ -14,6 +14,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.unpatched import exists, real_os
 from pykbroker.log.directory.log_dir import (
     METADATA_DIRECTORY,
     STRAY_SUFFIX,
@@ -134,7 +135,7 @@ def partition_of(path: str) -> TopicPartition | None:
 def paths_in(directory: str) -> list[str]:
     """Returns the paths of the copies in a log's directory, by offset. A missing directory has none. Raises OSError."""
     try:
-        names = os.listdir(native(directory))
+        names = real_os.listdir(native(directory))
     except (FileNotFoundError, NotADirectoryError):
         return []
     by_offset = sorted((int(match[1]), name) for name in names if (match := _NAME.fullmatch(name)))
@@ -153,7 +154,7 @@ def copy_at(path: str) -> SavedCopy:
         reason, stored = "", b""
     # An unknown kind counts as a loss, so that the copy is reported and kept.
     kind = next((each for each in CopyKind if each.value == stored), CopyKind.LOSS)
-    return SavedCopy(path, reason, os.stat(native(path)).st_size, kind if stored else _released_kind(path, reason))
+    return SavedCopy(path, reason, real_os.stat(native(path)).st_size, kind if stored else _released_kind(path, reason))
 
 
 def _released_kind(path: str, reason: str) -> CopyKind:
@@ -212,13 +213,13 @@ class CopyFinder:
     def refresh(self, log_dirs: Iterable[str]) -> None:
         """Searches the directories if a copy has been saved, moved or deleted. Run it in a thread. Raises OSError."""
         is_unchanged = self._searched_after is CopyFinder.latest_save
-        if is_unchanged and all(os.path.exists(native(copy.path)) for copy in self.copies):
+        if is_unchanged and all(exists(native(copy.path)) for copy in self.copies):
             return
         self._searched_after = CopyFinder.latest_save
         self.copies = [
             copy
             for log_dir in log_dirs
-            for name in sorted(os.listdir(native(log_dir)))
+            for name in sorted(real_os.listdir(native(log_dir)))
             if "-" in name and not is_deleted_directory(name) and parse_future_directory(name) is None
             for copy in copies_in(os.path.join(log_dir, name))
         ]

@@ -15,6 +15,7 @@ from contextlib import suppress
 from pykbroker import system
 from pykbroker.clock import Clock
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.unpatched import exists, real_os
 from pykbroker.log.directory import log_dir
 from pykbroker.log.files import Files, sync_path
 from pykbroker.log.held_files import FileHeld, HeldForNow, without_waiting
@@ -51,7 +52,7 @@ class SetAside:
 
         Returns whether `path` had the marker file that indicates such a move.
         """
-        if not (system.FILES_CAN_BE_HELD and os.path.exists(native(f"{path}/{MARK}"))):
+        if not (system.FILES_CAN_BE_HELD and exists(native(f"{path}/{MARK}"))):
             return False
         name = os.path.basename(self._files.read_bytes(f"{path}/{MARK}").decode(errors="replace"))
         if log_dir.is_deleted_directory(name):
@@ -88,22 +89,26 @@ class SetAside:
         """Removes the directories that are due. Runs in a thread. A directory with a locked file is retried later."""
         for entry in [entry for entry in self.doomed if entry[0] <= now]:
             self._files.remove_tree(entry[1])
-            if not (system.FILES_CAN_BE_HELD and os.path.exists(native(entry[1]))):
+            if not (system.FILES_CAN_BE_HELD and exists(native(entry[1]))):
                 self.doomed.remove(entry)
 
     def _move_files(self, path: str, target: str) -> bool:
         files = self._files
         files.make_directory(target)
-        for name in os.listdir(native(path)):
+        for name in real_os.listdir(native(path)):
             try:
                 if name != MARK and files.is_free(f"{path}/{name}"):
                     files.rename(f"{path}/{name}", f"{target}/{name}")
             except (FileHeld, FileNotFoundError):
                 continue  # another program just opened the file, or the cleaner's thread deleted it
-        if set(os.listdir(native(path))) - {MARK} or not files.is_free(path) or not files.discard(f"{path}/{MARK}"):
+        if (
+            set(real_os.listdir(native(path))) - {MARK}
+            or not files.is_free(path)
+            or not files.discard(f"{path}/{MARK}")
+        ):
             return False
         files.remove_tree(path)
-        if os.path.exists(native(path)):
+        if exists(native(path)):
             self._mark(path, target)
             return False
         return True
@@ -133,7 +138,7 @@ def rename_log(files: Files, path: str, target: str) -> None:
 def finish_rename(files: Files, parent: str) -> None:
     """Carries out the journal of the log directory `parent`, if there is one. Raises OSError."""
     journal = f"{parent}/{log_dir.RENAME_JOURNAL}"
-    if not os.path.exists(native(journal)):
+    if not exists(native(journal)):
         return
     names = os.fsdecode(files.read_bytes(journal)).split("/")
     if len(names) != 2 or not all("-" in name and name.isprintable() for name in names):
@@ -149,19 +154,19 @@ def finish_rename(files: Files, parent: str) -> None:
 def _vacate(files: Files, path: str, target: str | None) -> None:
     """Removes the directory `path`. With a `target`, moves its content there first."""
     for _ in range(_MAX_PASSES):
-        if not os.path.exists(native(path)):
+        if not exists(native(path)):
             return
         if target is not None:
             _move_content(files, path, target)
         files.remove_tree(path)
-    if os.path.exists(native(path)):
+    if exists(native(path)):
         raise OSError(errno.ENOTEMPTY, "the directory can be neither renamed nor removed", path)
 
 
 def _move_content(files: Files, path: str, target: str) -> None:
     files.make_directory(target)
     files.fsync_directory(os.path.dirname(target))
-    for entry in list(os.scandir(native(path))):
+    for entry in list(real_os.scandir(native(path))):
         old, new = f"{path}/{entry.name}", f"{target}/{entry.name}"
         if entry.is_dir(follow_symlinks=False):
             _move_content(files, old, new)

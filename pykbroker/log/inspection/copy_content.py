@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator
 from functools import lru_cache
-from logging import getLogger
 from struct import Struct
 from typing import TYPE_CHECKING, NamedTuple
 from zipfile import ZIP_STORED, BadZipFile, ZipFile
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.saved_copies import SavedCopy
 from pykbroker.log.inspection.batches import CHUNK, BadBytes, ByteFile, FoundBatch, scan
 from pykbroker.log.inspection.kinds import Kind, recognise
@@ -16,7 +16,7 @@ from pykbroker.system.paths import native
 if TYPE_CHECKING:
     from pykbroker.log.unified_log import UnifiedLog
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 _MEMBER_HEADER = Struct("<26xHH")  # ends with the lengths of the name and the extra field, which precede the content
 
 

@@ -4,6 +4,7 @@ import os
 from collections.abc import Iterable
 from struct import Struct
 
+from pykbroker.isolation.unpatched import real_os
 from pykbroker.log.files import Files, write_all
 from pykbroker.log.held_files import waiting_for_held_files
 from pykbroker.log.producer.entry import BatchMetadata, ProducerEntry
@@ -77,5 +78,5 @@ def _entry(fields: tuple[int, ...]) -> ProducerEntry:
 
 def snapshot_offsets(directory: str) -> list[int]:
     """Returns the offsets of the directory's snapshots, ascending."""
-    names = (name for name in os.listdir(native(directory)) if name.endswith(".snapshot"))
+    names = (name for name in real_os.listdir(native(directory)) if name.endswith(".snapshot"))
     return sorted(int(name[:_DIGITS]) for name in names if len(name) == _DIGITS + 9 and name[:_DIGITS].isdigit())

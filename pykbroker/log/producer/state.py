@@ -1,10 +1,10 @@
 """All producers of one log, and its open transactions. (ProducerStateManager, KIP-98, KIP-360)"""
 
 from collections.abc import Callable, Collection, Iterator
-from logging import getLogger
 
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.files import Files
 from pykbroker.log.index.transaction_index import AbortedTransaction
 from pykbroker.log.producer.entry import NO_TRANSACTION, BatchMetadata, ProducerEntry
@@ -15,7 +15,7 @@ from pykbroker.record.batch import BatchHeader, Buffer
 from pykbroker.record.control import ControlType, control_type_of, end_transaction_coordinator_epoch
 from pykbroker.record.reader import BatchRecord, iterate_records
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 SUFFIX = ".snapshot"
 # A further check of a valid batch's sequence number, which needs more than the log knows. It raises KafkaError.
 SequenceCheck = Callable[[BatchHeader], None]

@@ -4,13 +4,13 @@ Raft relies on each voter to reject a candidate that lacks such records, so the 
 """
 
 import os
-from logging import getLogger
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.files import Files
 from pykbroker.log.recovery import unlink_durably
 from pykbroker.raft.metadata_log import LOST_END_FILE
 
-LOG = getLogger("pykbroker.raft")
+LOG = get_logger("pykbroker.raft")
 UNKNOWN = (2**31, 0)  # later than any log
 
 

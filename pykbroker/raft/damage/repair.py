@@ -2,8 +2,8 @@
 
 import os
 from collections.abc import Iterable, Sequence
-from logging import getLogger
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.saved_copies import NOTHING_LOST, CopyKind, save_copy
 from pykbroker.log.files import Files, sync_path
 from pykbroker.log.leader_epochs import FILE_NAME as LEADER_EPOCHS
@@ -16,7 +16,7 @@ from pykbroker.raft.replicated_log import MetadataLost
 from pykbroker.system.paths import native
 from pykbroker.system.terminal import for_shell
 
-LOG = getLogger("pykbroker.raft")
+LOG = get_logger("pykbroker.raft")
 _OF_SEGMENT = (".log", ".index", ".timeindex", ".txnindex")
 
 

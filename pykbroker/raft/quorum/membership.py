@@ -1,8 +1,8 @@
 """A follower keeps its own entry in the voter set current, and may ask to become a voter (KIP-853, auto-join)."""
 
-from logging import getLogger
 from typing import TYPE_CHECKING, Any, Final
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message_classes import error_of
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from pykbroker.raft.metadata_log import MetadataLog
     from pykbroker.raft.quorum.quorum_messages import QuorumMessages
 
-LOG = getLogger("pykbroker.raft")
+LOG = get_logger("pykbroker.raft")
 # Seconds between two requests.
 PAUSE: Final = 0.2
 # These errors mean that another change or an election came first.

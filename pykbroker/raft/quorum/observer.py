@@ -7,12 +7,12 @@ KIP-595, KIP-630, KIP-853.
 
 import random
 from collections.abc import Callable, Mapping, Sequence
-from logging import getLogger
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, cast
 
 from pykbroker.config.directories import log_directories
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import METADATA_TOPIC_ID, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message_classes import error_of
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
     from pykbroker.protocol.messages.fetch_snapshot import FetchSnapshotRequest, FetchSnapshotResponse
 
-LOG = getLogger("pykbroker.observer")
+LOG = get_logger("pykbroker.observer")
 # How long the leader may delay a fetch that has no new data (KafkaRaftClient.MAX_FETCH_WAIT_MS).
 FETCH_WAIT_MS: Final = 500
 # The pause between failed attempts grows to this many seconds.

@@ -7,9 +7,9 @@ If that is not possible, it saves its metadata first, and node/saved_metadata.py
 
 import os
 from collections.abc import Collection, Iterator, Sequence
-from logging import getLogger
 from typing import TYPE_CHECKING
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.saved_copies import CopyKind, SavedCopy, save_copy
 from pykbroker.log.directory.stored_partitions import partitions_with_records
 from pykbroker.protocol.persisted.metadata.partition_record import PartitionRecord
@@ -23,7 +23,7 @@ from pykbroker.record.batch import BatchHeader, iterate_batches, parse_header
 if TYPE_CHECKING:
     from pykbroker.protocol.messages.fetch import PartitionData
 
-LOG = getLogger("pykbroker.raft")
+LOG = get_logger("pykbroker.raft")
 _READ_BYTES = 2**20
 # The reason that is stored in a copy of the metadata.
 PRECAUTION = "This node followed a leader whose metadata log could not be shown to continue its own."

@@ -5,10 +5,10 @@
 
 from collections.abc import Callable, Sequence
 from functools import lru_cache
-from logging import getLogger
 from typing import TYPE_CHECKING, Any
 
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import begin_quorum_epoch as begin
@@ -19,7 +19,7 @@ from pykbroker.raft.quorum.leader_state import Leader, LeaderState
 if TYPE_CHECKING:
     from pykbroker.raft.quorum.voter import Voter
 
-LOG = getLogger("pykbroker.raft")
+LOG = get_logger("pykbroker.raft")
 
 
 @lru_cache(maxsize=16)

@@ -13,10 +13,10 @@ pass each result to on_response() or on_failure(). Times are monotonic seconds.
 import random
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum
-from logging import getLogger
 from typing import TYPE_CHECKING, Any, Final
 
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.features import KRAFT_VERSION
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.messages import begin_quorum_epoch, end_quorum_epoch, vote
     from pykbroker.raft.replicated_log import ReplicatedLog
 
-LOG = getLogger("pykbroker.raft")
+LOG = get_logger("pykbroker.raft")
 # A leader resigns if no majority has fetched for this many fetch timeouts (LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR).
 CHECK_QUORUM_FACTOR: Final = 1.5
 # Seconds before a failed request to a voter is repeated.

@@ -4,16 +4,15 @@ A new voter set takes effect when it is appended. Any majority of it overlaps an
 the two differ by one voter and the previous set is committed.
 """
 
-from logging import getLogger
-
 from pykbroker.errors import KafkaError
 from pykbroker.ids import ZERO_UUID
+from pykbroker.isolation.kit import get_logger
 from pykbroker.pending import Pending
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.raft.quorum.leader_state import LeaderState
 from pykbroker.raft.quorum.voter_set import VoterNode, VoterSet, describe, is_voter, to_record
 
-LOG = getLogger("pykbroker.raft")
+LOG = get_logger("pykbroker.raft")
 
 
 class VoterChanges:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple, Self
 
 from pykbroker import system
 from pykbroker.errors import MalformedFrame
+from pykbroker.isolation.unpatched import real_open, real_os
 from pykbroker.log.files import Files, write_all
 from pykbroker.log.held_files import waiting_for_held_files
 from pykbroker.raft import control
@@ -62,13 +63,15 @@ class Snapshot(NamedTuple):
 def find_snapshots(directory: str) -> list[SnapshotId]:
     """Returns all complete snapshots, oldest first."""
     return sorted(
-        snapshot_id for name in os.listdir(native(directory)) if (snapshot_id := SnapshotId.parse(name)) is not None
+        snapshot_id
+        for name in real_os.listdir(native(directory))
+        if (snapshot_id := SnapshotId.parse(name)) is not None
     )
 
 
 def remove_leftovers(directory: str, files: Files) -> None:
     """Deletes snapshots that an earlier run left partly written or marked as deleted."""
-    for name in os.listdir(native(directory)):
+    for name in real_os.listdir(native(directory)):
         if name.endswith((PARTIAL_SUFFIX, DELETED_SUFFIX)):
             files.discard(os.path.join(directory, name))
 
@@ -132,7 +135,7 @@ def render(
 
 def read(path: str, *, skips_values: bool = False) -> Snapshot:
     """Raises MalformedFrame when the file is not a complete snapshot, KafkaError when a batch is corrupt, OSError."""
-    with open(native(path), "rb") as file:
+    with real_open(native(path), "rb") as file:
         data = file.read()
     timestamp = 0
     quorum = control.Quorum()
@@ -168,7 +171,7 @@ def read_quorum(path: str) -> control.Quorum:
 
 
 def _read_header(path: str) -> Snapshot:
-    with open(native(path), "rb") as file:
+    with real_open(native(path), "rb") as file:
         data = file.read(HEADER_BYTES)
     timestamp, quorum = None, control.Quorum()
     for header, position in iterate_batches(data):

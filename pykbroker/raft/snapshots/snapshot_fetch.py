@@ -1,9 +1,9 @@
 """Serves FetchSnapshot: a snapshot in chunks (KafkaRaftClient.handleFetchSnapshotRequest, KIP-630)."""
 
-import os
 from typing import TYPE_CHECKING
 
 from pykbroker import system
+from pykbroker.isolation.unpatched import real_open, real_os
 from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.fetch_snapshot import (
@@ -56,8 +56,8 @@ def _read(state: LeaderState, requested: "PartitionSnapshot", max_bytes: int) ->
     wanted = SnapshotName(requested.snapshot_id.end_offset, requested.snapshot_id.epoch)
     if wanted == BOOTSTRAP_ID or wanted not in state.log.snapshots():
         return FetchSnapshotResponsePartitionSnapshot(error_code=ErrorCode.SNAPSHOT_NOT_FOUND)
-    with open(native(state.log.snapshot_path(wanted)), "rb") as file:
-        size = os.fstat(file.fileno()).st_size
+    with real_open(native(state.log.snapshot_path(wanted)), "rb") as file:
+        size = real_os.fstat(file.fileno()).st_size
         if not 0 <= requested.position < size:
             return FetchSnapshotResponsePartitionSnapshot(error_code=ErrorCode.POSITION_OUT_OF_RANGE)
         length = min(max(max_bytes, 0), size - requested.position, MAX_FETCH_BYTES)

@@ -3,16 +3,16 @@
 """
 
 from collections.abc import Callable, Iterable
-from logging import getLogger
 from typing import NamedTuple
 
 from pykbroker.ids import Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.primitives import INT32_MAX
 from pykbroker.protocol.sentinels import INITIAL_EPOCH, NO_SESSION
 from pykbroker.replica.fetcher.follower import PartitionFetchParams
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 
 Key = tuple[Uuid, int]
 

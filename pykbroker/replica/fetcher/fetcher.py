@@ -4,11 +4,12 @@ One request is in flight at a time. Kafka: AbstractFetcherThread, ReplicaFetcher
 """
 
 from collections.abc import Awaitable, Callable, Iterable
-from logging import INFO, WARNING, getLogger
+from logging import INFO, WARNING
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from pykbroker.clock import Clock
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.features import fetch_request_version, list_offsets_request_version
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -36,7 +37,7 @@ if TYPE_CHECKING:
     from pykbroker.replica.fetcher.tail_copy import TailCopy
     from pykbroker.replica.partition import Partition
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 REPLICA_STATE_FROM = 15
 # Maximum number of partitions named in one log line.
 MAX_LOGGED_PARTITIONS = 5

@@ -1,20 +1,20 @@
 """Sends one fetcher's requests to its leader and owns the connection. (ReplicaFetcherThread.doWork)"""
 
 from collections.abc import Callable
-from logging import getLogger
 from typing import TYPE_CHECKING, Protocol
 
 import trio
 
 from pykbroker.errors import MalformedFrame, NodeUnreachable
 from pykbroker.ids import Endpoint
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.message_classes import response_class
 from pykbroker.replica.fetcher.fetcher import Fetcher, LeaderRequest
 
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 
 
 class Channel(Protocol):

@@ -2,10 +2,10 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterable
-from logging import getLogger
 from typing import TYPE_CHECKING
 
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.hashes import java_string_hash
 from pykbroker.replica.fetcher.fetch_session_handler import Key
 from pykbroker.replica.fetcher.fetcher import BeforeAppend, Environment, Fetcher, key_of
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from pykbroker.ids import TopicPartition
     from pykbroker.replica.partition import Partition
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 _POSITIVE = 0x7FFFFFFF
 
 

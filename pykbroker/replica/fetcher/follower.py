@@ -7,13 +7,14 @@ KIP-101, KIP-279, KIP-595 (truncation on fetch).
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from enum import Enum
-from logging import DEBUG, WARNING, getLogger
+from logging import DEBUG, WARNING
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from pykbroker.errors import KafkaError
 from pykbroker.events.damage import DamageFetched
 from pykbroker.events.journal import note
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.follower_append import NOTHING, FollowerAppendInfo, UnexpectedAppendOffset, append_as_follower
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.sentinels import EARLIEST, LATEST, NO_LEADER_EPOCH
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.messages.fetch import PartitionData
     from pykbroker.replica.partition import Partition
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 UNDEFINED = -1
 
 

@@ -1,16 +1,16 @@
 """Sets aside the records that a follower must truncate although they may be committed. Kafka deletes them."""
 
 from collections.abc import Callable, Iterator
-from logging import getLogger
 from typing import TYPE_CHECKING
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.saved_copies import CopyKind, save_copy
 from pykbroker.log.segment import Region
 
 if TYPE_CHECKING:
     from pykbroker.log.unified_log import UnifiedLog
 
-logger = getLogger(__name__)
+logger = get_logger(__name__)
 CHUNK_BYTES = 2**20
 RETRY_PAUSE = 30.0  # seconds. A large copy that fails again and again would keep the disk full.
 

@@ -1,7 +1,6 @@
 """Builds server and client ssl.SSLContext objects from a listener's TLS settings."""
 
 import datetime
-import logging
 import os
 import secrets
 import ssl
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, load_pem_private_key
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.security.tls import der, pbe
 from pykbroker.security.tls.certificate import Certificate, chain_of, from_pem, pem
 from pykbroker.security.tls.checked_context import CheckedContext
@@ -27,7 +27,7 @@ from pykbroker.security.tls.trust import PeerRules, anchor_file, disabled_algori
 if TYPE_CHECKING:
     from pykbroker.config.listener_config import ListenerConfig
 
-LOG = logging.getLogger(__name__)
+LOG = get_logger(__name__)
 
 _NO_CHECK_TIME: Final = 0x200000  # X509_V_FLAG_NO_CHECK_TIME, which the ssl module has no name for
 _VERSIONS: Final = {"TLSv1.2": ssl.TLSVersion.TLSv1_2, "TLSv1.3": ssl.TLSVersion.TLSv1_3}

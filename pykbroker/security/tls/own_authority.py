@@ -9,7 +9,6 @@ import ipaddress
 import os
 from collections.abc import Iterable
 from hashlib import sha256
-from logging import getLogger
 from typing import Final, NamedTuple
 
 from cryptography import x509
@@ -19,10 +18,11 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, load_pem_private_key
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.security.private_file import write
 from pykbroker.security.tls.distinguished_names import rfc2253
 
-LOG: Final = getLogger(__name__)
+LOG: Final = get_logger(__name__)
 AUTHORITY: Final = "ca.pem"
 AUTHORITY_KEY: Final = "ca-key.pem"
 CERTIFICATE: Final = "server.pem"  # the file also contains the private key

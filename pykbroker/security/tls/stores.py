@@ -6,7 +6,6 @@ write PKCS12 by default, even to a file that is configured as JKS.
 
 import base64
 import contextlib
-import logging
 import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
@@ -24,6 +23,7 @@ from cryptography.hazmat.primitives.serialization import (
 
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.sources.java_options import default_trust_store
+from pykbroker.isolation.kit import get_logger
 from pykbroker.security.tls import jks, pbe, pkcs12
 from pykbroker.security.tls.certificate import Certificate, chain_of, pem
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from pykbroker.config.listener_config import ListenerConfig
 
-LOG = logging.getLogger(__name__)
+LOG = get_logger(__name__)
 _T = TypeVar("_T")
 
 _CERTIFICATE = r"(?s)-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----(.*?)-----END [A-Z0-9 ]*CERTIFICATE-----"

@@ -14,14 +14,14 @@ own certificate are. A listener offers one key of each type, and chooses among s
 
 import datetime
 import hashlib
-import logging
 from collections.abc import Sequence
 from typing import Final
 
+from pykbroker.isolation.kit import get_logger
 from pykbroker.security.tls import der
 from pykbroker.security.tls.certificate import DIGITAL_SIGNATURE, KEY_CERT_SIGN, Certificate, pem
 
-LOG = logging.getLogger(__name__)
+LOG = get_logger(__name__)
 
 _MAX_CHAIN_LENGTH: Final = 10  # the default of Java's jdk.tls.maxCertificateChainLength
 _MIN_BITS: Final = 1024  # the smallest key size that Java's jdk.certpath.disabledAlgorithms allows

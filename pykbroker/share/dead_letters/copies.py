@@ -1,15 +1,15 @@
 """Reads the original records, to copy them into the dead letter queue. (ShareGroupDLQRecordFetcher)"""
 
-import logging
 from collections.abc import Callable, Iterator
 from typing import Final
 
 from pykbroker.errors import KafkaError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.record.batch import CURRENT_MAGIC, MAGIC_OFFSET, iterate_frames, parse_header
 from pykbroker.record.legacy import last_offset_at
 from pykbroker.record.reader import BatchRecord, iterate_records
 
-LOG = logging.getLogger("pykbroker.share")
+LOG = get_logger("pykbroker.share")
 
 NOTHING: Final = (None, None)
 

@@ -3,7 +3,6 @@
 Missing topics are created if that is allowed. A write that keeps failing is logged and dropped.
 """
 
-import logging
 from collections.abc import Callable
 from math import inf
 from random import Random
@@ -12,6 +11,7 @@ from typing import Final, NamedTuple, TypeAlias
 from pykbroker.clock import Clock
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.topics import NO_LEADER
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.share.dead_letters.copies import NOTHING, Copies
@@ -19,7 +19,7 @@ from pykbroker.share.dead_letters.letters import LetterBatch, headers_of
 from pykbroker.share.dead_letters.queue_topics import Destination, QueueTopics
 from pykbroker.share.share_partition import SharePartitionKey, StateEntry
 
-LOG = logging.getLogger("pykbroker.share")
+LOG = get_logger("pykbroker.share")
 
 ATTEMPTS: Final = 5
 # The backoff doubles with each failure, so the wait after the first failure is twice this value.

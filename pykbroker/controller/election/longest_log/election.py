@@ -5,7 +5,6 @@ other log. The comparison can therefore only improve on Kafka's choice. Without 
 """
 
 from collections.abc import Callable
-from logging import getLogger
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -13,6 +12,7 @@ from pykbroker.controller.election.election_rules import may_lead, rules_of
 from pykbroker.controller.election.leader_election import UNCLEAN, Election, Rules, partition_change
 from pykbroker.controller.result import ControllerResult
 from pykbroker.ids import TopicIdPartition, Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.empty_replicas import possible_holders
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.metadata.registration import has_online_directory
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
     from pykbroker.protocol.persisted.metadata.partition_change_record import PartitionChangeRecord
 
-LOG = getLogger(__name__)
+LOG = get_logger(__name__)
 ELECTION_TIMEOUT = 10.0  # seconds for which an election waits for the other replicas
 # Seconds for which a crashed broker is distrusted after it is unfenced. The other brokers' sessions expire within them.
 DISTRUST_SECONDS = 30.0

@@ -8,7 +8,7 @@ gets a diverging epoch if the log has reached the request's last fetched epoch, 
 import socket
 from collections.abc import Iterable
 from itertools import groupby
-from logging import INFO, WARNING, getLogger
+from logging import INFO, WARNING
 from typing import TYPE_CHECKING
 
 import trio
@@ -18,6 +18,7 @@ from pykbroker.config.listeners import inter_broker_listener
 from pykbroker.controller.election.longest_log.election import LogEnd, LongestLogElections
 from pykbroker.errors import MalformedFrame, NodeUnreachable
 from pykbroker.ids import Endpoint, TopicIdPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchResponse, FetchTopic
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
     from pykbroker.controller.controller import Controller
     from pykbroker.metadata.image import BrokerRegistration
 
-LOG = getLogger(__name__)
+LOG = get_logger(__name__)
 POLL_INTERVAL = 0.25  # seconds
 RETRY_PAUSE = 0.5  # seconds
 REQUEST_TIMEOUT = 3.0  # seconds

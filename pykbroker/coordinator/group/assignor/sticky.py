@@ -4,7 +4,6 @@ Balances tasks, preferring members that already have the task or its state. Foll
 results are identical.
 """
 
-import logging
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
@@ -14,8 +13,9 @@ from pykbroker.coordinator.group.assignor.process import ProcessState, TaskId
 from pykbroker.coordinator.group.streams.configured_topology import ConfiguredSubtopology
 from pykbroker.coordinator.group.streams.task_offsets import NO_OFFSETS, Offsets
 from pykbroker.coordinator.group.streams.tasks import Tasks, TaskSet
+from pykbroker.isolation.kit import get_logger
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 
 class StreamsSpecMember(NamedTuple):

@@ -1,6 +1,5 @@
 """JoinGroup of a classic group: new and known, dynamic and static members. KIP-345, 394, 814."""
 
-import logging
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final
 
@@ -25,6 +24,7 @@ from pykbroker.coordinator.shard import Outcome, Replies, Reply
 from pykbroker.errors import KafkaError
 from pykbroker.events.group_members import MemberJoined
 from pykbroker.events.journal import note
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.sync_group import SyncGroupResponse
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupResponse
     from pykbroker.request import RequestContext
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 FIRST_VERSION_REQUIRING_MEMBER_ID: Final = 4
 FIRST_VERSION_SKIPPING_ASSIGNMENT: Final = 9

@@ -3,7 +3,6 @@
 Deadlines are stored in `timers` under the keys below. `out` collects records and replies.
 """
 
-import logging
 from collections.abc import Callable, Hashable, Iterable
 from typing import TYPE_CHECKING, Any, Final
 
@@ -21,6 +20,7 @@ from pykbroker.coordinator.group.classic.records import classic_group_record
 from pykbroker.coordinator.shard import Outcome
 from pykbroker.events.group_members import MemberLeft, SessionExpired
 from pykbroker.events.journal import note
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.join_group import JoinGroupResponse, JoinGroupResponseMember
 from pykbroker.protocol.messages.sync_group import SyncGroupResponse
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.timers import Timers
     from pykbroker.metadata.image import MetadataImage
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 # How long a new member, which has no session yet, may wait for the join phase to complete.
 NEW_MEMBER_JOIN_TIMEOUT_MS: Final = 5 * 60 * 1000

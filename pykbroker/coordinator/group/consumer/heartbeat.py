@@ -7,7 +7,6 @@ Each heartbeat has three steps:
 Kafka: GroupMetadataManager.consumerGroupHeartbeat.
 """
 
-import logging
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Final
 
@@ -41,6 +40,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.events.group_members import MemberJoined, MemberLeft, SessionExpired
 from pykbroker.events.journal import note
 from pykbroker.ids import Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ if TYPE_CHECKING:
     from pykbroker.request import RequestContext
     from pykbroker.security.authorizer import StandardAuthorizer
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 _NOT_REVOKING: Final = (MemberState.STABLE, MemberState.UNRELEASED_PARTITIONS)
 

@@ -5,7 +5,6 @@ leaves. group.consumer.migration.policy controls both.
 Kafka: convertToConsumerGroup, convertToClassicGroup.
 """
 
-import logging
 from typing import TYPE_CHECKING, Any, Final
 
 from pykbroker.coordinator.group.classic.group import STABLE, ClassicGroup
@@ -29,6 +28,7 @@ from pykbroker.coordinator.shard import Outcome, Replies
 from pykbroker.coordinator.timeline import Timeline
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.sync_group import SyncGroupResponse
 from pykbroker.protocol.persisted.group.group_metadata import GroupMetadataValue
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.consumer.heartbeat import ConsumerGroups
     from pykbroker.coordinator.shard import CoordinatorRecord
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 # A downgrade adds this number to the stored generation, so that it exceeds any generation that was started but never
 # stored.

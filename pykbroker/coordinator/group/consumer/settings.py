@@ -1,17 +1,17 @@
 """Settings of consumer groups (GroupConfigManager)."""
 
-import logging
 from typing import TYPE_CHECKING
 
 from pykbroker.config.validation.validate_coordinator import CONSUMER_ASSIGNORS
 from pykbroker.coordinator.group.assignor.spec import Assignor
 from pykbroker.coordinator.group.consumer.target_assignment import ASSIGNORS
 from pykbroker.coordinator.group.group_settings import GroupSettings
+from pykbroker.isolation.kit import get_logger
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 
 def configured_assignors(names: list[str]) -> dict[str, Assignor]:

@@ -5,12 +5,12 @@ epoch in which the computation started. Members that have left since then are sk
 assignment (as in KIP-1263).
 """
 
-import logging
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from pykbroker.coordinator.shard import Computation, CoordinatorRecord, Outcome, Replies
+from pykbroker.isolation.kit import get_logger
 from pykbroker.pending import Pending
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     ModernGroup: TypeAlias = ConsumerGroup | ShareGroup | StreamsGroup
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 # A group's assignment is computed in a thread if its subscriptions and partitions together exceed this number.
 MAX_INLINE_ASSIGNMENT_SIZE: Final = 2000

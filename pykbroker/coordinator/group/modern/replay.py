@@ -3,12 +3,12 @@
 Records are not validated, because compaction can leave a sequence of records that no coordinator would write.
 """
 
-import logging
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.shard import CoordinatorRecord
+from pykbroker.isolation.kit import get_logger
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.group.consumer.group import ConsumerGroup
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.streams.group import StreamsGroup
     from pykbroker.coordinator.timeline import Timeline
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 G = TypeVar("G", bound="ConsumerGroup | ShareGroup | StreamsGroup")
 

@@ -8,7 +8,6 @@ Each heartbeat has four steps:
 Kafka: GroupMetadataManager.shareGroupHeartbeat.
 """
 
-import logging
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -35,6 +34,7 @@ from pykbroker.coordinator.timeline import Timeline
 from pykbroker.errors import KafkaError
 from pykbroker.events.group_members import SessionExpired
 from pykbroker.events.journal import note
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     )
     from pykbroker.request import RequestContext
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 SHARE_SESSION: Final = "share session"
 # With this assignment timestamp, the next member gets an assignment without waiting for the assignment interval.

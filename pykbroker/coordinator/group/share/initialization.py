@@ -4,7 +4,6 @@ Kafka: GroupMetadataManager.maybeCreateInitializeShareGroupStateRequest, initial
 (un)initializeShareGroupState, maybeCleanupShareGroupState.
 """
 
-import logging
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -14,6 +13,7 @@ from pykbroker.coordinator.group.share.records import states_record
 from pykbroker.coordinator.group.share.state import SharePartitionStates, TopicStates, topic_name, topic_states
 from pykbroker.coordinator.shard import CoordinatorRecord, Outcome
 from pykbroker.ids import Uuid
+from pykbroker.isolation.kit import get_logger
 
 if TYPE_CHECKING:
     from pykbroker.clock import Clock
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.protocol.messages.initialize_share_group_state import InitializeShareGroupStateRequest
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 UNINITIALIZED_OFFSET = -1
 FIRST_OFFSET = 0

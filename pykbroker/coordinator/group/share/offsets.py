@@ -6,7 +6,6 @@ Kafka: GroupMetadataManager.alterShareGroupOffsets, sharePartitionsEligibleForOf
 completeDeleteShareGroupOffsets, shareGroupBuildPartitionDeleteRequest.
 """
 
-import logging
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -19,6 +18,7 @@ from pykbroker.coordinator.shard import CoordinatorRecord, Outcome
 from pykbroker.coordinator.timeline import Timeline
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.alter_share_group_offsets import (
     AlterShareGroupOffsetsRequestTopic,
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from pykbroker.metadata.topics import TopicImage
     from pykbroker.protocol.messages.initialize_share_group_state import InitializeShareGroupStateRequest
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 NOTHING_TO_DELETE = "There is no offset information to delete."
 

@@ -3,7 +3,6 @@
 Kafka: the share parts of GroupCoordinatorService.
 """
 
-import logging
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
@@ -13,6 +12,7 @@ from pykbroker.coordinator.group.share.checks import check_share_heartbeat
 from pykbroker.coordinator.group.share.errors import message_for
 from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import ZERO_UUID, TopicPartition
+from pykbroker.isolation.kit import get_logger
 from pykbroker.pending import SLICE, compute, in_turns, pause_after, up_to_many
 from pykbroker.protocol.error_codes import ErrorCode
 
@@ -50,7 +50,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 UNKNOWN_OFFSET = -1
 

@@ -1,15 +1,15 @@
 """Settings of share groups (GroupConfigManager)."""
 
-import logging
 from typing import TYPE_CHECKING, Final
 
 from pykbroker.config.validation.validate_coordinator import SHARE_ASSIGNORS
 from pykbroker.coordinator.group.group_settings import GroupSettings
+from pykbroker.isolation.kit import get_logger
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 SIMPLE: Final = "simple"
 

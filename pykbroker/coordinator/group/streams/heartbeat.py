@@ -10,7 +10,6 @@ As in Kafka 4.4, active tasks move without a warm-up, although members can hold 
 Kafka: GroupMetadataManager.streamsGroupHeartbeat.
 """
 
-import logging
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -49,6 +48,7 @@ from pykbroker.coordinator.timeline import Timeline
 from pykbroker.errors import KafkaError
 from pykbroker.events.group_members import SessionExpired
 from pykbroker.events.journal import note
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
 
 if TYPE_CHECKING:
@@ -64,7 +64,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.messages.streams_group_heartbeat import Topology as HeartbeatTopology
     from pykbroker.request import RequestContext
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 
 class HeartbeatResult(NamedTuple):

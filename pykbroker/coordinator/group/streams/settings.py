@@ -1,16 +1,16 @@
 """Settings of streams groups (GroupConfigManager)."""
 
-import logging
 from typing import TYPE_CHECKING, Final
 
 from pykbroker.config.types import LIST, parse
 from pykbroker.config.validation.validate_coordinator import STREAMS_ASSIGNORS, streams_assignors
 from pykbroker.coordinator.group.group_settings import GroupSettings
+from pykbroker.isolation.kit import get_logger
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-logger = logging.getLogger(__name__)
+logger = get_logger(__name__)
 
 _TAGS: Final = "streams.rack.aware.assignment.tags"
 

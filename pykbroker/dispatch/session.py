@@ -35,7 +35,6 @@ from pykbroker.protocol.headers import decode_request_header
 from pykbroker.protocol.message import Message
 from pykbroker.request import RawResponse, RequestContext
 from pykbroker.services import Services
-from pykbroker.text.release_option import release_option
 
 if TYPE_CHECKING:
     from pykbroker.quota.quota_managers import QuotaManagers, Usage
@@ -308,6 +307,8 @@ class Session:
                 caller = self._caller_of(frame)
                 note(SentRemovedVersion(caller, api.info.key, version))
                 if version >= api.info.oldest_version:
+                    from pykbroker.text.release_option import release_option
+
                     api.note_removed_version(caller.client, version, was_accepted=False)
                     reason += f". A broker with {release_option('3.9')} has this version"
                 raise VersionRemoved(reason)

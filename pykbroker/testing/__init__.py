@@ -6,7 +6,9 @@ HTTP port serves the same ones. Every public operation is a method; api/ declare
 kafka_broker, api/, aio  KafkaBroker, its methods, and their awaitable forms
 link                     connects a method to the brokers: thread_link with loop_thread, or process_link with remote/
 forks, monkey_patching   keep a kit working when the test forks, or uses gevent or eventlet
+unpatched                copies of standard modules that a test's patches do not reach
 containers               Testcontainers' KafkaContainer and RedpandaContainer, configured by container_settings
+librdkafka               detects a confluent-kafka that cannot use SCRAM with Kafka 4
 notices                  shows the calls that have checked nothing, when a broker ends
 python_warnings          the fixed list of notices that are Python warnings
 running, failure_report  know the running brokers, for shaking and for the report of a failed test

@@ -1,7 +1,7 @@
-"""Keeps a forked child from holding the sockets, files and pipes of the kits in its parent.
+"""Keeps a forked child from holding the sockets and files of the in-thread kits in its parent.
 
 A fork copies every descriptor, but not the kit's thread. A copy of a listening socket keeps the port open after the
-broker has stopped, a copy of a connection hides its end from the client, and a copy of a pipe keeps a process alive.
+broker has stopped, and a copy of a connection hides its end from the client.
 """
 
 import os
@@ -15,9 +15,8 @@ from pykbroker.system.processes import descriptors_below
 from pykbroker.testing.loop_thread import LoopThread
 
 CHILD_TIMEOUT = 10.0  # seconds that the parent waits for the child to close its copies
-# LOOPS maps each in-thread kit to a function that returns its data folder. PIPES has the pipes to kit processes.
+# LOOPS maps each in-thread kit to a function that returns its data folder.
 LOOPS: dict[LoopThread, Callable[[], str | None]] = {}
-PIPES: set[int] = set()
 _ONE_FORK_AT_A_TIME = threading.Lock()
 
 
@@ -62,13 +61,12 @@ def _in_child() -> None:
     _FORK.handshake = None
     _FORK.pauses.pop_all()
     with _FORK.cleanup:
-        descriptors = set(PIPES)
+        descriptors: set[int] = set()
         if LOOPS:
             for inherited in list(OPEN_SOCKETS):
                 inherited.close()
             descriptors.update(descriptors_below(filter(None, (folder() for folder in LOOPS.values()))))
         LOOPS.clear()
-        PIPES.clear()
         if descriptors:
             # The descriptors are redirected to the null device instead of closed, because the objects that own them may
             # still close these numbers.

@@ -2,7 +2,7 @@
 
 import sys
 from collections.abc import Iterable, Mapping
-from os import PathLike
+from os import PathLike, fspath
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Self
 
@@ -11,6 +11,7 @@ from pykbroker.admin.local.options import Options, as_texts, as_topics, with_tim
 from pykbroker.admin.operation import OPERATIONS, AsyncFunction
 from pykbroker.log.descriptors import raise_limit
 from pykbroker.project.location import find_project
+from pykbroker.testing import defaults
 from pykbroker.testing.aio import awaitable
 from pykbroker.testing.api.brokers import AsyncBrokerMethods, BrokerMethods
 from pykbroker.testing.api.faults import AsyncFaultMethods, FaultMethods
@@ -21,6 +22,8 @@ from pykbroker.testing.api.timing import AsyncTimeMethods, TimeMethods
 from pykbroker.testing.api.waits import AsyncWaitMethods, WaitMethods
 from pykbroker.testing.link import Link, method
 from pykbroker.testing.monkey_patching import patching_library
+from pykbroker.testing.process_link import ProcessLink
+from pykbroker.testing.remote.queries import run_query
 from pykbroker.testing.running import keep_report, options_for_start
 from pykbroker.testing.thread_link import ThreadLink
 
@@ -46,7 +49,7 @@ class KafkaBroker(BrokerMethods, TopicMethods, FileMethods, SchemaMethods, WaitM
         brokers: int = 1,
         port: int = 0,
         host: str = "127.0.0.1",
-        process: bool = False,
+        process: bool | None = None,
         project: str | PathLike[str] | bool | None = False,
     ) -> None:
         """Stores the options. The brokers are not started yet.
@@ -60,22 +63,23 @@ class KafkaBroker(BrokerMethods, TopicMethods, FileMethods, SchemaMethods, WaitM
         - `brokers`: the number of brokers.
         - `port`, `host`: the address to listen on. Port 0 selects a free port.
         - `process`: runs the brokers in a child process instead of a thread. Always true under gevent and eventlet.
+          None means false, unless pytest's configuration has `pykbroker_process = true`.
         - `project`: the project file to start from. True finds pykbroker.toml, as the pytest fixtures do by default.
           The other options take precedence over the file.
         """
-        self._has_own_process = process
+        self._has_own_process = wants_process(process)
         texts = with_timing(as_texts(settings), kafka_timing)
-        file = find_project(False if project is None else project)
+        file = None
+        if project is not None and project is not False:
+            file = run_query(find_project, project is True or fspath(project), in_child=self._has_own_process)
         self._options = Options(texts, dict(users or {}), tls, version, brokers, port, host, as_topics(topics), file)
 
     def _open(self) -> Link:
         options = options_for_start(self._options)
         if self._has_own_process or patching_library():
-            from pykbroker.testing.process_link import ProcessLink
-
             return ProcessLink(options)
         raise_limit(_MIN_OPEN_FILES)
-        return ThreadLink(options)
+        return ThreadLink(options, in_test_process=True)
 
     def __enter__(self) -> Self:
         return self.start()
@@ -169,6 +173,11 @@ class AsyncKafkaBroker(
     def listeners(self) -> dict[str, str]:
         """The bootstrap servers of each listener, by listener name."""
         return self._waiting.listeners
+
+
+def wants_process(process: object) -> bool:
+    """Returns whether this value of the argument `process` selects a child process."""
+    return defaults.process if process is None else bool(process)
 
 
 def _find_operation(owner: object, name: str) -> AsyncFunction:

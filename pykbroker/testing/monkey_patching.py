@@ -16,6 +16,8 @@ from typing import Any
 
 import outcome
 
+from pykbroker.testing import unpatched
+
 _FIRST_POLL_SECONDS, _MAX_POLL_SECONDS = 0.0002, 0.005
 
 
@@ -81,7 +83,9 @@ def _is_patched_by_gevent(module: str) -> bool:
 
 
 def start_process(command: list[str], **options: Any) -> "subprocess.Popen[bytes]":
-    """Starts a process with subprocess.Popen, in a way that also works in a greenlet."""
+    """Starts a process with subprocess.Popen, in a way that also works in a greenlet and under a test's patches."""
+    if not patching_library():
+        return unpatched.subprocess.Popen(command, **options)
     if patching_library() != "gevent" or _is_patched_by_gevent("subprocess"):
         return subprocess.Popen(command, **options)
     # The original Popen hangs in a thread where gevent's hub runs, because gevent defers os.close() there.

@@ -1,13 +1,14 @@
 """Starts the broker of a pytest fixture from its project file."""
 
 from collections.abc import Callable, Mapping
+from os import PathLike, fspath
 from typing import Any
 
 import pytest
 
 from pykbroker.config.errors import ConfigError
-from pykbroker.project.location import find_project
-from pykbroker.testing.kafka_broker import KafkaBroker
+from pykbroker.testing.kafka_broker import KafkaBroker, wants_process
+from pykbroker.testing.remote.queries import check_project, locate_project, run_query
 
 
 def start_broker(
@@ -18,16 +19,15 @@ def start_broker(
     A mistake in the session's file stops the session, because it would fail every test.
     """
     choice = options.get("project", True)
+    in_child = wants_process(options.get("process"))
     is_about_file = True
 
     def notify(*lines: str) -> None:
         notices.extend([line for line in lines if line not in notices])
 
     try:
-        if path := find_file(request.config, of_session if choice is True else choice, notify):
-            from pykbroker.admin.local.project import kit_project
-
-            notify(*kit_project(path).notices)
+        if path := find_file(request.config, of_session if choice is True else choice, notify, in_child=in_child):
+            notify(*run_query(check_project, path, in_child=in_child))
         # From here on, the cause may be an option of this test, or one release of --kafka-versions.
         is_about_file = bool(path) and not options and not request.config.pluginmanager.has_plugin("kafka-versions")
         return KafkaBroker(**{**options, "project": path}).start()
@@ -41,11 +41,18 @@ def start_broker(
 
 
 def find_file(
-    config: pytest.Config, choice: str | bool | None, notify: Callable[[str], object] = lambda _: None
+    config: pytest.Config,
+    choice: str | PathLike[str] | bool | None,
+    notify: Callable[[str], object] = lambda _: None,
+    *,
+    in_child: bool = False,
 ) -> str | None:
     """Returns the project file. `notify` gets the lines about ignored files, which start_broker() shows."""
-    if choice is None:
+    if choice is None or choice is False:
         return None
     # A test may have changed the working directory.
     start, root = str(config.invocation_params.dir), str(config.rootpath)
-    return find_project(choice, start, notify) or (None if root == start else find_project(choice, root, notify))
+    path, notices = run_query(locate_project, choice is True or fspath(choice), start, root, in_child=in_child)
+    for notice in notices:
+        notify(notice)
+    return path

@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 import pytest
 
 from pykbroker.testing import KafkaBroker
+from pykbroker.testing.remote import pool
 from tools.bench.wire import Wire, fetch_frame
 
 pytestmark = [pytest.mark.slow, pytest.mark.linux]
@@ -75,6 +76,7 @@ def test_a_child_does_not_keep_a_killed_brokers_connections_open():
 
 @every_kind
 def test_the_child_has_no_file_pipe_or_tcp_socket_of_the_kit(options):
+    pool.end_idle()  # the pipes of a reused child would not count as new
     before = open_files()
     with KafkaBroker(**options) as kafka:
         kafka.produce("orders", "tea")

@@ -64,7 +64,7 @@ def test_calls_fail_when_the_process_is_killed(tmp_path, monkeypatch):
 
 @pytest.mark.slow
 def test_the_process_ends_with_its_parent(tmp_path):
-    program = "from pykbroker.testing.process_link import *; ProcessLink(Options()); os._exit(7)"
+    program = "import os; from pykbroker.testing.process_link import *; ProcessLink(Options()); os._exit(7)"
     environment = os.environ | {"TMPDIR": str(tmp_path)}
     # The kit's process shares standard error, so run() returns only when both have ended.
     done = subprocess.run(

@@ -202,7 +202,7 @@ def kit_table(rounds: int) -> str:
     print(kit.NAME, flush=True)
     noted = Rounds(["pykbroker"])
     for number in range(1, rounds + 1):
-        noted.note("pykbroker", number, {**kit.in_a_row(), **kit.from_project(), **kit.under_pytest()})
+        noted.note("pykbroker", number, kit.in_a_row() | kit.in_a_child() | kit.from_project() | kit.under_pytest())
     return report.table(noted.results, kit.TARGETS)
 
 

@@ -27,7 +27,10 @@ PYTEST = "500 tests: cost of a broker each, s"
 EMPTY, SEARCHED = "empty kit: CPU time of the start, ms", "no project file found: extra CPU time, ms"
 PROJECT, RATIO = "20 topics, 10 schemas, 1,000 records: CPU time, ms", "that project / an empty kit"
 UNCACHED = "that project after an edit: CPU time, ms"
+IN_THREAD, IN_CHILD = "start, one record and close in a thread, ms", "the same with process=True, ms"
+CHILD_RATIO = "process=True / a thread"
 TARGETS = {
+    CHILD_RATIO: "≤ 2 times",
     RATIO: "≤ 10 times",
     SEARCHED: "≤ 0.1 ms",
     FIRST: "≤ 10 ms",
@@ -85,6 +88,20 @@ def in_a_row(count: int = 1000) -> Figures:
     figures = _lives(count)
     left = {name: max(0, value - before[name]) for name, value in _held().items()}
     return {**figures, **left, MEMORY: left[MEMORY] / count}
+
+
+def _life_ms(*, process: bool) -> float:
+    started = time.perf_counter()
+    with KafkaBroker(process=process) as kafka:
+        kafka.produce("orders", "tea")
+    return (time.perf_counter() - started) * 1000
+
+
+def in_a_child(count: int = 200) -> Figures:
+    """Compares kits in a reused child process with kits in a thread. They alternate."""
+    pairs = [(_life_ms(process=False), _life_ms(process=True)) for _ in range(WARM_UP + count)]
+    thread, child = map(median, zip(*pairs[WARM_UP:], strict=True))
+    return {IN_THREAD: thread, IN_CHILD: child, CHILD_RATIO: child / thread}
 
 
 def write_project(folder: Path) -> Path:

@@ -1,0 +1,39 @@
+"""Reads project files in the process that will run the kit, because the test may have patched its own file access."""
+
+from collections.abc import Callable
+from contextlib import closing
+from typing import Any, TypeVar, cast
+
+from pykbroker.project.location import find_project
+from pykbroker.testing.remote.lease import lease_child
+
+T = TypeVar("T")
+
+
+def locate_project(choice: str | bool, *starts: str | None) -> tuple[str | None, list[str]]:
+    """Returns the first project file that is found from one of `starts`, and the notices about ignored files."""
+    notices: list[str] = []
+    paths = (find_project(choice, start, notices.append) for start in dict.fromkeys(starts))
+    return next(filter(None, paths), None), notices
+
+
+def check_project(path: str) -> list[str]:
+    """Returns the notices of a project. Raises ConfigError."""
+    from pykbroker.admin.local.project import kit_project
+
+    return kit_project(path).notices
+
+
+QUERIES: dict[str, Callable[..., Any]] = {
+    "find_project": find_project,
+    "locate_project": locate_project,
+    "check_project": check_project,
+}
+
+
+def run_query(query: Callable[..., T], *arguments: str | bool | None, in_child: bool) -> T:
+    """Calls one of QUERIES. A child returns a tuple as a list."""
+    if not in_child:
+        return query(*arguments)
+    with closing(lease_child()) as lease:
+        return cast("T", lease.request(query=query.__name__, arguments=arguments))

@@ -5,11 +5,13 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.listener_security import ListenerSecurity, default_certificate_name
 from pykbroker.admin.operation import operation
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.node.client_files import kafka_python, librdkafka
 from pykbroker.node.secured import Secured
+from pykbroker.security.sasl.scram import accepts_prefixed_nonce
 
 # These settings make a client retry soon when a topic is missing or a broker is unavailable. Producers, consumers and
 # admin clients all accept them.
@@ -47,6 +49,16 @@ async def client_config(cluster: Cluster, user: str | None = None, listener: str
     """Returns settings for librdkafka's clients: address, credentials, certificates and short timers."""
     names = ("security.protocol", "sasl.mechanism", "ssl.certificate.location", "ssl.key.location")
     return _settings(cluster, user, listener, librdkafka, names) | _LIBRDKAFKA
+
+
+@operation(public=False)
+async def old_librdkafka_config(kit: LocalCluster, user: str | None, listener: str | None) -> dict[str, Any]:
+    """Returns client_config() for librdkafka before 2.6.1, with PLAIN if the brokers would reject its SCRAM nonce."""
+    settings = await client_config(kit, user, listener)
+    release = next(iter(kit.nodes.all.values())).config.release
+    if not accepts_prefixed_nonce(release) and "PLAIN" in _choose_listener(kit, user, listener).mechanisms:
+        settings["sasl.mechanism"] = "PLAIN"
+    return settings
 
 
 @operation

@@ -20,6 +20,7 @@ from pykbroker.testing.api.inspection import AsyncTopicMethods, TopicMethods
 from pykbroker.testing.api.schemas import AsyncSchemaMethods, SchemaMethods
 from pykbroker.testing.api.timing import AsyncTimeMethods, TimeMethods
 from pykbroker.testing.api.waits import AsyncWaitMethods, WaitMethods
+from pykbroker.testing.librdkafka import repeats_scram_nonce
 from pykbroker.testing.link import Link, method
 from pykbroker.testing.monkey_patching import patching_library
 from pykbroker.testing.process_link import ProcessLink
@@ -103,7 +104,10 @@ class KafkaBroker(BrokerMethods, TopicMethods, FileMethods, SchemaMethods, WaitM
         `user` is one of `users` (default: the first). With mutual TLS, it may be any name for the client certificate.
         `listener` is a listener name (default: the first listener, or the first that can authenticate `user`).
         """
-        return self._call(client_settings.client_config, user, listener)
+        settings = self._call(client_settings.client_config, user, listener)
+        if settings.get("sasl.mechanism", "").startswith("SCRAM") and repeats_scram_nonce():
+            return self._call(client_settings.old_librdkafka_config, user, listener)
+        return settings
 
     def client_kwargs(self, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
         """Returns keyword arguments for a kafka-python or aiokafka client. See client_config() for the parameters."""

@@ -72,6 +72,12 @@ async def describe_group(cluster: Cluster, name: str, *, share_offsets: bool = T
     return next(filter(None, (await cluster.brokers.call_all(read_group, name, share_offsets)).values()), None)
 
 
+@operation(public=False)
+async def groups_with_members(cluster: Cluster) -> list[str]:
+    """Returns the names of the groups that have members."""
+    return [name for name, group in (await describe_groups(cluster)).items() if group.members]
+
+
 async def describe_groups(cluster: Cluster) -> dict[str, Group]:
     """Returns all groups, sorted by name. Share groups come without offsets."""
     reported = await cluster.brokers.call_all(read_groups)

@@ -14,6 +14,7 @@ python_warnings          the fixed list of notices that are Python warnings
 running, failure_report  know the running brokers, for shaking and for the report of a failed test
 registry_url             opens the port of the schema registry
 plugin, own_address      the pytest fixtures, and an address that is known before the broker starts
+fixture_order, defaults  what the ini options pykbroker_env and pykbroker_process do
 pytest_project           chooses the project file of the pytest fixtures
 private_parts            reports that a feature does not work with a new version of pytest
 versions                 `pytest --kafka-versions`

@@ -5,6 +5,7 @@ from inspect import getattr_static
 
 from pykbroker.testing.link import Face
 from pykbroker.testing.running import LAST_REPORTS, RUNNING, report_of
+from pykbroker.testing.thread_link import ThreadLink
 
 _TITLE = "What the broker saw"
 
@@ -26,3 +27,11 @@ def sections(values: Mapping[str, object], earlier: Collection[object]) -> Itera
             yield _TITLE, report_of(broker)
     while LAST_REPORTS:
         yield f"{_TITLE} before it was closed", LAST_REPORTS.popleft()
+
+
+def has_only_unused_thread(values: Mapping[str, object], earlier: Collection[object]) -> bool:
+    """Returns whether the test uses no broker, while an earlier test's broker runs in a thread."""
+    brokers = list(RUNNING)
+    if any(map(broker_in, values.values())) or any(broker not in earlier for broker in brokers):
+        return False
+    return any(isinstance(getattr_static(broker, "_link"), ThreadLink) for broker in brokers)

@@ -9,7 +9,8 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Generator, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, nullcontext, suppress
+from functools import partial
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
 from itertools import pairwise, takewhile
@@ -19,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import pytest
 
 if TYPE_CHECKING:
+    from pykbroker.testing.fixture_order import FixtureOrder
     from pykbroker.testing.kafka_broker import KafkaBroker
     from pykbroker.testing.own_address import OwnAddress
     from pykbroker.testing.shake.pytest_hooks import Shaker
@@ -26,6 +28,16 @@ if TYPE_CHECKING:
 Scope = Literal["session", "package", "module", "class", "function"]
 ENV_OPTION = "pykbroker_env"
 ENV_HELP = "environment variables to set to the address of the `kafka` fixture before the application is imported"
+PROCESS_OPTION = "pykbroker_process"
+PROCESS_HELP = "run the brokers of every kit in a child process, unless the kit has process=False"
+_ANYIO_HINT = """\
+anyio runs this test on every installed backend, and pykbroker installs Trio.
+If your code is only for asyncio, add this to conftest.py:
+
+@pytest.fixture(scope="session")
+def anyio_backend():
+    return "asyncio\""""
+_PROCESS_FIXTURES: list[object] = []  # the functions of kafka_fixture(process=True)
 _IS_SUPPORTED = hasattr(pytest, "StashKey")
 _UNSUPPORTED = (
     f"pykbroker's pytest plugin needs pytest 7.0 or later, but this is pytest {pytest.__version__}. "
@@ -33,6 +45,7 @@ _UNSUPPORTED = (
 )
 _new_key: Callable[[], Any] = pytest.StashKey if _IS_SUPPORTED else object
 _ADDRESS: pytest.StashKey[OwnAddress] = _new_key()
+_ORDER: pytest.StashKey[FixtureOrder] = _new_key()
 _EARLIER: pytest.StashKey[set[object]] = _new_key()  # the brokers that were running before the current test
 _SHAKER: pytest.StashKey[Shaker] = _new_key()
 _NOTICES: pytest.StashKey[list[str]] = _new_key()  # the project files, their warnings and the kits' notices
@@ -128,6 +141,7 @@ def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini(ENV_OPTION, ENV_HELP, type="args")
+    parser.addini(PROCESS_OPTION, PROCESS_HELP, type="bool", default=False)
     group = parser.getgroup("pykbroker")
     group.addoption("--kafka-shake", action="store_true", help=SHAKE_HELP)
     group.addoption("--kafka-loss-check", action="store_true", help=LOSS_HELP)
@@ -140,7 +154,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
-    """Sets the `pykbroker_env` variables before the first conftest.py is loaded, which may import the application."""
+    """Applies the ini options before the first conftest.py, which may import the application or start a kit."""
+    _apply_process_option(early_config)
     if names := early_config.getini(ENV_OPTION):
         from pykbroker.testing.own_address import OwnAddress
 
@@ -150,8 +165,26 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
             early_config.stash[_ADDRESS] = address
 
 
+def _apply_process_option(config: pytest.Config) -> None:
+    try:
+        is_chosen = config.getini(PROCESS_OPTION)
+    except (ValueError, TypeError) as error:
+        raise pytest.UsageError(f"{PROCESS_OPTION} must be true or false: {error}") from None
+    if is_chosen:
+        from pykbroker.testing import defaults
+
+        config.add_cleanup(partial(setattr, defaults, "process", defaults.process))
+        defaults.process = True
+
+
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", MARKER)
+    _apply_process_option(config)  # `pytest_plugins` in a conftest.py loads this plugin too late for the hook above
+    if _IS_SUPPORTED and _ADDRESS in config.stash:
+        from pykbroker.testing.fixture_order import FixtureOrder
+
+        config.stash[_ORDER] = order = FixtureOrder(_definitions_of, _kit_of, partial(_notify, config))
+        config.pluginmanager.register(order, "kafka-order")
     for name in SHAKE_OPTIONS:
         if config.getoption(name) not in (None, False) and not config.getoption("kafka_shake"):
             raise pytest.UsageError(f"{name} has no effect alone: add --kafka-shake")
@@ -167,7 +200,7 @@ def pytest_configure(config: pytest.Config) -> None:
         import_module("pykbroker.testing.monkey_patching").import_trio()
         from pykbroker.testing.versions import VersionMatrix
 
-        config.pluginmanager.register(VersionMatrix(config, ",".join(versions), _is_ours), "kafka-versions")
+        config.pluginmanager.register(VersionMatrix(config, ",".join(versions), _kit_of), "kafka-versions")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -210,9 +243,42 @@ def _is_ours(definition: pytest.FixtureDef[Any]) -> bool:
     return getattr(definition.func, "__module__", None) == __name__
 
 
+def _definitions_of(item: pytest.Item) -> Mapping[str, Sequence[pytest.FixtureDef[Any]]]:
+    """Returns the definitions of each fixture of a test, with the overriding one last. pytest has no public way."""
+    return getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {})
+
+
+def _kit_of(definitions: Sequence[pytest.FixtureDef[Any]]) -> pytest.FixtureDef[Any] | None:
+    """Returns our fixture among the definitions of one name, unless another overrides it without requesting it."""
+    for definition in reversed(definitions):
+        if _is_ours(definition):
+            return definition
+        if definition.argname not in definition.argnames:
+            break
+    return None
+
+
 def pytest_collection_finish(session: pytest.Session) -> None:
     if _IS_SUPPORTED and any(map(_has_mishap, session.items)):
         _load_shaker(session.config)
+    if _IS_SUPPORTED and not session.config.getoption("collectonly"):
+        # The fixture repeats these steps and reports their error. Here it would stop the other tests too.
+        with suppress(Exception):
+            _prepare_kit(session)
+
+
+def _prepare_kit(session: pytest.Session) -> None:
+    """Imports the kit if a test needs it, before any test has patched the functions that the import binds."""
+    kits = [(item, kit) for item in session.items for kit in map(_kit_of, _definitions_of(item).values()) if kit]
+    if not kits and not _running():
+        return
+    import_module("pykbroker.testing.monkey_patching").import_trio()
+    import_module("pykbroker.testing.pytest_project")
+    if session.config.getini(PROCESS_OPTION) or any(
+        kit.func in _PROCESS_FIXTURES or any(marker.kwargs.get("process") for marker in item.iter_markers("kafka"))
+        for item, kit in kits
+    ):
+        import_module("pykbroker.testing.process_link").start_ahead()
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -245,7 +311,7 @@ def _load_shaker(config: pytest.Config) -> None:
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
-    """Adds the report() of each broker that a failed test used to that test's report."""
+    """Adds the report() of each broker that a failed test used to that test's report, and any hints."""
     outcome = yield
     if not _IS_SUPPORTED or outcome.excinfo:  # pytest reports the exception of another plugin's hook
         return
@@ -254,6 +320,31 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
         from pykbroker.testing.failure_report import sections
 
         report.sections += sections(_values_of(item), item.config.stash.get(_EARLIER, set()))
+    if report.failed and (hint := _hint_for(item, report.when)):
+        if hasattr(report.longrepr, "addsection"):  # unlike the other sections, it is shown with --show-capture=no
+            report.longrepr.addsection("pykbroker", hint)
+        else:
+            report.sections.append(("pykbroker", hint))
+
+
+def _hint_for(item: pytest.Item, phase: str) -> str | None:
+    """Returns how pykbroker may have caused a failure that does not point to it, with the remedy."""
+    backend = getattr(getattr(item, "callspec", None), "params", {}).get("anyio_backend")
+    definitions = _definitions_of(item).get("anyio_backend")
+    if backend == "trio" and definitions and definitions[-1].func.__module__ == "anyio.pytest_plugin":
+        return _ANYIO_HINT
+    order = item.config.stash.get(_ORDER, None)
+    if order and phase == "setup" and (hint := order.explain_failed_setup(item)):
+        return hint
+    if _running() and phase != "teardown":
+        from pykbroker.testing.failure_report import has_only_unused_thread
+
+        if has_only_unused_thread(_values_of(item), item.config.stash.get(_EARLIER, set())):
+            return (
+                "A shared broker runs in a thread of this process, so it can call this test's mocks and write to its "
+                f"log. To rule that out, give it process=True, or set `{PROCESS_OPTION} = true` in pytest's config."
+            )
+    return None
 
 
 def _values_of(item: pytest.Item) -> dict[str, object]:
@@ -269,6 +360,17 @@ def _notices(config: pytest.Config) -> list[str]:
     """Returns the lines for the summary. A worker of pytest-xdist keeps them in the output that it sends at its end."""
     output: dict[str, list[str]] | None = getattr(config, "workeroutput", None)
     return config.stash.setdefault(_NOTICES, []) if output is None else output.setdefault(_PROJECT, [])
+
+
+def _notify(config: pytest.Config, line: str) -> None:
+    """Prints a line immediately, because the run may hang before its summary. An xdist worker has no terminal."""
+    terminal, capture = map(config.pluginmanager.get_plugin, ("terminalreporter", "capturemanager"))
+    if terminal is None or hasattr(config, "workeroutput"):
+        _notices(config).append(line)
+        return
+    with capture.global_and_fixture_disabled() if capture else nullcontext():
+        terminal.write_line(line)
+        terminal.flush()
 
 
 @pytest.hookimpl(trylast=True)
@@ -295,11 +397,12 @@ def kafka_fixture(scope: Scope = "module", *, autouse: bool = False, **options: 
     With `autouse`, the broker also runs for the tests that do not request the fixture.
     """
 
-    @pytest.fixture(scope=scope, autouse=autouse)
     def fixture(request: pytest.FixtureRequest) -> Generator[KafkaBroker]:
         yield from _broker(request, options)
 
-    return fixture
+    if options.get("process"):
+        _PROCESS_FIXTURES.append(fixture)
+    return pytest.fixture(scope=scope, autouse=autouse)(fixture)
 
 
 @pytest.fixture
@@ -336,11 +439,13 @@ def _broker(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> Gener
     from pykbroker.testing.pytest_project import start_broker
 
     chosen = _marked(request, options)
-    address = request.config.stash.get(_ADDRESS, None)
-    if address is not None and request.fixturename == "kafka":
+    address = request.config.stash.get(_ADDRESS, None) if request.fixturename == "kafka" else None
+    if address is not None:
         chosen.setdefault("port", address.port)
     with closing(start_broker(request, chosen, request.config.getoption(_PROJECT), _notices(request.config))) as broker:
         yield broker
+        if address is not None:
+            request.config.stash[_ORDER].before_close(broker)
 
 
 def _marked(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> dict[str, Any]:

@@ -34,12 +34,12 @@ class _Seen(NamedTuple):
 class VersionMatrix:
     """The pytest plugin, and the watcher of the running brokers. Raises pytest.UsageError for invalid versions."""
 
-    def __init__(self, config: pytest.Config, text: str, is_ours: Callable[[Any], bool]) -> None:
+    def __init__(self, config: pytest.Config, text: str, kit_of: Callable[[Any], Any]) -> None:
         try:
             self._versions = read_versions(text)
         except ConfigError as error:
             raise pytest.UsageError(f"--kafka-versions: {error}") from None
-        self._config, self._is_ours = config, is_ours
+        self._config, self._kit_of = config, kit_of
         self._has_summary = not any(config.getoption(name, False) for name in ("collectonly", "setuponly"))
         self._seen = _Seen([], [], [])
         self._outcomes: dict[str, dict[str, str]] = {version: {} for version in self._versions}
@@ -60,19 +60,12 @@ class VersionMatrix:
         markers = list(metafunc.definition.iter_markers("kafka"))
         if any(marker.kwargs.get("version") is not None for marker in markers):
             return
-        if markers or any(map(self._reaches_ours, _private(metafunc, "_arg2fixturedefs").values())):
+        if markers or any(map(self._kit_of, _private(metafunc, "_arg2fixturedefs").values())):
             if NAME not in metafunc.fixturenames:
                 metafunc.fixturenames.append(NAME)
             ids = [f"kafka-{version}" for version in self._versions]
             # The scope makes pytest sort the tests by version, so that a shared broker starts once for each.
             metafunc.parametrize(NAME, self._versions, indirect=True, ids=ids, scope="session")
-
-    def _reaches_ours(self, definitions: list[Any]) -> bool:
-        """Returns whether a fixture is ours, or overrides ours and requests it."""
-        for definition in reversed(definitions):
-            if self._is_ours(definition) or definition.argname not in definition.argnames:
-                return self._is_ours(definition)
-        return False
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> None:

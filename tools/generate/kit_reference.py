@@ -84,6 +84,7 @@ def _paragraphs() -> Iterator[str]:
     call, _, description = plugin.MARKER.partition(": ")
     yield from ("### pytest.mark.kafka", f"`@pytest.mark.{call}`", description)
     yield from (f"### {plugin.ENV_OPTION}", f"This pytest ini option lists {plugin.ENV_HELP}.")
+    yield from (f"### {plugin.PROCESS_OPTION}", f"Set this pytest ini option to `true` to {plugin.PROCESS_HELP}.")
 
 
 def _members(kind: type) -> Iterator[str]:

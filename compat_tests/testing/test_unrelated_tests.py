@@ -20,6 +20,7 @@ from unittest import mock
 
 import pytest
 from confluent_kafka import Consumer
+from pyfakefs.fake_filesystem_unittest import Patcher
 
 from pykbroker.admin.local.options import Options
 from pykbroker.diagnostics.why_loop import LOG
@@ -60,8 +61,15 @@ async def folder_of(kit):
     return Path(kit.nodes.folder)
 
 
+@contextmanager
+def fake_file_system():
+    with Patcher():
+        yield set()
+
+
+@pytest.mark.parametrize("patches", [calls_of_other_threads, fake_file_system])
 @pytest.mark.parametrize("brokers", [1, 3])
-def test_the_timers_of_an_idle_kit_call_nothing_that_a_test_may_mock(brokers, caplog):
+def test_the_timers_of_an_idle_kit_call_nothing_that_a_test_may_mock(brokers, patches, caplog):
     import_module("trio.testing")  # advance() imports it, which no timer does
     with KafkaBroker(brokers=brokers) as kafka:
         topics = {
@@ -78,7 +86,7 @@ def test_the_timers_of_an_idle_kit_call_nothing_that_a_test_may_mock(brokers, ca
             assert consumer.poll(30).value() == b"a"
         kafka.delete_topic("deleted")
         caplog.clear()  # a follower warns if it fetches during the deletion
-        with calls_of_other_threads() as calls:
+        with patches() as calls:
             for seconds in (20, 700, 8 * 86_400):
                 kafka.clock.advance(seconds=seconds)
         assert sorted(calls) == []

@@ -5,6 +5,7 @@ Work that a timer starts must use them, because a shared kit does that work duri
 
 import sys
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 # `os` and `builtins` copy their functions from these built-in modules, and a mock replaces only the copy.
@@ -14,7 +15,7 @@ if TYPE_CHECKING:
     real_os, real_open = os, open
 else:
     real_os = sys.modules["nt" if "nt" in sys.builtin_module_names else "posix"]
-    real_open = sys.modules["_io"].open
+    real_open = partial(sys.modules["_io"].open)  # a fake file system also replaces globals that are this function
 
 
 def exists(path: str) -> bool:

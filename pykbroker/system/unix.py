@@ -10,6 +10,7 @@ import sys
 import time
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from pykbroker.isolation.unpatched import real_os
@@ -40,11 +41,12 @@ _probe: Final = [bytearray(1)]
 _GONE: Final = select.POLLHUP | select.POLLERR | getattr(select, "POLLRDHUP", 0)
 
 seconds_awake = time.monotonic
-read_at = real_os.pread
-write_at = real_os.pwrite
-truncate = real_os.ftruncate
-replace = real_os.replace
-delete = real_os.unlink
+# A fake file system replaces each global of a module that is a file function, but does not look into a partial.
+read_at = partial(real_os.pread)
+write_at = partial(real_os.pwrite)
+truncate = partial(real_os.ftruncate)
+replace = partial(real_os.replace)
+delete = partial(real_os.unlink)
 
 
 if sys.platform == "linux":

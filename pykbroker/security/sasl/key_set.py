@@ -3,7 +3,6 @@
 Only URLs that the operator has explicitly allowed are opened, as in Kafka since CVE-2025-27817.
 """
 
-import logging
 import os
 import re
 import ssl
@@ -35,12 +34,13 @@ from pykbroker.config.listener_config import ListenerConfig
 from pykbroker.config.redaction import redact_setting
 from pykbroker.config.sources.java_options import location, system_properties
 from pykbroker.config.types import InvalidValue
+from pykbroker.isolation.kit import get_logger
 from pykbroker.security.sasl.oauthbearer import BadToken
 from pykbroker.security.sasl.web_keys import MAX_KEY_SET_BYTES, Key, parse_keys
 from pykbroker.security.tls.context import client_context
 from pykbroker.system import file_url
 
-LOG = logging.getLogger(__name__)
+LOG = get_logger(__name__)
 URL: Final = "sasl.oauthbearer.jwks.endpoint.url"
 ALLOWED: Final = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 _RESPONSE_TIMEOUT: Final = 10.0  # seconds

@@ -1,6 +1,5 @@
 """A listener's SASL settings: its mechanisms, their users, and the session lifetime."""
 
-import logging
 import re
 from collections.abc import Mapping
 from functools import partial
@@ -11,6 +10,7 @@ from pykbroker.clock import Clock, SystemClock
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.sources.java_options import system_properties
 from pykbroker.ids import TokenPrincipal
+from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.image import ScramCredential
 from pykbroker.security.sasl.conversation import Identity
 from pykbroker.security.sasl.jaas import LoginModule, displayed_class, parse_jaas
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from pykbroker.security.sasl.conversation import Conversation
     from pykbroker.security.sasl.signed_tokens import SignedTokens
 
-LOG = logging.getLogger(__name__)
+LOG = get_logger(__name__)
 PLAIN: Final = "PLAIN"
 OAUTHBEARER: Final = "OAUTHBEARER"
 MODULES: Final = {

@@ -1,12 +1,12 @@
 """Validates JWTs that an identity provider has signed (KIP-768). Kafka: BrokerJwtValidator."""
 
-import logging
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 import jwt
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.isolation.kit import get_logger
 from pykbroker.security.sasl.conversation import Identity
 from pykbroker.security.sasl.key_set import URL, FileKeySet, HttpKeySet, KeySet
 from pykbroker.security.sasl.oauthbearer import BadToken
@@ -14,7 +14,7 @@ from pykbroker.security.sasl.oauthbearer import BadToken
 if TYPE_CHECKING:
     from pykbroker.config.listener_config import ListenerConfig
 
-LOG = logging.getLogger(__name__)
+LOG = get_logger(__name__)
 # PyJWT options. PyJWT does not verify the times or the issuer: check() does. The times must be compared with the
 # broker's clock, and PyJWT 2.10.0 wrongly accepts a substring of the issuer.
 _CHECKS: Final[Any] = {

@@ -1,14 +1,15 @@
 """Parses a JSON Web Key Set, and selects the keys that may verify a signature. Kafka uses jose4j for this."""
 
 import json
-import logging
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
 import jwt
 from cryptography.exceptions import InternalError, UnsupportedAlgorithm
 
-LOG = logging.getLogger(__name__)
+from pykbroker.isolation.kit import get_logger
+
+LOG = get_logger(__name__)
 MAX_KEY_SET_BYTES: Final = 1024 * 1024
 MIN_RSA_BITS: Final = 2048
 _MAX_REASONS: Final = 3

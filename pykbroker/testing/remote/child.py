@@ -117,7 +117,7 @@ def _set_environment(environ: Mapping[str, str]) -> None:
     os.environ.update(environ.items() - current.items())
     # Python caches what it has derived from TMPDIR and TZ.
     tempfile.tempdir = None
-    if sys.platform != "win32":
+    if hasattr(time, "tzset"):
         time.tzset()
 
 

@@ -155,8 +155,9 @@ def files_in_memory() -> Iterator[None]:
         read_at=lambda fd, length, position: fd[position : position + length], make_read_only=lambda *_: None
     )
     replacements = [
-        ("open", _Reader, (quorum_state, snapshot, snapshot_fetch)),
-        ("os", fake_os, (metadata_log, snapshot, snapshot_fetch)),
+        ("open", _Reader, (quorum_state,)),
+        ("real_open", _Reader, (snapshot, snapshot_fetch)),
+        ("real_os", fake_os, (metadata_log, snapshot, snapshot_fetch)),
         ("system", fake_system, (metadata_log, replicated_log, snapshot, snapshot_fetch)),
         ("native", str, (metadata_log, quorum_state, snapshot, snapshot_fetch)),
     ]

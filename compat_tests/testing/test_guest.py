@@ -10,6 +10,7 @@ import pytest
 
 pytestmark = pytest.mark.own_broker
 
+CONFIG = "[pytest]\nfilterwarnings = error\nasyncio_default_fixture_loop_scope = function\n"
 BACKEND = '@pytest.fixture(scope="session")\ndef anyio_backend():\n    return "asyncio"\n'
 UNRELATED = ["asyncio", "frozen_time", "mocked_time_and_files", "fake_files", "own_logging"]
 ORDERS = {
@@ -21,7 +22,7 @@ ORDERS = {
 @pytest.fixture
 def project(tmp_path):
     shutil.copy(Path(__file__).with_name("shop_tests.py"), tmp_path / "test_shop.py")
-    (tmp_path / "pytest.ini").write_text("[pytest]\nfilterwarnings = error\n", encoding="utf-8")
+    (tmp_path / "pytest.ini").write_text(CONFIG, encoding="utf-8")
     (tmp_path / "conftest.py").write_text(f"import pytest\n{BACKEND}", encoding="utf-8")
     return tmp_path
 
@@ -42,7 +43,8 @@ def test_all_tests_pass_in_any_order(project, process, order):
 
 
 def test_a_kit_in_a_thread_names_the_remedy_for_fake_files(project):
-    assert "process=True" in run(project, "--tb=short", "test_shop.py::test_kit_on_fake_files", code=1)
+    output = run(project, "--tb=short", "test_shop.py::test_kit_on_fake_files", code=1)
+    assert "If the test fakes files or sockets, give it process=True" in output
 
 
 def test_the_failed_trio_variant_shows_the_fixture_that_removes_it(project):

@@ -2,7 +2,9 @@
 
 from collections.abc import Collection, Iterator, Mapping
 from inspect import getattr_static
+from traceback import walk_tb
 
+from pykbroker.config.errors import ConfigError
 from pykbroker.testing.link import Face
 from pykbroker.testing.running import LAST_REPORTS, RUNNING, report_of
 from pykbroker.testing.thread_link import ThreadLink
@@ -35,3 +37,10 @@ def has_only_unused_thread(values: Mapping[str, object], earlier: Collection[obj
     if any(map(broker_in, values.values())) or any(broker not in earlier for broker in brokers):
         return False
     return any(isinstance(getattr_static(broker, "_link"), ThreadLink) for broker in brokers)
+
+
+def is_from_thread_start(error: BaseException | None) -> bool:
+    """Returns whether a kit with valid settings has failed to start in a thread."""
+    if error is None or isinstance(error, ConfigError):
+        return False
+    return any(frame.f_code is ThreadLink.__init__.__code__ for frame, _ in walk_tb(error.__traceback__))

@@ -5,6 +5,7 @@ The application's fixture then gets the address from a variable, so pytest does 
 
 import inspect
 from collections.abc import Callable, Generator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -28,13 +29,14 @@ class FixtureOrder:
         self._item: Any = None
         self._overtaken: list[str] = []  # the fixtures that would have come before the kit
         self._wider: dict[str, str] = {}  # the scopes of the project's fixtures that outlive the kit
-        self._failed: str | None = None  # the fixture whose setup has failed last
+        self._failed: str | None = None  # the fixture whose setup has failed while no broker had the address
         self._reported: set[str] = set()
+        self._is_serving = False
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item: Any) -> None:
         definitions = self._definitions_of(item)
-        self._item, self._overtaken = item, []
+        self._item, self._overtaken, self._failed = item, [], None
         if not (kit := self._kit_of(definitions.get(NAME, ()))):
             return
         used = {name: each[-1] for name, each in definitions.items() if each}
@@ -58,7 +60,8 @@ class FixtureOrder:
         markers = list(request.node.iter_markers(NAME))
         outcome = yield
         if outcome.excinfo:
-            self._failed = fixturedef.argname
+            is_application = _is_of_project(fixturedef) and not self._kit_of([fixturedef])
+            self._failed = fixturedef.argname if is_application and not self._is_serving else None
         elif fixturedef.argname in self._overtaken and markers != list(request.node.iter_markers(NAME)):
             self._end_kit(request)
 
@@ -71,13 +74,24 @@ class FixtureOrder:
             vars(request)["_fixture_defs"].pop(NAME, None)
 
     def explain_failed_setup(self, item: pytest.Item) -> str | None:
-        """Returns a hint if a fixture has failed that pytest must set up before the kit."""
-        failed, self._failed = self._failed, None
-        if failed not in self._wider or NAME not in self._definitions_of(item):
+        """Returns a hint if a fixture has failed before the kit has started."""
+        if self._failed is None:
             return None
-        return f"No broker ran yet. {self._advice([str(failed)])}"
+        if self._failed in self._wider and NAME in self._definitions_of(item):
+            return f"No broker ran yet. {self._advice([self._failed])}"
+        return (
+            f"No broker ran at the address of pykbroker_env. If the fixture `{self._failed}` starts your application, "
+            f"give it the argument `{NAME}`. kafka_fixture(scope=...) defines a `{NAME}` with a wider scope."
+        )
 
-    def before_close(self, broker: "Face") -> None:
+    @contextmanager
+    def serving(self, broker: "Face") -> Generator[None]:
+        self._is_serving = True
+        yield
+        self._is_serving = False
+        self._report_open_consumers(broker)
+
+    def _report_open_consumers(self, broker: "Face") -> None:
         """Reports consumers that outlive the broker, because closing them can then hang for minutes."""
         from pykbroker.admin.groups import groups_with_members
         from pykbroker.testing.link import method
@@ -102,7 +116,7 @@ class FixtureOrder:
         return (
             f"If the fixture {names} starts your application, the cause is that its scope is wider than that of "
             f'`{NAME}`. Narrow its scope, or put `{NAME} = kafka_fixture(scope="{scope}")` into conftest.py, with '
-            "`from pykbroker.testing import kafka_fixture`."
+            f"`from pykbroker.testing import kafka_fixture`. Then give your fixture the argument `{NAME}`."
         )
 
 

@@ -168,7 +168,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 def _apply_process_option(config: pytest.Config) -> None:
     try:
         is_chosen = config.getini(PROCESS_OPTION)
-    except (ValueError, TypeError) as error:
+    except (ValueError, TypeError, pytest.UsageError) as error:
         raise pytest.UsageError(f"{PROCESS_OPTION} must be true or false: {error}") from None
     if is_chosen:
         from pykbroker.testing import defaults
@@ -250,7 +250,7 @@ def _definitions_of(item: pytest.Item) -> Mapping[str, Sequence[pytest.FixtureDe
 
 def _kit_of(definitions: Sequence[pytest.FixtureDef[Any]]) -> pytest.FixtureDef[Any] | None:
     """Returns our fixture among the definitions of one name, unless another overrides it without requesting it."""
-    for definition in reversed(definitions):
+    for definition in definitions[::-1]:
         if _is_ours(definition):
             return definition
         if definition.argname not in definition.argnames:
@@ -274,6 +274,7 @@ def _prepare_kit(session: pytest.Session) -> None:
         return
     import_module("pykbroker.testing.monkey_patching").import_trio()
     import_module("pykbroker.testing.pytest_project")
+    import_module("pykbroker.testing.failure_report")
     if session.config.getini(PROCESS_OPTION) or any(
         kit.func in _PROCESS_FIXTURES or any(marker.kwargs.get("process") for marker in item.iter_markers("kafka"))
         for item, kit in kits
@@ -310,7 +311,7 @@ def _load_shaker(config: pytest.Config) -> None:
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
     """Adds the report() of each broker that a failed test used to that test's report, and any hints."""
     outcome = yield
     if not _IS_SUPPORTED or outcome.excinfo:  # pytest reports the exception of another plugin's hook
@@ -320,31 +321,33 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
         from pykbroker.testing.failure_report import sections
 
         report.sections += sections(_values_of(item), item.config.stash.get(_EARLIER, set()))
-    if report.failed and (hint := _hint_for(item, report.when)):
+    if report.failed and (hint := _hint_for(item, report.when, call.excinfo.value if call.excinfo else None)):
         if hasattr(report.longrepr, "addsection"):  # unlike the other sections, it is shown with --show-capture=no
             report.longrepr.addsection("pykbroker", hint)
         else:
             report.sections.append(("pykbroker", hint))
 
 
-def _hint_for(item: pytest.Item, phase: str) -> str | None:
+def _hint_for(item: pytest.Item, phase: str, error: BaseException | None) -> str | None:
     """Returns how pykbroker may have caused a failure that does not point to it, with the remedy."""
     backend = getattr(getattr(item, "callspec", None), "params", {}).get("anyio_backend")
     definitions = _definitions_of(item).get("anyio_backend")
     if backend == "trio" and definitions and definitions[-1].func.__module__ == "anyio.pytest_plugin":
         return _ANYIO_HINT
+    remedy = f"give it process=True, or set `{PROCESS_OPTION} = true` in pytest's config."
     order = item.config.stash.get(_ORDER, None)
-    if order and phase == "setup" and (hint := order.explain_failed_setup(item)):
-        return hint
+    hint = order.explain_failed_setup(item) if order and phase == "setup" else None
     if _running() and phase != "teardown":
-        from pykbroker.testing.failure_report import has_only_unused_thread
+        from pykbroker.testing.failure_report import has_only_unused_thread, is_from_thread_start
 
-        if has_only_unused_thread(_values_of(item), item.config.stash.get(_EARLIER, set())):
+        if is_from_thread_start(error):
+            return f"The broker starts in a thread of this process. If the test fakes files or sockets, {remedy}"
+        if not hint and has_only_unused_thread(_values_of(item), item.config.stash.get(_EARLIER, set())):
             return (
                 "A shared broker runs in a thread of this process, so it can call this test's mocks and write to its "
-                f"log. To rule that out, give it process=True, or set `{PROCESS_OPTION} = true` in pytest's config."
+                f"log. To rule that out, {remedy}"
             )
-    return None
+    return hint
 
 
 def _values_of(item: pytest.Item) -> dict[str, object]:
@@ -442,10 +445,9 @@ def _broker(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> Gener
     address = request.config.stash.get(_ADDRESS, None) if request.fixturename == "kafka" else None
     if address is not None:
         chosen.setdefault("port", address.port)
-    with closing(start_broker(request, chosen, request.config.getoption(_PROJECT), _notices(request.config))) as broker:
+    broker = start_broker(request, chosen, request.config.getoption(_PROJECT), _notices(request.config))
+    with closing(broker), request.config.stash[_ORDER].serving(broker) if address else nullcontext():
         yield broker
-        if address is not None:
-            request.config.stash[_ORDER].before_close(broker)
 
 
 def _marked(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> dict[str, Any]:

@@ -64,7 +64,7 @@ def report_of(broker: Face) -> str:
     try:
         return method(report)(broker)
     except Exception as error:  # it must neither hide the test's own failure nor abort pytest
-        return f"no report: {error!r}"
+        return f"no report: {type(error).__name__}: {error}"
 
 
 def _forget_parent() -> None:

@@ -71,7 +71,9 @@ def test_with_a_member(service, kafka):
         service.poll(0.1)
 """
     connecting = "app = pytest.fixture(application, name='app', scope='session')\ndef test_it(app, kafka): pass"
-    result = run(test_consuming=consuming, test_connecting=connecting)
-    result.assert_outcomes(passed=2, errors=1)
+    without = "client = pytest.fixture(application, name='client')\ndef test_it(client): pass"
+    result = run(test_consuming=consuming, test_connecting=connecting, test_without=without)
+    result.assert_outcomes(passed=2, errors=2)
+    result.stdout.fnmatch_lines(["No broker ran at the address*`client`*the argument `kafka`*"])
     result.stdout.fnmatch_lines(['*test_with_a_member: *consumers of billing*`service`*kafka_fixture(scope="module")*'])
     result.stdout.fnmatch_lines(['No broker ran yet. If the fixture `app` *kafka_fixture(scope="session")*'])

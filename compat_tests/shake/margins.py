@@ -1,4 +1,4 @@
-"""Keeps the speed of the machine out of the verdicts. tests/admin/test_shake_table.py checks the real limits."""
+"""Keeps the speed of the machine out of the verdicts. tests/shake/test_shake_table.py checks the real limits."""
 
 import pytest
 

@@ -13,7 +13,7 @@ from pykbroker.shake.runs.operations import MishapState
 from pykbroker.shake.runs.plan import MishapPlan
 from pykbroker.shake.runs.steps import drive
 from pykbroker.testing.shake.own_clients import own_clients
-from tests.admin.test_shake_damage import evidence
+from tests.shake.test_shake_damage import evidence
 from tests.testing.test_shake_judge import Run
 
 REORDERED, IN_ORDER, DUPLICATED = "a! b a", "a! a b", "a? a b"

@@ -9,7 +9,7 @@ from pykbroker.project.service import Service
 from pykbroker.shake.loss_check.ending import Activity, may_react, why_over
 from pykbroker.shake.loss_check.proof import find_proof
 from pykbroker.shake.observation.history import Start
-from tests.admin.test_shake_damage import ORDERS, evidence
+from tests.shake.test_shake_damage import ORDERS, evidence
 
 SERVICE = Service(("g",), ("bills", "audit"), ("dead",), retries=("retry",))
 UNCOMMITTED, AGAIN = "group g has not committed", "the input was delivered again"

@@ -14,7 +14,7 @@ from pykbroker.shake.runs.doubt import Doubt
 from pykbroker.shake.runs.operations import MishapState
 from pykbroker.shake.runs.plan import undeclared_topics
 from pykbroker.shake.runs.table import TABLE, Fact, Ruling, decide
-from tests.admin.test_shake_damage import CLEAN, ORDERS, STAYS, evidence, kinds
+from tests.shake.test_shake_damage import CLEAN, ORDERS, STAYS, evidence, kinds
 
 STRICT = Service(groups=("g",), writes=("bills",))
 LENIENT = STRICT._replace(duplicates="allowed", restarts=True, dead_letters=("park*",))

@@ -13,7 +13,7 @@ from pykbroker.client.sender import Sender
 from pykbroker.client.topic_watch import Layout, OnChange
 from pykbroker.record.batch import HEADER_SIZE
 from pykbroker.record.builder import encode_headers
-from pykbroker.serde.partitioners import MURMUR2
+from pykbroker.serde.partitioners import MURMUR2, Partitioner
 from pykbroker.serde.record import NewRecord, name_bytes
 
 _RECORD_OVERHEAD = 32  # an upper bound for the bytes of a record besides its key, value and headers
@@ -43,10 +43,12 @@ class Producer:
         on_error: Callable[[DeliveryFailed], None] | None = None,
         *,
         on_change: OnChange | None = None,
+        partitioner: Partitioner = MURMUR2,
     ) -> None:
         self.written = 0  # the number of acknowledged records
         self.has_timed_out = False  # if so, more records than `written` may have arrived
         self._on_error = on_error
+        self._partitioner = partitioner
         self._batch_bytes = client.number("batch.size", 128 << 10) - HEADER_SIZE
         self._linger = client.number("linger.ms", 5) / 1000
         self._sender = Sender(
@@ -77,7 +79,7 @@ class Producer:
         if key is not None:
             size += len(key)
             if partition is None:
-                partition = MURMUR2.partition(key, self._sender.partitions)
+                partition = self._partitioner.partition(key, self._sender.partitions)
         encoded_headers = b""
         if headers:
             encoded_headers = encode_headers(headers, name_bytes)
@@ -111,7 +113,7 @@ class Producer:
         """Sends `data`, a batch that has only this record."""
         partition = record.partition
         if partition is None and record.key is not None:
-            partition = MURMUR2.partition(record.key, self._sender.partitions)
+            partition = self._partitioner.partition(record.key, self._sender.partitions)
         with self._lock:
             batch = self._new_batch(partition)
             batch.is_pinned = partition is not None

@@ -1,4 +1,4 @@
-"""The files by which the commands find the key and value types that a running broker's project declares.
+"""The files by which the commands find the types and the rules for writers that a running broker's project declares.
 
 A file applies only to the cluster with its id and one of its ports, so a project's types never reach another cluster.
 """
@@ -9,11 +9,12 @@ from typing import Any, NamedTuple
 
 from pykbroker.discovery.running import publish, read_published
 
-_SUFFIX = ".types"
+# The rules have their own file, because the commands of release 0.7 skip a file with an unknown field.
+TYPES, RULES = ".types", ".rules"
 
 
 class PublishedTypes(NamedTuple):
-    """`topics` has the JSON of each topic's TopicTypes."""
+    """`topics` has the JSON of each topic's TopicTypes, or of its WriteRules."""
 
     cluster_id: str
     ports: list[int]
@@ -21,13 +22,13 @@ class PublishedTypes(NamedTuple):
 
 
 def published_types(
-    cluster_id: str, addresses: Iterable[str], topics: dict[str, Any]
+    cluster_id: str, addresses: Iterable[str], topics: dict[str, Any], kind: str = TYPES
 ) -> AbstractContextManager[object]:
-    """Publishes the types for the duration of a block. Raises OSError."""
+    """Publishes the types or rules for the duration of a block. Raises OSError."""
     ports = [int(address.rpartition(":")[2]) for address in addresses]
-    return publish(PublishedTypes(cluster_id, ports, topics)._asdict, _SUFFIX)
+    return publish(PublishedTypes(cluster_id, ports, topics)._asdict, kind)
 
 
-def running_types() -> list[PublishedTypes]:
-    """Returns the types of all running brokers. Raises OSError."""
-    return read_published(lambda _, fields: PublishedTypes(**fields), _SUFFIX)
+def running_types(kind: str = TYPES) -> list[PublishedTypes]:
+    """Returns the types or rules of all running brokers. Raises OSError."""
+    return read_published(lambda _, fields: PublishedTypes(**fields), kind)

@@ -30,7 +30,9 @@ class Load:
         options: LoadOptions,
         front_end: FrontEnd,
         warn: Callable[[str], object],
+        declared_partitioner: str | None = None,
     ) -> None:
+        self._declared_partitioner = declared_partitioner
         self._saved, self._topic, self._options, self._front_end, self._warn = saved, topic, options, front_end, warn
         self.has_schemas = bool(saved.schemas) and not options.no_schemas
         self._rewriter = None if options.no_schemas else Rewriter((), {})
@@ -43,7 +45,9 @@ class Load:
 
     def place(self, partitions: int | None) -> None:
         """Decides whether the records keep their partitions. Call it again if the topic gets another count."""
-        self.placement = Placement(self._saved, self._topic, partitions, self._options, self._front_end, self._warn)
+        self.placement = Placement(
+            self._saved, self._topic, partitions, self._options, self._front_end, self._warn, self._declared_partitioner
+        )
 
     def measure(self, records: Iterable[NewRecord], limits: Limits, compression: str | None = None) -> Extent:
         """Returns the extent of the file's records, as they will be written."""

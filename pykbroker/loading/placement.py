@@ -21,6 +21,7 @@ class Placement:
     """Places the records in `topic`, which has `partitions` partitions, or None if it is created with the file's.
 
     If `needs_target` is true, fill `target` first. Raises ValueError if the records do not fit the partitions.
+    `declared` is the project's partitioner for the topic. Unlike the option, it moves only records with keys.
     """
 
     def __init__(
@@ -31,11 +32,14 @@ class Placement:
         options: LoadOptions,
         front_end: FrontEnd,
         warn: Callable[[str], object],
+        declared: str | None = None,
     ) -> None:
         self._saved, self._topic, self._front_end, self._warn = saved, topic, front_end, warn
         self._partitions = partitions or saved.partitions
-        self._named = None if options.partitioner is None else partitioners.named(options.partitioner)
+        is_named = options.partitioner is not None or declared is not None
+        self._named = partitioners.chosen(options.partitioner, declared) if is_named else None
         self._keeps_partitions = not (options.by_key or self._named) and self._fits()
+        self._keeps_keyless = not (options.by_key or options.partitioner) and self._has_room()
         self._is_restore = partitions is None or (partitions == saved.partitions and topic == saved.name)
         self.needs_target = partitions is not None and partitions > 1
         self.target = TargetKeys(self._partitions, is_thorough=not self._keeps_partitions)
@@ -45,20 +49,25 @@ class Placement:
         self._strays: set[bytes] = set()  # the keys that the topic has in another partition too
         self._has_hashed = False
 
-    def _fits(self) -> bool:
+    def _has_room(self) -> bool:
         """Returns whether the records can keep their partition numbers."""
+        if self._front_end.keeps_numbers:
+            return self._partitions >= self._saved.partitions
+        return self._saved.fits(self._partitions)
+
+    def _fits(self) -> bool:
+        """Works like _has_room(), but reports a lack of room."""
+        if self._has_room():
+            return True
         saved, topic, partitions = self._saved, self._topic, self._partitions
-        if not self._front_end.keeps_numbers:
-            if not saved.fits(partitions):
-                file = "the dump needs" if saved.is_dump else "the saved topic has"
-                self._warn(f"{file} {words.count(saved.partitions, 'partition')}, so its records are partitioned again")
-            return saved.fits(partitions)
-        if partitions < saved.partitions:
+        if self._front_end.keeps_numbers:
             raise ValueError(
                 f"the file has {saved.partitions} partitions, {topic} only {partitions}: name another topic, add "
                 f"{self._front_end.option('by_key')}, or run `pykbroker topics alter {topic} -p {saved.partitions}`"
             )
-        return True
+        file = "the dump needs" if saved.is_dump else "the saved topic has"
+        self._warn(f"{file} {words.count(saved.partitions, 'partition')}, so its records are partitioned again")
+        return False
 
     @cached_property
     def _partitioner(self) -> Partitioner:
@@ -87,7 +96,7 @@ class Placement:
         for record in records:
             key, partition = record.key, record.partition
             if key is None:
-                yield record if keeps else record._replace(partition=None)
+                yield record if self._keeps_keyless else record._replace(partition=None)
             elif keeps and partition is not None:
                 if (first := places.get(key)) != partition:
                     if first is not None:

@@ -12,6 +12,7 @@ class Kind(StrEnum):
     CONFIG = "config"
     UNDECLARED_TOPIC = "undeclared_topic"
     TYPES = "types"
+    PARTITIONER = "partitioner"
     RECORDS = "missing_records"
     CHANGED_RECORDS = "changed_records"
     DELETED_RECORDS = "deleted_records"

@@ -75,7 +75,7 @@ RECORDS_KEYS = {
     "partitioner": Key(
         "string",
         '"librdkafka"',
-        "Chooses each record's partition from its key, as that client library does. It applies to any records file.",
+        "Hashes keys as that client library does, in the records file, the commands, the page and the test kits.",
         ("java", "librdkafka", "sarama"),
     ),
     "compression": Key("string", '"zstd"', "Compresses the batches.", ("gzip", "snappy", "lz4", "zstd")),
@@ -98,6 +98,7 @@ TOPIC_KEYS = {
     ),
     "records": Key("path", '"orders.csv"', "Loads this file, which may be any that `produce` or `load` reads."),
     **{name: key._replace(needs=key.needs or ("records",)) for name, key in RECORDS_KEYS.items()},
+    "partitioner": RECORDS_KEYS["partitioner"],  # it needs no records, because it applies to all writers
 }
 SERVICE_KEYS = {
     "groups": Key("list", '["billing"]', "Names the service's consumer groups. All names may be globs."),

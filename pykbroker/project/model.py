@@ -67,6 +67,7 @@ class DeclaredTopic(NamedTuple):
     config: dict[str, str]
     records: RecordsFile | None
     types: TopicTypes = NO_TYPES
+    partitioner: str | None = None
 
 
 class Project(NamedTuple):

@@ -284,7 +284,8 @@ def _topic(values: Table, place: Place, broker: BrokerConfig, folder: Path) -> D
     config = configs.read_topic_config(values.get("config", {}), (*place, "config"), broker)
     types = TopicTypes(*(_type(values.get(name), (*place, name), folder) for name in ("key_type", "value_type")))
     records = _records_file(values, place, types) if "records" in values else None
-    return DeclaredTopic(values.get("partitions"), values.get("replication_factor"), config, records, types)
+    partitions, replicas = values.get("partitions"), values.get("replication_factor")
+    return DeclaredTopic(partitions, replicas, config, records, types, values.get("partitioner"))
 
 
 def _type(text: str | None, place: Place, folder: Path) -> DataType | None:

@@ -63,7 +63,16 @@ class TopicTypes(NamedTuple):
         return self.key if is_key else self.value
 
 
+class WriteRules(NamedTuple):
+    """A project's declarations for all writers of a topic. `schema` and `key_schema` are subjects."""
+
+    partitioner: str | None = None
+    schema: str | None = None
+    key_schema: str | None = None
+
+
 NO_TYPES: Final = TopicTypes()
+NO_RULES: Final = WriteRules()
 
 
 def parse_type(text: str) -> DataType | None:

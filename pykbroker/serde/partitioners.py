@@ -62,6 +62,11 @@ def named(name: str) -> Partitioner:
     return BY_NAME[name]
 
 
+def chosen(given: str | None, declared: str | None) -> Partitioner:
+    """Returns the partitioner of any write: the caller's, else the project's, else Java's. Raises ValueError."""
+    return named((declared or "java") if given is None else given)
+
+
 def default_of(library: str) -> Partitioner | None:
     return next((partitioner for partitioner in PARTITIONERS if partitioner.libraries.match(library)), None)
 

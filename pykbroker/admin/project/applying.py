@@ -37,10 +37,10 @@ async def apply(cluster: Cluster, state: StartState, *, is_shared: bool = False)
             LOG.warning("%s", message)
 
     try:
-        if state.types:
+        if state.types or state.rules or state.compatibility:
             from pykbroker.admin.project.types import declare
 
-            await declare(cluster, state.types, warn)
+            await declare(cluster, state, warn)
         if is_shared or cluster.has_persistent_data:
             await _with_retries(cluster, state, warn)
         else:

@@ -9,7 +9,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.project.model import ProjectError, RecordsFile
 from pykbroker.record.compression import CODEC_NAMES
 from pykbroker.serde.batches import batch_of, size_of
-from pykbroker.serde.partitioners import choose_partition
+from pykbroker.serde.partitioners import choose_partition, chosen
 from pykbroker.serde.record import NewRecord
 
 _CHUNK_BYTES: Final = 2**20
@@ -25,10 +25,10 @@ def chunks_of(
 ) -> Generator[Chunk, None, None]:
     """Counts each partition's records in `totals`, and leaves out the first `skipped` of them."""
     chunk: list[NewRecord] = []
-    round_robin, size = count(), 0
+    round_robin, size, partitioner = count(), 0, chosen(None, file.partitioner)
     for record in records:
         try:
-            number = choose_partition(topic.topic, len(totals), record, round_robin)
+            number = choose_partition(topic.topic, len(totals), record, round_robin, partitioner)
         except KafkaError as error:
             raise ProjectError(f"{file.path}: {error.message}") from None
         totals[number] += 1

@@ -13,7 +13,7 @@ from pykbroker.admin.project.ledger import ENDED, Ledger, content_digest, identi
 from pykbroker.admin.project.served import LEVELS, SUBJECTS, TOPICS, ServedProject, declared_names
 from pykbroker.admin.project.state import StartRecords, StartState, StartTopic
 from pykbroker.admin.project.topics import PARTITIONS, REPLICAS, Shape, shape_differences, survey_topics
-from pykbroker.admin.records.types import DeclaredTypes
+from pykbroker.admin.records.types import DeclaredTypes, rules_of
 from pykbroker.admin.topics import BROKER_DEFAULT
 from pykbroker.clock import SystemClock
 from pykbroker.config.broker_config import BrokerConfig
@@ -23,6 +23,7 @@ from pykbroker.loading.limits import Limits
 from pykbroker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC, is_internal
 from pykbroker.project.difference import Difference, Kind, Obstacle
 from pykbroker.project.model import Project
+from pykbroker.serde.data_types import NO_RULES
 from pykbroker.state.topics import led_logs
 
 
@@ -50,6 +51,10 @@ async def compare(cluster: Cluster, project: Project, state: StartState) -> list
     for name in sorted({*actual_types, *state.types}):
         if to_json(actual_types.get(name)) != to_json(state.types.get(name)):
             differences.append(Difference(Kind.TYPES, name))
+    for name in sorted({*cluster.part(DeclaredTypes).rules, *state.rules}):
+        actual, declared = rules_of(cluster, name).partitioner, state.rules.get(name, NO_RULES).partitioner
+        if actual != declared:
+            differences.append(Difference(Kind.PARTITIONER, name, None, actual, declared))
     differences += await _setting_differences(cluster, project)
     # A name is forgotten once it is gone, because an application may then create it for itself.
     kinds = {Kind.UNDECLARED_TOPIC: TOPICS, Kind.UNDECLARED_SUBJECT: SUBJECTS, Kind.COMPATIBILITY: LEVELS}

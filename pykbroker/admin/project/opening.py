@@ -14,7 +14,6 @@ from pykbroker.registry.content import LATEST
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.schemas.base import PROTOBUF
 from pykbroker.serde.data_types import DataType
-from pykbroker.serde.partitioners import BY_NAME, Partitioner
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_topic import SavedTopic
 from pykbroker.serde.schema_records import Encoder
@@ -45,8 +44,7 @@ def opened(
             values = _type_encoder(file, file.types.value, schemas)
         if file.types.key and file.has_keys:
             keys = _type_encoder(file, file.types.key, schemas)
-        plain = read_records(file, warn, values, keys)
-        return _hashed(plain, BY_NAME[file.partitioner], topic.partitions) if file.partitioner else plain
+        return read_records(file, warn, values, keys)
     # A topic that has the file's partitions restores it, whatever its name is.
     partitions = None if topic.partitions == saved.partitions else topic.partitions
     load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, named)
@@ -61,15 +59,6 @@ def opened(
         load.report(topic.limits, topic.now)
 
     return records()
-
-
-def _hashed(records: Iterator[NewRecord], partitioner: Partitioner, partitions: int) -> Iterator[NewRecord]:
-    """Gives each record that has a key and no partition the partition of its key."""
-    for record in records:
-        if record.key is None or record.partition is not None:
-            yield record
-        else:
-            yield record._replace(partition=partitioner.partition(record.key, partitions))
 
 
 def _encoder(file: RecordsFile, subject: str, message: str | None, schemas: Schemas, version: int = LATEST) -> Encoder:

@@ -22,6 +22,7 @@ _MODULES: Final = {
     "Entry": "registry.transfer.files",
     "DataType": "serde.data_types",
     "TopicTypes": "serde.data_types",
+    "WriteRules": "serde.data_types",
     "NewRecord": "serde.record",
     "SavedSchema": "serde.saved_schema",
     "SavedTopic": "serde.saved_topic",

@@ -95,6 +95,10 @@ def _check(
     state = StartState(wanted, folder, compatibility=project.compatibility if project else None)
     if folder is not None or _has_types(project):
         state = _with_schema_files(state, project, warn_once)
+    if project:
+        from pykbroker.admin.project.types import with_rules
+
+        state = with_rules(state, project)
     if project and _has_files(project):
         from pykbroker.admin.project.checking import with_files
 

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pykbroker.loading.limits import Extent
     from pykbroker.project.model import RecordsFile
     from pykbroker.registry.transfer.files import Entry
-    from pykbroker.serde.data_types import TopicTypes
+    from pykbroker.serde.data_types import TopicTypes, WriteRules
     from pykbroker.serde.record import NewRecord
     from pykbroker.serde.saved_topic import SavedTopic
 
@@ -75,6 +75,7 @@ class StartState(NamedTuple):
     absent_files: Sequence[Path] = ()
     compatibility: str | None = None  # the registry's level
     cached: tuple[str, str] | None = None  # the file and the fingerprint under which cache.py has stored the state
+    rules: Mapping[str, "WriteRules"] = {}  # of the topics that have any
 
     @property
     def files(self) -> dict[str, StartRecords]:

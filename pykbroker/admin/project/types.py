@@ -1,8 +1,8 @@
-"""Reads the schema files of a project's types, and hands the types to the operations and the commands."""
+"""Finds a project's types and its rules for writers, and hands them to the operations and the commands."""
 
-from collections.abc import Mapping
 from contextlib import ExitStack
 from functools import cache
+from typing import TYPE_CHECKING
 
 import trio
 
@@ -12,17 +12,20 @@ from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.project.state import StartState, Warn
 from pykbroker.admin.records.types import DeclaredTypes
-from pykbroker.discovery.declared_types import published_types
+from pykbroker.discovery.declared_types import RULES, TYPES, published_types
 from pykbroker.project.document import spelled
 from pykbroker.project.model import Project, ProjectError
-from pykbroker.registry.transfer.files import FileError, read_type
-from pykbroker.registry.transfer.proto_path import ProtoPath
-from pykbroker.serde.data_types import DataType, TopicTypes
+from pykbroker.serde.data_types import DataType, TopicTypes, WriteRules
 from pykbroker.text.escaping import one_line
 
+if TYPE_CHECKING:
+    from pykbroker.registry.transfer.proto_path import ProtoPath
 
-def with_types(state: StartState, project: Project, warn: Warn, search: ProtoPath) -> StartState:
+
+def with_types(state: StartState, project: Project, warn: Warn, search: "ProtoPath") -> StartState:
     """Returns the state with the project's types. Raises ProjectError."""
+    from pykbroker.registry.transfer.files import FileError, read_type
+
     read_once = cache(lambda declared: read_type(declared, warn, search))
 
     def complete(declared: DataType | None, *place: str) -> DataType | None:
@@ -41,16 +44,39 @@ def with_types(state: StartState, project: Project, warn: Warn, search: ProtoPat
     return state._replace(types=types)
 
 
-async def declare(cluster: Cluster, types: Mapping[str, TopicTypes], warn: Warn) -> None:
-    """Makes the operations use the types, and also the commands as long as the cluster runs."""
-    cluster.part(DeclaredTypes).topics = types
+def with_rules(state: StartState, project: Project) -> StartState:
+    """Returns the state with the rules. A topic's schema is that of its records, or else the one named after it."""
+    subjects = set(state.schemas.subjects if state.schemas else ())
+
+    def usual(subject: str, declared: DataType | None) -> str | None:
+        return subject if subject in subjects and declared is None else None
+
+    rules = {}
+    for name, topic in project.topics.items():
+        schema, key_schema = usual(f"{name}-value", topic.types.value), usual(f"{name}-key", topic.types.key)
+        if topic.records:
+            schema, key_schema = topic.records.schema or schema, topic.records.key_schema or key_schema
+        rules[name] = WriteRules(topic.partitioner, schema, key_schema)
+    return state._replace(rules={name: own for name, own in rules.items() if any(own)})
+
+
+async def declare(cluster: Cluster, state: StartState, warn: Warn) -> None:
+    """Makes the operations follow the declarations, and also the commands as long as the cluster runs."""
+    declared = cluster.part(DeclaredTypes)
+    declared.topics, declared.rules, declared.compatibility = state.types, state.rules, state.compatibility
     identity, held = await cluster.brokers.call_any(cluster_id), cluster.part(_published)
-    held.close()  # withdraws the earlier declaration
     addresses = ",".join(cluster.listeners().values()).split(",")
-    try:
-        held.enter_context(published_types(identity, addresses, to_json(types)))
-    except OSError as error:
-        warn(f"The commands will not find the project's types, so give them --key-type and --value-type: {error}")
+    kinds = (
+        (TYPES, state.types, "types, so give them --key-type and --value-type"),
+        (RULES, state.rules, "partitioners and subjects, so give them --partitioner and --schema"),
+    )
+    with held.pop_all():  # the earlier files are withdrawn last, so that a command always finds one
+        for kind, topics, advice in kinds:
+            try:
+                if topics:
+                    held.enter_context(published_types(identity, addresses, to_json(topics), kind))
+            except OSError as error:
+                warn(f"The commands will not find the project's {advice}: {error}")
 
 
 def _published(cluster: Cluster) -> ExitStack:

@@ -31,8 +31,7 @@ async def update(cluster: Cluster, project: Project, state: StartState, warn: Wa
         configs.setdefault(each.name, {})[each.key or ""] = each.declared
     for name, changes in configs.items():
         await alter_configs(cluster, name, changes)
-    if _planned(plan, Kind.TYPES):
-        await types.declare(cluster, state.types, warn)
+    await types.declare(cluster, state, warn)
     if files := {each.name: state.files[each.name] for each in _planned(plan, Kind.RECORDS)}:
         await loading.load_once(cluster, files, warn)
     return await compare(cluster, project, state)

@@ -9,6 +9,7 @@ from pykbroker.admin.operation import broker_call
 from pykbroker.admin.records import saved_schemas
 from pykbroker.admin.records.read import TopicReader
 from pykbroker.admin.records.sending import target_of
+from pykbroker.admin.records.types import rules_of
 from pykbroker.admin.records.write import target_or_create, write_all
 from pykbroker.admin.topics import BROKER_DEFAULT, describe_topics, ensure_topic
 from pykbroker.config.topic_config import TopicConfig
@@ -29,7 +30,7 @@ async def load(
     """Creates the topic if it is missing, writes the records, and returns their number."""
     exists = await cluster.brokers.call_any(target_of, topic) is not None
     partitions = len((await target_or_create(cluster, topic)).leaders) if exists else None
-    plan, lifts = Load(saved, topic, partitions, options, KIT, warn), []
+    plan, lifts = Load(saved, topic, partitions, options, KIT, warn, rules_of(cluster, topic).partitioner), []
     if not exists:
         limits, now = await limits_of(cluster, topic, saved.settings)
         lifts = limits.lifts(await in_thread(lambda: plan.measure(saved.records, limits)), now)

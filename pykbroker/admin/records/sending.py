@@ -14,7 +14,7 @@ from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.serde.batches import batch_of, fitting_batch, size_of
-from pykbroker.serde.partitioners import choose_partition
+from pykbroker.serde.partitioners import MURMUR2, Partitioner, choose_partition
 from pykbroker.serde.record import NewRecord
 
 PRODUCE_VERSION = 12  # the last version that needs no topic id
@@ -67,6 +67,7 @@ def encode_batches(
     target: Target,
     records: list[NewRecord],
     round_robin: Iterator[int],
+    partitioner: Partitioner = MURMUR2,
     *,
     keeps_order: bool = False,
     may_compress: bool = False,
@@ -82,7 +83,7 @@ def encode_batches(
     newest: dict[int, list[int]] = {}
     room = [0] * partitions
     for index, record in enumerate(records):
-        number, size = choose_partition(target.topic, partitions, record, round_robin), size_of(record)
+        number, size = choose_partition(target.topic, partitions, record, round_robin, partitioner), size_of(record)
         if size > room[number] or (keeps_order and groups[-1][0] != number):
             newest[number], room[number] = [], max_bytes
             groups.append((number, newest[number]))

@@ -11,12 +11,15 @@ from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, Owner
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records import saved_schemas
 from pykbroker.admin.records.read import TopicReader
+from pykbroker.admin.records.sending import leaders_of
+from pykbroker.admin.records.types import DeclaredTypes
 from pykbroker.admin.topics import describe_topic
+from pykbroker.config.errors import ConfigError
 from pykbroker.config.types import LATEST
 from pykbroker.isolation.kit import get_logger
 from pykbroker.loading.options import LoadOptions
 from pykbroker.log.housekeeping_loop import wake_in_turns
-from pykbroker.metadata.topic_names import is_hidden
+from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_hidden
 from pykbroker.pending import in_thread, in_turns
 from pykbroker.serde import saved_topic
 from pykbroker.serde.record import NewRecord
@@ -143,6 +146,24 @@ async def clear(cluster: Cluster) -> None:
         await cluster.brokers.call_all(clear_process_parts)
     async with reporting_loss(cluster, "clear"):
         await cluster.brokers.call_all(delete_all_records)
+    await _restore_level(cluster)
+
+
+async def _restore_level(cluster: Cluster) -> None:
+    """Sets the project's compatibility level again, because the registry stores it among its schemas."""
+    level = cluster.part(DeclaredTypes).compatibility
+    if level is None or not (serving := await cluster.brokers.serving()):
+        return
+    leaders = await cluster.brokers.call_any(leaders_of, SCHEMAS_TOPIC)
+    if leaders and leaders[0] not in serving:
+        return  # a stopped broker has kept its records
+    await in_thread(lambda: import_module("pykbroker.admin.project.schemas"))
+    from pykbroker.admin.project import schemas
+
+    try:
+        await schemas.declare_level(cluster, level)
+    except (ConfigError, BrokerUnavailable) as error:
+        LOG.warning("The registry has lost the project's compatibility level: %s", error)
 
 
 async def _clear_parts(cluster: Cluster | Owner) -> None:

@@ -1,4 +1,4 @@
-"""The types that a project declares for the keys and values of its topics."""
+"""The declarations of a project that Kafka's metadata cannot hold, such as types and partitioners."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
@@ -8,7 +8,7 @@ from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.operation import operation
 from pykbroker.admin.schemas import type_texts
 from pykbroker.schemas.base import DataError
-from pykbroker.serde.data_types import NO_TYPES, DataType, TopicTypes
+from pykbroker.serde.data_types import NO_RULES, NO_TYPES, DataType, TopicTypes, WriteRules
 from pykbroker.serde.record import SentBytes
 from pykbroker.serde.schema_cache import SchemaTexts
 
@@ -17,10 +17,16 @@ if TYPE_CHECKING:
 
 
 class DeclaredTypes:
-    """The types by topic. They belong to the name, so they outlive the deletion of a topic, and clear()."""
+    """The types and rules by topic. They belong to the name, so they outlive the deletion of a topic, and clear()."""
 
     def __init__(self, _: Cluster) -> None:
         self.topics: Mapping[str, TopicTypes] = {}
+        self.rules: Mapping[str, WriteRules] = {}
+        self.compatibility: str | None = None  # the registry's level
+
+
+def rules_of(cluster: Cluster, topic: str) -> WriteRules:
+    return cluster.part(DeclaredTypes).rules.get(topic, NO_RULES)
 
 
 @operation(public=False)

@@ -12,7 +12,7 @@ from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records.sending import Appended as Appended
 from pykbroker.admin.records.sending import Batch, RecordRejected, Target, encode_batches, send, target_of
-from pykbroker.admin.records.types import encoded_as, topic_types
+from pykbroker.admin.records.types import encoded_as, rules_of, topic_types
 from pykbroker.admin.schemas import encode_with, registry_of
 from pykbroker.admin.topics import PartitionChoices, ensure_topic, no_such_topic
 from pykbroker.controller_link.auto_topic_creation import topic_defaults
@@ -23,7 +23,7 @@ from pykbroker.record.builder import decode_header_name
 from pykbroker.serde.batches import batch_of
 from pykbroker.serde.data_types import TopicTypes
 from pykbroker.serde.framing import framed, without_schema_header
-from pykbroker.serde.partitioners import choose_partition, named
+from pykbroker.serde.partitioners import choose_partition, chosen
 from pykbroker.serde.record import NewRecord, Record, SentBytes, name_bytes
 from pykbroker.text import words
 
@@ -50,7 +50,7 @@ async def produce(
     headers: list[tuple[str | bytes, bytes | None]] | None = None,
     partition: int | None = None,
     timestamp: int | None = None,
-    partitioner: str = "java",
+    partitioner: str | None = None,
     schema: str | None = None,
     key_schema: str | None = None,
     message: str | None = None,
@@ -58,12 +58,13 @@ async def produce(
 ) -> Record:
     """Writes a record and returns it as it is stored.
 
-    A key chooses the partition as in Java's client, or with `partitioner` "librdkafka" or "sarama" as in those.
+    A key chooses the partition as in the library that `partitioner` names: "java", "librdkafka" or "sarama". The
+    default is the project's `partitioner` for the topic, or else "java".
 
     `schema` and `key_schema` name subjects, whose latest versions encode the value and the key. `message` selects the
     value's Protobuf message (default: the first). Without them, the project's `value_type` and `key_type` encode all
     JSON except {"base64": "..."}, unless `raw` is true."""
-    hashing = named(partitioner)
+    hashing = chosen(partitioner, rules_of(cluster, topic).partitioner)
     if not raw and any(types := _unless_named(await topic_types(cluster, topic), schema, key_schema)):
         value, key, *_ = await in_thread(partial(_with_types, NewRecord(value, key), types))
     if schema is not None and value is not None:
@@ -106,7 +107,7 @@ async def fill(
     With --brokers N, the order is kept only within each partition.
 
     `schema` names a subject, whose latest version encodes the values. If a value does not fit, nothing is written.
-    The project's types apply as in `produce`.
+    The project's types and partitioner apply as in `produce`.
     """
     if not raw and any(types := _unless_named(await topic_types(cluster, topic), schema)):
         records = await in_thread(partial(_encoded, records, partial(_with_types, types=types)))
@@ -141,9 +142,10 @@ async def write_all(cluster: Cluster, target: Target, records: list[NewRecord], 
     # Keeping the order across partitions takes many small batches. It is visible only with in-process brokers, which
     # record the order of arrival.
     keeps_order = not cluster.is_supervised
+    hashing = chosen(None, rules_of(cluster, target.topic).partitioner)
 
     def encode() -> list[Batch]:
-        return encode_batches(target, records, round_robin, keeps_order=keeps_order, may_compress=may_compress)
+        return encode_batches(target, records, round_robin, hashing, keeps_order=keeps_order, may_compress=may_compress)
 
     def rejection(code: int, index: int, problem: str) -> KafkaError:
         line = records[index].line

@@ -109,6 +109,7 @@ def describe(folder: Folder, difference: Difference) -> str:
         Kind.CONFIG: f"{key} of the topic {name} {values}.",
         Kind.UNDECLARED_TOPIC: f"The topic {name} is no longer declared.",
         Kind.TYPES: f"The key or value type of the topic {name} has changed.",
+        Kind.PARTITIONER: f"The partitioner of the topic {name} has changed.",
         Kind.RECORDS: f"The topic {name} lacks the records of {file}.",
         Kind.CHANGED_RECORDS: f"{file} or its options have changed since it was loaded into the topic {name}.",
         Kind.DELETED_RECORDS: f"Retention or a purge has deleted records of {file} from the topic {name}.",

@@ -1,6 +1,7 @@
 """pykbroker produce: a replacement for kafka-console-producer and kcat -P."""
 
 import os
+import shlex
 import sys
 from argparse import Namespace
 from collections import deque
@@ -9,10 +10,10 @@ from contextlib import closing, contextmanager
 
 from pykbroker.cli.client import source, topic_facts
 from pykbroker.cli.client.connection import Kafka
-from pykbroker.cli.client.screen import Failure, UsageError, remark
+from pykbroker.cli.client.screen import Failure, UsageError, remark, warn
 from pykbroker.cli.client.writer import Writer, before_writing
-from pykbroker.cli.schemas.types import types_of
-from pykbroker.serde import file_records
+from pykbroker.cli.schemas.types import rules_of, types_of
+from pykbroker.serde import file_records, partitioners
 from pykbroker.serde.input_file import InputFormat, InputReader, with_common_fields
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
@@ -24,28 +25,52 @@ def run(kafka: Kafka, options: Namespace) -> None:
         common_key = None if options.key is None else reader.encode_key(options.key)
     except ValueError as error:
         raise UsageError(str(error)) from None
+    rules = rules_of(kafka, options, options.topic)
+    partitioner = partitioners.chosen(options.partitioner, rules.partitioner)
     with (
         _checked(options, reader) as encoded,
         source.opened(options.file) as file,
-        closing(Writer(kafka, options.topic, options.compression)) as writer,
+        closing(Writer(kafka, options.topic, options.compression, partitioner=partitioner)) as writer,
     ):
-        records = encoded or reader.records(file)
+        records = as_read = encoded or reader.records(file)
         if options.partition is not None:
             topic_facts.chosen([writer.topic], [options.partition])
         if options.file == "-" and sys.stdin.isatty():
             ending = "Ctrl-C ends it." if options.repeat == 1 else "--repeat writes them when the input ends."
             remark(f"Each line that you type is a record. {ending}")
-        if is_paced := options.repeat > 1 or options.rate is not None:
+        if options.repeat > 1 or options.rate is not None:
             records = _paced(records, options)
         if common_key is not None or options.header or options.partition is not None:
-            writer.write(with_common_fields(records, common_key, options.header, options.partition))
-        elif reader.has_plain_lines and not is_paced:
+            records = with_common_fields(records, common_key, options.header, options.partition)
+        if rules.schema and not (options.schema or options.value_type):
+            records = _warning_if_plain(records, options.topic, rules.schema, is_key=False)
+        if rules.key_schema and not (options.key_schema or options.key_type):
+            records = _warning_if_plain(records, options.topic, rules.key_schema, is_key=True)
+        if reader.has_plain_lines and records is as_read:
             writer.write_lines(reader.line_runs(file))
         else:
             writer.write(records)
     writer.report(options)
     if options.key and options.file.lower().endswith(file_records.SUFFIXES):
         remark(f"All records have the key {os.fsdecode(options.key)!r}; use --key FIELD to take each key from a field.")
+
+
+def _warning_if_plain(records: Iterator[NewRecord], topic: str, subject: str, *, is_key: bool) -> Iterator[NewRecord]:
+    """Yields the records, and warns at the first key or value that names no schema."""
+    from pykbroker.serde.framing import schema_keys
+
+    role, option = ("key", "--key-schema") if is_key else ("value", "--schema")
+    for record in records:
+        key, value = (record.key, None) if is_key else (None, record.value)
+        is_plain = (key or value) and not list(schema_keys(key, value, record.headers or ()))
+        yield record
+        if is_plain:
+            warn(
+                f"the project declares the schema {subject} for {topic}, but the {role}s are written as plain text, "
+                f"which its deserializer cannot read. To encode them, add `{option} {shlex.quote(subject)}`"
+            )
+            break
+    yield from records
 
 
 def _paced(records: Iterator[NewRecord], options: Namespace) -> Iterator[NewRecord]:
@@ -93,10 +118,10 @@ def _reader(kafka: Kafka, options: Namespace) -> InputReader:
 
 
 def _read_options(options: Namespace, *, has_types: bool) -> ReadOptions:
-    def warn(message: str) -> None:
+    def report(message: str) -> None:
         remark(f"Warning: {source.name_of(options.file)}: {message}.")
 
     try:
-        return ReadOptions.of(options, warn, has_types=has_types)
+        return ReadOptions.of(options, report, has_types=has_types)
     except ValueError as error:
         raise UsageError(str(error)) from None

@@ -20,6 +20,7 @@ from pykbroker.client.topic_watch import Change, Layout
 from pykbroker.loading.limits import Limits
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.serde.batches import fitting_batch, size_of
+from pykbroker.serde.partitioners import MURMUR2, Partitioner
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import LineRun
 from pykbroker.state.model import Topic
@@ -61,6 +62,7 @@ class Writer:
         *,
         may_compress: bool = False,
         known: dict[str, str] | None = None,
+        partitioner: Partitioner = MURMUR2,
     ) -> None:
         self._compresses_if_needed = may_compress and compression is None
         self.was_deleted = False  # if so, the records that were written before that are lost
@@ -75,7 +77,7 @@ class Writer:
                 "linger.ms": str(_LINGER_MS),
                 "delivery.timeout.ms": milliseconds(kafka.stall_timeout),
             }
-            self._producer = Producer(client, name, on_change=self._report_change)
+            self._producer = Producer(client, name, on_change=self._report_change, partitioner=partitioner)
 
     def write(self, records: Iterable[NewRecord]) -> None:
         """Writes the records and waits until all are acknowledged. Raises Failure with the number written."""

@@ -1,4 +1,4 @@
-"""Finds the key and value types for produce and consume: in the options, or else in the broker's project.
+"""Finds the types and the rules for writers: in the options, or else in the broker's project.
 
 The project file of the working directory is never used, because --bootstrap may name any cluster.
 """
@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any
 from pykbroker.cli.client.client_config import addresses
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, UsageError, warn
-from pykbroker.discovery.declared_types import running_types
+from pykbroker.discovery.declared_types import RULES, TYPES, running_types
 
 if TYPE_CHECKING:
     from pykbroker.cli.schemas.sources import Source
-    from pykbroker.serde.data_types import DataType, TopicTypes
+    from pykbroker.serde.data_types import DataType, TopicTypes, WriteRules
     from pykbroker.serde.schema_cache import SchemaTexts
 
 
@@ -53,9 +53,17 @@ def types_of(
     return {topic: own for topic, own in types.items() if any(own)}
 
 
-def _declared(kafka: Kafka, options: Namespace, topics: Collection[str]) -> dict[str, Any]:
+def rules_of(kafka: Kafka, options: Namespace, topic: str) -> "WriteRules":
+    """Returns what the broker's project declares for the writers of the topic."""
+    from pykbroker.serde.data_types import WriteRules
+
+    declared = _declared(kafka, options, [topic], RULES).get(topic, {})
+    return WriteRules(*map(declared.get, WriteRules._fields))
+
+
+def _declared(kafka: Kafka, options: Namespace, topics: Collection[str], kind: str = TYPES) -> dict[str, Any]:
     try:
-        candidates = [published for published in running_types() if not published.topics.keys().isdisjoint(topics)]
+        candidates = [published for published in running_types(kind) if not published.topics.keys().isdisjoint(topics)]
     except OSError:  # no broker can publish types in that folder either, and it has warned of that
         return {}
     if not candidates:

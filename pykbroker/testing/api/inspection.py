@@ -68,7 +68,7 @@ class TopicMethods(Face):
         headers: Iterable[tuple[str, Any]] | Mapping[str, Any] | None = None,
         partition: int | None = None,
         timestamp: int | None = None,
-        partitioner: str = "java",
+        partitioner: str | None = None,
         schema: str | None = None,
         key_schema: str | None = None,
         message: str | None = None,
@@ -76,8 +76,8 @@ class TopicMethods(Face):
         """Writes one record and returns it. Raises KafkaError, or LookupError if the partition has no leader.
 
         Bytes are written unchanged, a string as UTF-8, and other objects as JSON. A `value` of None is a tombstone. The
-        key selects the partition as in the Java client, or with `partitioner="librdkafka"` as in confluent-kafka.
-        `"sarama"` names the hash of that library.
+        key selects the partition as in the library that `partitioner` names: "java", "librdkafka" (confluent-kafka) or
+        "sarama". The default is the project's `partitioner` for the topic, or else "java".
 
         `schema` and `key_schema` name subjects, whose latest versions encode the value and the key as Confluent's
         serializers do. `message` selects the value's Protobuf message (default: the first). A value that does not fit
@@ -176,6 +176,7 @@ class TopicMethods(Face):
         """Removes all records, schemas and faults, and empties requests() and acls_needed().
 
         Keeps topics, connections, and the groups' members and offsets. A topic's offsets do not return to 0.
+        The project's types, partitioners and compatibility level still apply.
         """
         self._call(transfer.clear)
 

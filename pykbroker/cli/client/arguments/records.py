@@ -51,6 +51,8 @@ def _check_proto_path(parser: Parser, options: Namespace) -> None:
 
 
 def produce(arguments: list[str]) -> int:
+    from pykbroker.serde.partitioners import BY_NAME
+
     about = "Writes a record for each line, CSV row or JSON list item."
     parser = client_parser("produce", "TOPIC [FILE]", about, _PRODUCE, uses_registry=True)
     add, key = parser.add_argument, parser.add_mutually_exclusive_group().add_argument
@@ -72,8 +74,15 @@ def produce(arguments: list[str]) -> int:
         "--partition",
         type=values.number,
         metavar="N",
-        help="write to this partition (default: by key, as in the Java producer)",
+        help="write to this partition (default: by key)",
     )
+    add(
+        "--partitioner",
+        type=str.lower,
+        choices=tuple(BY_NAME),
+        help="use this library's key hash (default: the project's for the topic, or else java)",
+    )
+    parser.added_in("0.8", "--partitioner")
     add("-z", "--compression", type=str.lower, choices=CODECS, help="compress the batches (default: none)")
     add("-Z", "--tombstones", action="store_true", help="write empty values as tombstones (with -K or --schema)")
     add("--repeat", type=values.count, default=1, metavar="N", help="write the whole input N times (default: 1)")

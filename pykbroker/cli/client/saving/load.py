@@ -12,6 +12,7 @@ from pykbroker.cli.client import source, topic_changes, topic_facts
 from pykbroker.cli.client.connection import Kafka, describe
 from pykbroker.cli.client.screen import Failure, remark, warn
 from pykbroker.cli.client.writer import Writer, before_writing, limits_of
+from pykbroker.cli.schemas.types import rules_of
 from pykbroker.client.errors import ClientError
 from pykbroker.client.offsets import END, START, list_offsets
 from pykbroker.ids import TopicPartition
@@ -33,7 +34,8 @@ def run(kafka: Kafka, options: Namespace) -> None:
             saved, records = _read(stack.enter_context(source.opened(options.file)), options)
             name = options.topic or saved.name
             topic = topic_facts.find(kafka, [name]).get(name)
-            load = Load(saved, name, len(topic.partitions) if topic else None, LoadOptions.of(options), COMMAND, warn)
+            partitions, rules = len(topic.partitions) if topic else None, rules_of(kafka, options, name)
+            load = Load(saved, name, partitions, LoadOptions.of(options), COMMAND, warn, rules.partitioner)
             settings = {} if topic else _accepted(kafka, name, saved.settings)
             if topic:
                 configs = topic_facts.configs(kafka, name, with_defaults=True)

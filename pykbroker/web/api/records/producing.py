@@ -8,7 +8,7 @@ from typing import NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.records.search import NoSuchTopic
 from pykbroker.admin.records.sending import Batch, Target, encode_batches, send, target_of
-from pykbroker.admin.records.types import topic_types
+from pykbroker.admin.records.types import rules_of, topic_types
 from pykbroker.admin.schemas import encode_with
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import in_thread
@@ -16,6 +16,7 @@ from pykbroker.schemas.base import DataError
 from pykbroker.serde.data_types import DataType
 from pykbroker.serde.decoding import parse_json
 from pykbroker.serde.framing import without_schema_header
+from pykbroker.serde.partitioners import chosen
 from pykbroker.serde.record import NewRecord, SentBytes
 from pykbroker.web.api.endpoint import endpoint
 
@@ -40,7 +41,9 @@ async def produce_record(
     raw: bool = False,
     key_raw: bool = False,
 ) -> Written:
-    """Writes a record with acks=all. A null value is a tombstone. A key chooses the partition as in Java's client.
+    """Writes a record with acks=all. A null value is a tombstone.
+
+    A key chooses the partition with the project's `partitioner`, or else as in Java's client.
 
     `schema` is a subject or a schema id. With it, `value` is JSON text, which that schema encodes. `message` selects
     a Protobuf message. `key_schema` and `key_message` do the same for the key.
@@ -64,7 +67,7 @@ async def produce_record(
         except DataError as error:
             raise DataError(f"The key: {error}") from None
         record = record._replace(key=key, headers=without_schema_header(record.headers or (), is_key=True))
-    [batch] = await in_thread(lambda: checked_batches(target, [record]))
+    [batch] = await checked_batches(cluster, target, [record])
     return Written(batch.partition, (await send(cluster, target, batch)).offset)
 
 
@@ -86,9 +89,18 @@ async def existing_target(cluster: Cluster, topic: str) -> Target:
     return target
 
 
-def checked_batches(target: Target, records: list[NewRecord], *, may_compress: bool = False) -> list[Batch]:
+async def checked_batches(
+    cluster: Cluster,
+    target: Target,
+    records: list[NewRecord],
+    partitioner: str | None = None,
+    *,
+    may_compress: bool = False,
+) -> list[Batch]:
     """Encodes the records. Raises ValueError if one is too large, so that nothing is written."""
-    batches = encode_batches(target, records, count(randbelow(len(target.leaders))), may_compress=may_compress)
+    hashing = chosen(partitioner, rules_of(cluster, target.topic).partitioner)
+    round_robin = count(randbelow(len(target.leaders)))
+    batches = await in_thread(lambda: encode_batches(target, records, round_robin, hashing, may_compress=may_compress))
     for batch in batches:
         if len(batch.data) > (limit := target.max_message_bytes):
             line = records[batch.indexes[0]].line

@@ -1,7 +1,7 @@
 """The endpoints that send a stored record again. The broker copies it, so the page never needs all of its bytes.
 
-Unless a partition is given, a copy keeps its partition in its own topic. In another topic its key chooses one, as in
-Java's client. An edit that does not fit the schema is rejected with the field's path.
+Unless a partition is given, a copy keeps its partition in its own topic. In another topic its key chooses one.
+An edit that does not fit the schema is rejected with the field's path.
 """
 
 import re
@@ -92,7 +92,7 @@ async def resend_record(
 
     Without `to_partition`, the copy keeps its partition in its own topic. A dead letter that goes back to its source
     gets the partition that its headers name, or else that of the newest record with its key. Otherwise the key chooses
-    the partition as in Java's client.
+    the partition as in /api/records/produce.
 
     `value` is the edited `text` of /api/records/draft, and is encoded like the stored value. If it is null, the stored
     bytes are copied. With the draft's `topic_id`, the call fails if the topic has been deleted and created again.
@@ -112,7 +112,7 @@ async def resend_record(
         to_partition = await _original_partition(cluster, target, record)
     copy = record._replace(partition=to_partition)
     # The stored record may fit into max.message.bytes only because it is compressed.
-    [batch] = await in_thread(lambda: checked_batches(target, [copy], may_compress=True))
+    [batch] = await checked_batches(cluster, target, [copy], may_compress=True)
     return Written(batch.partition, (await send(cluster, target, batch)).offset)
 
 

@@ -13,7 +13,7 @@ from pykbroker.admin.records import saved_schemas
 from pykbroker.admin.records.decoded import registered_schemas
 from pykbroker.admin.records.loading import prepared
 from pykbroker.admin.records.sending import send
-from pykbroker.admin.records.types import topic_types, type_encoder
+from pykbroker.admin.records.types import rules_of, topic_types, type_encoder
 from pykbroker.admin.schemas import registry_of
 from pykbroker.errors import KafkaError
 from pykbroker.loading.load import Load
@@ -96,7 +96,8 @@ async def produce_file(
     `name` is the file's name, which helps to tell lines of text, JSON, CSV and a saved topic apart. `key` names a field
     or column. Nothing is written of a file that cannot be read. With `load_dump`, the records in a dump that
     `pykbroker load` reads are restored. Otherwise the dump's rows become values, with a warning. `now`, `no_schemas`,
-    `keep_ids`, `by_key` and `partitioner` are that command's options, for a dump or a saved topic.
+    `keep_ids` and `by_key` are that command's options, for a dump or a saved topic. `partitioner` hashes the keys of
+    any file (default: the project's).
 
     `delimiter`, `header_row` (a line number from 1) and `encoding` are guessed if they are null. Guesses that may be
     wrong are listed in the response header Pykbroker-Warnings, as JSON. With `details`, the body has them too.
@@ -147,10 +148,11 @@ async def produce_file(
     saved, records = await in_thread(lambda: _read(topic, upload, load_dump=load_dump))
     if saved is not None:
         choices = LoadOptions(now, no_schemas, keep_ids, by_key, partitioner)
-        plan = Load(saved, topic, len(target.leaders), choices, PAGE, warnings.append)
+        declared = rules_of(cluster, topic).partitioner
+        plan = Load(saved, topic, len(target.leaders), choices, PAGE, warnings.append, declared)
         await saved_schemas.restore(cluster, plan)
         records = await prepared(cluster, topic, plan, records)
-    batches = await in_thread(lambda: checked_batches(target, records, may_compress=saved is not None))
+    batches = await checked_batches(cluster, target, records, partitioner, may_compress=saved is not None)
     written, total = 0, sum(len(batch.indexes) for batch in batches)
     for batch in batches:
         try:

@@ -2,7 +2,7 @@
 
 import os
 import re
-from argparse import ArgumentTypeError, Namespace
+from argparse import ArgumentTypeError
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
@@ -45,34 +45,11 @@ def shared_directory(*, is_cluster: bool) -> str:
     return default_directory("pykbroker-cluster" if is_cluster else "pykbroker")
 
 
-def own_for_start(options: Namespace) -> str | None:
-    """Returns own_directory() in the form that the broker is given.
-
-    For `up` it is relative, so that the project can be moved while the broker runs.
-    """
-    if (own := own_directory(options.checkout, is_cluster=options.brokers is not None)) is None:
-        return None
-    root = os.path.join(os.path.dirname(os.path.dirname(own)), "")
-    if (options.remembered is not None or "," in own) and os.path.join(os.getcwd(), "").startswith(root):
-        return os.path.relpath(own)
-    return own
-
-
 def without_comma(path: str) -> str:
     """Returns `path`. Raises ConfigError if log.dirs would take it for two directories."""
     if "," in path:
         raise ConfigError(f"the data directory {path} has a comma in its path: start in the project's folder")
     return path
-
-
-def cluster_directory(options: Namespace) -> str:
-    """Returns the directory of --brokers N. Raises ConfigError."""
-    if options.data_dir is None and (own := own_for_start(options)):
-        return without_comma(own)
-    chosen = shared_directory(is_cluster=True) if options.data_dir is None else expand_home(options.data_dir)
-    if "," in chosen:
-        raise ConfigError(f"--data-dir {chosen}: a cluster has one directory, and its name may have no comma")
-    return os.path.abspath(need_home(chosen))
 
 
 def expand_home(path: str) -> str:

@@ -28,7 +28,8 @@ if TYPE_CHECKING:
     from pykbroker.admin.local.cluster import LocalCluster
     from pykbroker.admin.local.node import Node
     from pykbroker.admin.project import StartState
-    from pykbroker.admin.project.served import Declarations
+    from pykbroker.cli.background.holding import Holder
+    from pykbroker.cli.serve_config import Start
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.controller.controller import Controller
     from pykbroker.controller_link.local import LocalControllerLink
@@ -135,14 +136,9 @@ class BeforeReady:
         self.error: StartError | None = None
         self.on_cluster: Callable[[Cluster], None] = lambda _: None  # its owner calls this when it creates the cluster
 
-    def describe_project(
-        self,
-        options: "Namespace",
-        project: "Project | None",
-        config: "Callable[[], BrokerConfig]",
-        declarations: "Declarations | None",
-    ) -> None:
+    def describe_project(self, start: "Start", config: "Callable[[], BrokerConfig]", holder: "Holder | None") -> None:
         """Makes the cluster know what it was started from."""
+        options, project = start.options, start.project
 
         def describe(cluster: "Cluster") -> None:
             from pykbroker.admin.project.served import ServedProject
@@ -150,9 +146,9 @@ class BeforeReady:
 
             served = cluster.part(ServedProject)
             served.path, served.at_start = None if project is None else str(project.path), project
-            served.read_at_ns = options.read_at_ns
+            served.read_at_ns = start.read_at_ns
             served.topics, served.schemas = dict(options.topics or ()), options.schemas
-            served.config, served.declarations = config, declarations
+            served.config, served.declarations = config, holder
             served.has_remote_clients = not is_loopback(options.http_host)
 
         self.on_cluster = describe

@@ -13,7 +13,7 @@ import trio
 
 from pykbroker.cli.background.presence import Presence, present
 from pykbroker.cli.banner import greet, kafka_name, log_build, log_release
-from pykbroker.cli.directories import cluster_directory, remove_client_files, shown, temporary_directory
+from pykbroker.cli.directories import remove_client_files, shown, temporary_directory
 from pykbroker.cli.http_port import open_port
 from pykbroker.cli.main import main
 from pykbroker.cli.own_broker import BeforeReady, start_step
@@ -25,6 +25,7 @@ from pykbroker.cli.run_broker import (
     read_input,
     secured_by,
 )
+from pykbroker.cli.serve_config import Start, cluster_directory
 from pykbroker.config.directories import log_directories
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given, load
@@ -54,14 +55,15 @@ LOG = logging.getLogger("pykbroker.console")
 Companion = Callable[[SupervisorLoop], Awaitable[None]]
 
 
-def run(options: Namespace, default_port: int, project: "Project | None" = None) -> int:
+def run(start: Start, default_port: int) -> int:
     """Runs the cluster and returns the exit code. Raises ConfigError or StartError."""
+    options, project = start.options, start.project
     with (
-        _directory(options) as directory,
-        present(options, project, [] if options.ephemeral else [directory]) as presence,
+        _directory(start) as directory,
+        present(start, [] if options.ephemeral else [directory]) as presence,
     ):
         port = default_port if options.port is None else options.port
-        plan = Plan(directory, options.brokers, options.host or "localhost", port, kept_ports=options.kept_ports)
+        plan = Plan(directory, options.brokers, options.host or "localhost", port, kept_ports=start.kept_ports)
         settings = (*_project_settings(project, options), *options.settings)
         command_line = CommandLine(options.config, settings, options.log_level, options.log_format)
         _check(plan, command_line)
@@ -73,7 +75,7 @@ def run(options: Namespace, default_port: int, project: "Project | None" = None)
         if secured is not None:
             plan = _secure(plan, command_line, secured)
         before_ready = BeforeReady(step, upgrades_features=options.upgrade_features)
-        before_ready.describe_project(options, project, config, presence.holder)
+        before_ready.describe_project(start, config, presence.holder)
         return presence.exits_with(_run(plan, command_line, options, secured, before_ready, presence))
 
 
@@ -100,10 +102,10 @@ def _secure(plan: Plan, command_line: CommandLine, secured: "Secured") -> Plan:
 
 
 @contextmanager
-def _directory(options: Namespace) -> Iterator[str]:
+def _directory(start: Start) -> Iterator[str]:
     """Yields the cluster's data directory, a temporary one with --ephemeral. Raises ConfigError."""
-    if not options.ephemeral:
-        yield cluster_directory(options)
+    if not start.options.ephemeral:
+        yield cluster_directory(start)
         return
     with temporary_directory() as folder:
         yield folder

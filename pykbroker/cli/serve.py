@@ -11,13 +11,14 @@ from typing import TYPE_CHECKING
 
 from pykbroker.cli.directories import remove_client_files
 from pykbroker.cli.parser import Parser
-from pykbroker.cli.serve_config import kafka_settings, project_and_ports, project_config
+from pykbroker.cli.serve_config import Start, project_config, read_start, with_ports
 from pykbroker.cli.serve_options import DEFAULT_PORT, add_options
 from pykbroker.config.directories import all_directories, log_directories
 from pykbroker.system.exit_codes import MISUSED
 from pykbroker.text.addresses import host_and_port
 
 if TYPE_CHECKING:
+    from pykbroker.cli.background.remembered import Remembered
     from pykbroker.cli.own_broker import BeforeReady, OwnBroker
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.network.listener import BindError
@@ -57,15 +58,18 @@ def parser() -> Parser:
 
 def main(arguments: list[str]) -> int:
     """Runs the command and returns the exit code: 0 graceful shutdown, 1 failure, 2 could not start."""
-    return start(parser().parse_args(arguments))
+    return serve(parser().parse_args(arguments))
 
 
-def start(options: Namespace, on_failure: "Callable[[str, BindError | None], None]" = lambda *_: None) -> int:
+def serve(
+    options: Namespace,
+    remembered: "Remembered | None" = None,
+    on_failure: "Callable[[str, BindError | None], None]" = lambda *_: None,
+) -> int:
     """Runs the broker with the parsed options, and returns the exit code.
 
     If the start fails, `on_failure` gets the reason before it is printed, and the error of a port that is in use.
     """
-    options.settings = [*kafka_settings(options), *options.settings]
     gc.set_threshold(*STARTUP_GC_THRESHOLDS)
     from pykbroker.config.errors import ConfigError
     from pykbroker.node.shared_server import StartError
@@ -76,7 +80,8 @@ def start(options: Namespace, on_failure: "Callable[[str, BindError | None], Non
     guard_imports()
     configure(options.log_level, as_json=options.log_format == "json")
     try:
-        return _run(options) if options.brokers is None else _run_cluster(options)
+        start = with_ports(read_start(options, remembered))
+        return _run(start) if options.brokers is None else _run_cluster(start)
     except (ConfigError, StartError) as error:
         taken = _with_owner(error.taken_port) if isinstance(error, StartError) and error.taken_port else None
         on_failure(reason := str(taken or error), taken)
@@ -103,16 +108,16 @@ def _with_owner(taken: "BindError") -> "BindError":
     return BindError(taken.errno, f"{taken.cause}, for {owner}", advice, taken.port, taken.option)
 
 
-def _run(options: Namespace) -> int:
+def _run(start: Start) -> int:
     """Runs a single node and returns the exit code. Raises ConfigError or StartError."""
     from pykbroker.cli.background.presence import present
     from pykbroker.cli.run_broker import run, secured_by
     from pykbroker.config.sources.environment import cluster_id
 
-    project, secured = project_and_ports(options), secured_by(options)
-    config = project_config(options, project, "PLAINTEXT" if secured is None else secured.protocol)
+    options, secured = start.options, secured_by(start.options)
+    config = project_config(start, "PLAINTEXT" if secured is None else secured.protocol)
     _refuse_cluster(config)
-    before_ready = _before_ready(options, project, config)
+    before_ready = _before_ready(options, start.project, config)
     if config.release is not None:
         from pykbroker.cli.banner import log_release
 
@@ -120,9 +125,9 @@ def _run(options: Namespace) -> int:
     if options.stop_with_stdin:
         _prepare_stdin()
     directories = [] if options.ephemeral else all_directories(config)
-    with present(options, project, directories) as presence:
+    with present(start, directories) as presence:
         if before_ready is not None:
-            before_ready.describe_project(options, project, lambda: config, presence.holder)
+            before_ready.describe_project(start, lambda: config, presence.holder)
 
         def on_ready(host: str, port: int, page: "Page | None" = None, registry_url: str | None = None) -> None:
             announce = partial(_announce, config, host, port, page=page, registry_url=registry_url)
@@ -213,13 +218,13 @@ def _refuse_cluster(config: "BrokerConfig") -> None:
             )
 
 
-def _run_cluster(options: Namespace) -> int:
+def _run_cluster(start: Start) -> int:
     """Runs --brokers N and returns the exit code. Raises ConfigError or StartError."""
     from pykbroker.cli.run_supervisor import run
 
-    if options.stop_with_stdin:
+    if start.options.stop_with_stdin:
         _prepare_stdin()
-    return run(options, DEFAULT_PORT, project_and_ports(options))
+    return run(start, DEFAULT_PORT)
 
 
 def _announce(

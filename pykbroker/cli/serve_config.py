@@ -4,57 +4,75 @@ import os
 import time
 from argparse import Namespace
 from collections.abc import Collection, Mapping, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.cli.directories import (
-    cluster_directory,
+    expand_home,
     need_home,
-    own_for_start,
+    own_directory,
     shared_directory,
     with_home,
     without_comma,
 )
 from pykbroker.cli.serve_options import DEFAULT_PORT
 from pykbroker.config.directories import all_directories
+from pykbroker.config.errors import ConfigError
 from pykbroker.text.addresses import host_and_port
 
 if TYPE_CHECKING:
+    from pykbroker.cli.background.remembered import Remembered
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.config.sources.setting import Setting
     from pykbroker.project.model import Project
 
 
-def _read_project(options: Namespace) -> "Project | None":
+class Start(NamedTuple):
+    """One start of a broker. `options` has only what the parser defines."""
+
+    options: Namespace
+    remembered: "Remembered | None"  # None unless `up` starts the broker
+    checkout: str | None
+    project: "Project | None"
+    read_at_ns: int  # when the start began to read the project's files
+    # --port, --http-port and --registry-port, before `up` has replaced each 0
+    requested_ports: tuple[int | None, int | str | None, int | None] = (None, None, None)
+    kept_ports: tuple[int, ...] = ()  # of --brokers N --port 0
+
+
+def read_start(options: Namespace, remembered: "Remembered | None") -> Start:
     """Finds the checkout, and reads its project. Raises ConfigError."""
     from pykbroker.project.location import find_checkout
 
-    options.read_at_ns = time.time_ns()
-    path, options.checkout = find_checkout(options.project)
-    if path is None:
-        is_own_data = options.remembered is not None or not (options.ephemeral or options.data_dir)
-        if options.checkout is None or not is_own_data:
-            return None
+    options = Namespace(**{**vars(options), "settings": [*kafka_settings(options), *options.settings]})
+    read_at_ns = time.time_ns()
+    path, checkout = find_checkout(options.project)
+    is_own_data = remembered is not None or not (options.ephemeral or options.data_dir)
+    project = None
+    if path is not None:
+        from logging import getLogger
+
+        from pykbroker.project.reader import read_project
+
+        project = read_project(path)
+        getLogger("pykbroker.project").info("Using the project %s", path)
+    elif checkout is not None and is_own_data:
         from pykbroker.cli.background import last_project
 
-        return last_project.load(options.checkout)
-    from logging import getLogger
-
-    from pykbroker.project.reader import read_project
-
-    project = read_project(path)
-    getLogger("pykbroker.project").info("Using the project %s", path)
-    return project
+        project = last_project.load(checkout)
+    return Start(options, remembered, checkout, project, read_at_ns)
 
 
-def project_and_ports(options: Namespace) -> "Project | None":
-    """Reads the project, and completes the options with its ports and the remembered ones. Raises ConfigError."""
-    if (project := _read_project(options)) is not None and project.ports:
-        _use_declared_ports(options, project)
-    if options.remembered is not None:
-        from pykbroker.cli.background.kept_ports import use_kept_ports
+def with_ports(start: Start) -> Start:
+    """Returns the start with the project's ports and the remembered ones in its options. Raises ConfigError."""
+    options = Namespace(**vars(start.options))
+    if start.project is not None and start.project.ports:
+        _use_declared_ports(options, start.project)
+    start = start._replace(options=options, requested_ports=(options.port, options.http_port, options.registry_port))
+    if start.remembered is None:
+        return start
+    from pykbroker.cli.background.kept_ports import use_kept_ports
 
-        use_kept_ports(options, options.remembered)
-    return project
+    return start._replace(kept_ports=use_kept_ports(options, start.remembered))
 
 
 def _use_declared_ports(options: Namespace, project: "Project") -> dict[str, int]:
@@ -85,18 +103,40 @@ def kafka_settings(options: Namespace) -> list[str]:
     return [*version, f"{KAFKA_TIMING}=true"] if options.kafka_timing else version
 
 
-def data_directories(options: Namespace) -> list[str]:
+def data_directories(start: Start) -> list[str]:
     """Returns the directories that a start would use, which are none with --ephemeral. Raises ConfigError."""
-    options = _with_kafka_settings(options)
-    project = _read_project(options)
-    if options.ephemeral:
+    if start.options.ephemeral:
         return []
-    if options.brokers is not None:
-        return [cluster_directory(options)]
-    return all_directories(project_config(options, project))
+    if start.options.brokers is not None:
+        return [cluster_directory(start)]
+    return all_directories(project_config(start))
 
 
-def check(options: Namespace, own_ports: Collection[int]) -> None:
+def cluster_directory(start: Start) -> str:
+    """Returns the directory of --brokers N. Raises ConfigError."""
+    given = start.options.data_dir
+    if given is None and (own := _own_directory(start)):
+        return without_comma(own)
+    chosen = shared_directory(is_cluster=True) if given is None else expand_home(given)
+    if "," in chosen:
+        raise ConfigError(f"--data-dir {chosen}: a cluster has one directory, and its name may have no comma")
+    return os.path.abspath(need_home(chosen))
+
+
+def _own_directory(start: Start) -> str | None:
+    """Returns own_directory() in the form that the broker is given.
+
+    For `up` it is relative, so that the project can be moved while the broker runs.
+    """
+    if (own := own_directory(start.checkout, is_cluster=start.options.brokers is not None)) is None:
+        return None
+    root = os.path.join(os.path.dirname(os.path.dirname(own)), "")
+    if (start.remembered is not None or "," in own) and os.path.join(os.getcwd(), "").startswith(root):
+        return os.path.relpath(own)
+    return own
+
+
+def check(start: Start, own_ports: Collection[int]) -> None:
     """Raises ConfigError if a start would find a mistake in the settings, the project or its files.
 
     `own_ports` are those of the running broker, which the start replaces.
@@ -105,11 +145,9 @@ def check(options: Namespace, own_ports: Collection[int]) -> None:
     from pykbroker.cli.http_port import read_token
     from pykbroker.cli.own_broker import start_step
     from pykbroker.cli.run_broker import secured_by
-    from pykbroker.config.errors import ConfigError
 
-    options = _with_kafka_settings(options)
-    project, secured = _read_project(options), secured_by(options)
-    config = project_config(options, project, "PLAINTEXT" if secured is None else secured.protocol)
+    options, project, secured = start.options, start.project, secured_by(start.options)
+    config = project_config(start, "PLAINTEXT" if secured is None else secured.protocol)
     read_token(options.http_token)
     start_step(options, project, lambda: config)
     for name, port in _use_declared_ports(options, project).items() if project and project.ports else ():
@@ -117,13 +155,9 @@ def check(options: Namespace, own_ports: Collection[int]) -> None:
             raise ConfigError(f"the project declares {name} = {port} in [ports], and that port is in use")
 
 
-def _with_kafka_settings(options: Namespace) -> Namespace:
-    return Namespace(**{**vars(options), "settings": [*kafka_settings(options), *options.settings]})
-
-
-def project_config(options: Namespace, project: "Project | None", protocol: str = "PLAINTEXT") -> "BrokerConfig":
-    settings = () if project is None else project.as_settings()
-    return load_config(options, os.environ, protocol, settings, own_for_start(options))
+def project_config(start: Start, protocol: str = "PLAINTEXT") -> "BrokerConfig":
+    settings = () if start.project is None else start.project.as_settings()
+    return load_config(start.options, os.environ, protocol, settings, _own_directory(start))
 
 
 def load_config(
@@ -187,7 +221,6 @@ def _written(
     file: str | None, environ: Mapping[str, str], settings: Sequence[str], project: "Sequence[Setting]"
 ) -> "BrokerConfig | None":
     """Returns the config without --host and --port. None if it is invalid, or if no file or variable has settings."""
-    from pykbroker.config.errors import ConfigError
     from pykbroker.config.parse import load
     from pykbroker.config.sources.environment import is_setting
 

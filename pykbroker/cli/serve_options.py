@@ -21,8 +21,6 @@ DEFAULT_PORT = 9092
 
 def add_options(result: Parser, *, is_background: bool = False) -> None:
     """Adds the options that `serve` and `up` share."""
-    # `up` sets what it remembers about this start, and the ports for --brokers N --port 0. A start finds the checkout.
-    result.set_defaults(remembered=None, kept_ports=(), checkout=None, read_at_ns=0)
     result.add_argument(
         "--port", type=parse_port, help=f"listen on this port, 0 for a free one (default: {DEFAULT_PORT})"
     )

@@ -25,14 +25,13 @@ def _serve() -> int:
     request = json.load(sys.stdin)
     remembered = Remembered(*request["remembered"])
     options = serve.parser().parse_args([*remembered.options, *request["once"]])
-    options.remembered = remembered
 
     def publish_failure(reason: str, taken: "BindError | None") -> None:
         port, cause = (None, None) if taken is None else (taken.port, taken.cause)
         failure = FailedStart(os.getpid(), reason, os.fstat(sys.stderr.fileno()).st_size, port, cause)
         last_stop.publish_failure(Folder(request["project"], request["checkout"]), failure)
 
-    return serve.start(options, publish_failure)
+    return serve.serve(options, remembered, publish_failure)
 
 
 def _main() -> int:

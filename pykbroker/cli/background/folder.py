@@ -63,12 +63,12 @@ class Folder:
     `project` is None on a branch without the file. The default of `checkout` is the project's directory.
     """
 
-    def __init__(self, project: str | None, checkout: str | None = None) -> None:
+    def __init__(self, project: str | None, checkout: str | None = None, *, is_named: bool = False) -> None:
         if checkout is None and project is not None:
             checkout = os.path.realpath(os.path.dirname(project))
         self.project, self.checkout = project, checkout
         self.is_default = checkout is None
-        self.is_named = False  # an option has selected it
+        self.is_named = is_named  # an option has selected it
         self.path = default_directory("pykbroker-up") if checkout is None else folder_in(checkout)
         self.parent = os.path.dirname(self.path)
         self.broker_lock = self.file("broker.lock")
@@ -242,9 +242,7 @@ class Folder:
 
 def find_folder(choice: str | bool = True, notify: Callable[[str], object] = lambda _: None) -> Folder:
     """Returns the folder that a command acts on. `choice` is the value of --project. Raises ConfigError."""
-    folder = Folder(*find_checkout(choice, notify))
-    folder.is_named = choice is not True
-    return folder
+    return Folder(*find_checkout(choice, notify), is_named=choice is not True)
 
 
 def _when_free(action: Callable[[], T]) -> T:

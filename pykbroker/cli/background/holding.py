@@ -4,7 +4,6 @@ import logging
 import os
 import socket
 import time
-from argparse import Namespace
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING
@@ -17,6 +16,7 @@ from pykbroker.cli.background.folder import DECLARED, Folder, State, hash_of
 from pykbroker.cli.background.last_stop import Cause
 from pykbroker.cli.directories import is_broker_data
 from pykbroker.cli.http_port import DEFAULT_PORT
+from pykbroker.cli.serve_config import Start
 from pykbroker.config.errors import ConfigError
 from pykbroker.discovery.projects import identity_of
 from pykbroker.log.directory import log_dir
@@ -26,7 +26,6 @@ from pykbroker.system.exit_codes import BROKEN
 from pykbroker.text.addresses import port_of
 
 if TYPE_CHECKING:
-    from pykbroker.project.model import Project
     from pykbroker.web.port import Page
 
 LOG = logging.getLogger("pykbroker.project")
@@ -36,10 +35,10 @@ _REPAIR_INTERVAL = 2.0
 class Holder(logging.Handler):
     """The process that holds a folder's lock. It handles log records to learn the error that stops the broker."""
 
-    def __init__(self, options: Namespace, project: "Project | None", directories: Sequence[str]) -> None:
+    def __init__(self, start: Start, directories: Sequence[str]) -> None:
         super().__init__(logging.ERROR)
-        self._options, self._project, self._directories = options, project, directories
-        self._folder = Folder(None if project is None else str(project.path), options.checkout)
+        self._start, self._directories = start, directories
+        self._folder = Folder(None if start.project is None else str(start.project.path), start.checkout)
         self._identity = identity_of(self._folder.parent)
         self._state = State()
         self._error: str | None = None
@@ -78,7 +77,7 @@ class Holder(logging.Handler):
             self._record(*((Cause.FAILURE, self._error) if self.exit_code else (Cause.SIGNAL, None)))
 
     def _claim(self, held: ExitStack) -> None:
-        folder, options = self.folder, self._options
+        folder, start = self.folder, self._start
         if (lock := folder.lock_for_broker()) is None:
             raise StartError(
                 f"{folder.broker_name} is already running: `pykbroker status` shows it, and `pykbroker down` stops it"
@@ -90,11 +89,11 @@ class Holder(logging.Handler):
         self._state = State(
             pid=os.getpid(),
             run_id=os.urandom(8).hex(),
-            options=None if options.remembered is None else remembered.redacted(options.remembered.options),
+            options=None if start.remembered is None else remembered.redacted(start.remembered.options),
             project_name=folder.project and os.path.basename(folder.project),
             project_hash=None if folder.project is None else hash_of(folder.project),
             directories=tuple(map(folder.relative, self._directories)),
-            is_cluster=options.brokers is not None,
+            is_cluster=start.options.brokers is not None,
             version=__version__,
             started=time.time(),
             identity=tuple(self._identity),
@@ -102,15 +101,15 @@ class Holder(logging.Handler):
         )
         folder.ignore_in_git()
         folder.publish(self._state)
-        if options.remembered is not None:
+        if start.remembered is not None:
             _mark_new(self._directories)
             # If the first start is killed, its data stays, and the next one must have the same options.
             if not remembered.is_saved(folder):
-                remembered.save_without_secrets(folder, self._with_environment(options.remembered))
+                remembered.save_without_secrets(folder, self._with_environment(start.remembered))
                 self._has_early_options = True
 
     def _with_environment(self, known: remembered.Remembered) -> remembered.Remembered:
-        return known._replace(environment=remembered.environment_of(self._options, self.folder.project))
+        return known._replace(environment=remembered.environment_of(self._start.options, self.folder.project))
 
     def _is_in_place(self) -> bool:
         """Returns False if the folder was deleted. Another broker may have made a new one since."""
@@ -129,14 +128,14 @@ class Holder(logging.Handler):
     def publish(
         self, addresses: Sequence[str], page: "Page | None", registry: str | None, client_files: str | None
     ) -> None:
-        folder, options, url = self.folder, self._options, None if page is None else page.url
-        if options.remembered is not None:
-            remembered.save(folder, self._with_environment(_with_ports(options, addresses, url, registry)))
+        folder, start, url = self.folder, self._start, None if page is None else page.url
+        if start.remembered is not None:
+            remembered.save(folder, self._with_environment(_with_ports(start, addresses, url, registry)))
             self._has_early_options = False
-        if self._project is not None:
+        if start.project is not None:
             from pykbroker.cli.background import last_project
 
-            last_project.save(folder, self._project)
+            last_project.save(folder, start.project)
         for directory in self._state.directories[:1]:
             if not folder.is_default and not os.path.isabs(directory):
                 private.move_out(folder, folder.absolute(directory))
@@ -196,15 +195,15 @@ def _mark_new(directories: Sequence[str]) -> None:
 
 
 def _with_ports(
-    options: Namespace, addresses: Sequence[str], page: str | None, registry: str | None
+    start: Start, addresses: Sequence[str], page: str | None, registry: str | None
 ) -> remembered.Remembered:
     """Returns what to remember, with each port that was chosen because it was free."""
-    known: remembered.Remembered = options.remembered
-    port, http_port, registry_port = options.requested_ports
+    assert start.remembered is not None
+    port, http_port, registry_port = start.requested_ports
     kept_http_port = None if page is None or http_port or port_of(page) == DEFAULT_PORT else port_of(page)
-    if kept_http_port and options.http_port is None and port != 0:
+    if kept_http_port and start.options.http_port is None and port != 0:
         LOG.warning("The page and the registry are at %s, because port %d is in use", page, DEFAULT_PORT)
-    return known._replace(
+    return start.remembered._replace(
         kafka_ports=list(map(port_of, addresses)) if port == 0 else (),
         http_port=kept_http_port,
         registry_port=port_of(registry) if registry and registry_port == 0 else None,

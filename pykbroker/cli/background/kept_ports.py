@@ -13,8 +13,8 @@ PORTS = range(11_000, 19_000)
 _MAX_ATTEMPTS = 200
 
 
-def use_kept_ports(options: Namespace, remembered: Remembered) -> None:
-    options.requested_ports = options.port, options.http_port, options.registry_port
+def use_kept_ports(options: Namespace, remembered: Remembered) -> tuple[int, ...]:
+    """Sets the ports in the options. Returns those of --brokers N --port 0, which no option can hold."""
     new = _free_ports(remembered.ports)
     if options.http_port in (None, 0):
         needs_port = 0 in (options.http_port, options.port)
@@ -23,10 +23,10 @@ def use_kept_ports(options: Namespace, remembered: Remembered) -> None:
         options.registry_port = remembered.registry_port or next(new)
     if options.port == 0:
         ports = chain(remembered.kafka_ports, new)
-        if options.brokers is None:
-            options.port = next(ports)
-        else:
-            options.kept_ports = tuple(next(ports) for _ in range(options.brokers))
+        if options.brokers is not None:
+            return tuple(next(ports) for _ in range(options.brokers))
+        options.port = next(ports)
+    return ()
 
 
 def _free_ports(kept: Collection[int]) -> Iterator[int]:

@@ -2,13 +2,13 @@
 
 import logging
 import os
-from argparse import Namespace
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING
 
 from pykbroker import __version__
 from pykbroker.cli.directories import own_directory, projects_of, shared_directory, shown
+from pykbroker.cli.serve_config import Start
 from pykbroker.discovery.projects import BrokerProcess, identity_of, published_process, published_project
 from pykbroker.discovery.running import Publication, publish_again
 from pykbroker.log.directory import log_dir
@@ -20,7 +20,6 @@ from pykbroker.text.addresses import port_of
 if TYPE_CHECKING:
     from pykbroker.cli.background.holding import Holder
     from pykbroker.node.secured import Secured
-    from pykbroker.project.model import Project
     from pykbroker.web.port import Page
 
 LOG = logging.getLogger("pykbroker.project")
@@ -31,23 +30,21 @@ class Presence:
 
     is_image = False  # the image's start script runs this broker, which need not have pid 1
 
-    def __init__(
-        self, options: Namespace, project: "Project | None", directories: Sequence[str], held: ExitStack
-    ) -> None:
+    def __init__(self, start: Start, directories: Sequence[str], held: ExitStack) -> None:
         """Raises StartError."""
-        self._project, self._held = None if project is None else str(project.path), held
-        is_cluster, checkout = options.brokers is not None, options.checkout or ""
+        self._project, self._held = None if start.project is None else str(start.project.path), held
+        is_cluster, checkout = start.options.brokers is not None, start.checkout or ""
         paths = tuple(map(os.path.abspath, directories))
         shared = os.path.abspath(shared_directory(is_cluster=is_cluster))
         self._shared = shared if shared in paths else None
         if self._shared:
             _warn_of_other_projects(shared, self._project)
         self.holder: Holder | None = None
-        is_owned = options.remembered is not None or own_directory(options.checkout, is_cluster=is_cluster) in paths
+        is_owned = start.remembered is not None or own_directory(start.checkout, is_cluster=is_cluster) in paths
         if is_owned:
             from pykbroker.cli.background import holding
 
-            self.holder = holding.Holder(options, project, paths)
+            self.holder = holding.Holder(start, paths)
             held.enter_context(self.holder.holding())
             Publication.is_lasting = True
         identity = identity_of(checkout)
@@ -101,10 +98,10 @@ class Presence:
 
 
 @contextmanager
-def present(options: Namespace, project: "Project | None", directories: Sequence[str]) -> Iterator[Presence]:
+def present(start: Start, directories: Sequence[str]) -> Iterator[Presence]:
     """Raises StartError if the checkout's broker is running already."""
     with ExitStack() as held:
-        yield Presence(options, project, directories, held)
+        yield Presence(start, directories, held)
 
 
 def _add_project(directory: str, project: str) -> None:

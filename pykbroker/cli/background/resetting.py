@@ -73,8 +73,8 @@ def _check_expected(folder: Folder, directories: Sequence[str]) -> None:
 
 def _directories(folder: Folder) -> list[str]:
     """Returns the next start's directories, and the checkout's. Raises Failure, or ConfigError if it would fail."""
-    with starting.as_broker(folder, *starting.last_start(folder)) as options:
-        directories = [os.path.abspath(path) for path in serve_config.data_directories(options)]
+    with starting.as_broker(folder, *starting.last_start(folder)) as start:
+        directories = [os.path.abspath(path) for path in serve_config.data_directories(start)]
     state = folder.state()
     if state is not None and state.pid is not None and directories != list(map(folder.absolute, state.directories)):
         raise Failure(

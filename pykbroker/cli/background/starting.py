@@ -97,8 +97,7 @@ def _left_behind(folder: Folder) -> Iterator[Folder]:
     for parent in Path(folder.parent).parents:
         if root is None or not parent.is_relative_to(root):
             return
-        earlier = Folder(None, str(parent))
-        earlier.is_named = True
+        earlier = Folder(None, str(parent), is_named=True)
         if os.path.exists(earlier.log) and not os.path.lexists(parent / FILE_NAME):
             yield earlier
 
@@ -223,11 +222,12 @@ def check_start(folder: Folder) -> None:
     state = folder.state() or State()
     registry = state.registry and state.registry.removesuffix("/registry")
     own_ports = [port_of(address) for address in (*state.addresses, state.page, registry) if address]
-    with as_broker(folder, *last_start(folder)) as options:
-        try:
-            serve_config.check(options, own_ports)
-        except ConfigError as error:
-            raise Failure(f"{str(error).removesuffix('.')}. Nothing was changed.") from None
+    known, environ = last_start(folder)
+    try:
+        with as_broker(folder, known, environ) as start:
+            serve_config.check(start, own_ports)
+    except ConfigError as error:
+        raise Failure(f"{str(error).removesuffix('.')}. Nothing was changed.") from None
 
 
 def _reject_harmful_differences(folder: Folder, state: State | None) -> None:
@@ -263,9 +263,7 @@ def as_started(folder: Folder) -> Folder:
             f"This command uses {state.project_name}, from which the broker has started. To switch to "
             f"{os.path.basename(folder.project)}, run `{folder.command('down')}` and `{folder.command('up')}`."
         )
-    started = Folder(path)
-    started.is_named = folder.is_named
-    return started
+    return Folder(path, is_named=folder.is_named)
 
 
 def last_start(folder: Folder) -> tuple[Remembered, dict[str, str]]:
@@ -287,16 +285,15 @@ def last_start(folder: Folder) -> tuple[Remembered, dict[str, str]]:
 
 
 @contextmanager
-def as_broker(folder: Folder, known: Remembered, environ: Mapping[str, str]) -> Iterator[Namespace]:
-    """Yields the broker's options, in its directory and environment. Its warnings are left to the real start."""
+def as_broker(folder: Folder, known: Remembered, environ: Mapping[str, str]) -> Iterator[serve_config.Start]:
+    """Yields the broker's start, in its directory and environment. Its warnings are left to the real start."""
     own = dict(os.environ)
     with chdir(control.working_directory(folder, known)):
         _set_environment(environ)
         logging.disable(logging.WARNING)
         try:
             options = serve.parser().parse_args([*known.options, control.project_option(folder)])
-            options.remembered = known
-            yield options
+            yield serve_config.read_start(options, known)
         finally:
             logging.disable(logging.NOTSET)
             _set_environment(own)

@@ -11,8 +11,8 @@ from pykbroker.cli.background.remembered import Remembered
 
 def chosen(line, **remembered):
     options = serve.parser().parse_args(line.split())
-    kept_ports.use_kept_ports(options, Remembered(**remembered))
-    return [*(options.kept_ports or [options.port]), options.http_port, options.registry_port]
+    of_cluster = kept_ports.use_kept_ports(options, Remembered(**remembered))
+    return [*(of_cluster or [options.port]), options.http_port, options.registry_port]
 
 
 @pytest.mark.parametrize("line", ["--port=0", "--port=0 --brokers=3"])

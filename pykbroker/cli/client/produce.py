@@ -57,14 +57,13 @@ def run(kafka: Kafka, options: Namespace) -> None:
 
 def _warning_if_plain(records: Iterator[NewRecord], topic: str, subject: str, *, is_key: bool) -> Iterator[NewRecord]:
     """Yields the records, and warns at the first key or value that names no schema."""
-    from pykbroker.serde.framing import schema_keys
+    from pykbroker.serde.framing import part_has_schema
 
     role, option = ("key", "--key-schema") if is_key else ("value", "--schema")
     for record in records:
-        key, value = (record.key, None) if is_key else (None, record.value)
-        is_plain = (key or value) and not list(schema_keys(key, value, record.headers or ()))
         yield record
-        if is_plain:
+        data = record.key if is_key else record.value
+        if data is not None and not part_has_schema(data, record.headers or (), is_key=is_key):
             warn(
                 f"the project declares the schema {subject} for {topic}, but the {role}s are written as plain text, "
                 f"which its deserializer cannot read. To encode them, add `{option} {shlex.quote(subject)}`"

@@ -20,7 +20,7 @@ export async function resend(view, { partition, offset, value: stored }, schema,
   const chosen = input("to_partition", { type: "number", min: 0 });
   function showPartition() {
     const kept = new Map(Object.entries(draft.partitions)).get(target.value.trim());
-    chosen.placeholder = kept === undefined ? "By the key, as in Java's client" : `${kept}, as the original`;
+    chosen.placeholder = kept === undefined ? "By the key" : `${kept}, as the original`;
   }
   showPartition();
   const offer = (name) => button(`Back to ${name}`, () => {

@@ -123,7 +123,10 @@ def _hash_of(value: object) -> str:
 
 
 def _content_digest(file: str) -> bytes:
-    if not stat.S_ISREG(os.stat(file).st_mode):
+    mode = os.stat(file).st_mode
+    if stat.S_ISDIR(mode):  # it was searched for an import
+        return _hash_of(sorted(name for name in os.listdir(file) if not name.startswith("."))).encode()
+    if not stat.S_ISREG(mode):
         raise OSError(f"{file} is not a regular file")
     with open(file, "rb", buffering=0) as stream:
         digest = hashlib.sha256()

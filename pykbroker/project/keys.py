@@ -131,7 +131,7 @@ _LEVELS = ("none", *(way + reach for way in ("backward", "forward", "full") for 
 PROJECT_KEYS = {
     "kafka_version": Key("version", '"3.9"', "Makes the broker behave like this Kafka release (default: the latest)."),
     "schemas": Key("path", '"schemas"', "Registers the schema files in this folder."),
-    "proto_path": Key("folders", '["third_party"]', "Searches these folders first for Protobuf's imports, like `-I`."),
+    "proto_path": Key("folders", '["third_party"]', "Searches these folders for any schema's imports, like `-I`."),
     "compatibility": Key("string", '"full"', "Sets the registry's compatibility level (default: backward).", _LEVELS),
     "ports": Key(
         "table", "{ registry = 8081 }", "Sets the ports of `up` and `serve`. Tests get free ones.", keys=PORT_KEYS

@@ -52,7 +52,7 @@ class SchemaMethods(Face):
         subject, whose latest version is used. It may also list dicts with `name`, `subject` and `version`.
 
         Without `references`, a file that needs its imports is registered after them, as by `pykbroker schemas
-        register`. `proto_path` has the folders to search first for Protobuf's imports (default: the project's).
+        register`. `proto_path` has the include folders for the imports of any format (default: the project's).
 
         Raises ValueError if the schema is invalid or incompatible, or OSError.
         """

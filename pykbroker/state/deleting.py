@@ -8,7 +8,7 @@ from pykbroker.text.globs import Selection, select
 
 def select_topics(globs: str, names: Iterable[str]) -> Selection:
     """Selects by a list of globs, but leaves out the topics that the brokers, the registry and projects need."""
-    return select(globs, (name for name in names if not is_hidden(name) and name != SCHEMAS_TOPIC))
+    return select(globs, (name for name in names if not is_hidden(name) and name != SCHEMAS_TOPIC), is_for_topics=True)
 
 
 def purge_warnings(name: str, *, is_compacted: bool, has_open_transaction: bool) -> list[str]:

@@ -8,6 +8,13 @@ from typing import Final, NamedTuple
 # A whole set in brackets. As in a shell, a `]` that comes first is a member.
 _SET: Final = re.compile(r"\[[!^]?+\]?+[^\]]*+\]")
 _SET_OR_COMMA: Final = re.compile(f"{_SET.pattern}|,")
+# The syntax of shells and of regular expressions. A group or a subject may also have these in its name.
+_OTHER_SYNTAX: Final = re.compile(r"[!^~{}()|\\$+\[\]]")
+_IN_NO_TOPIC: Final = re.compile(r"[^A-Za-z0-9._*?-]")
+
+
+class UnsupportedGlob(ValueError):
+    """Ignoring such a glob is not safe, because it may be meant to exclude names, as in `*,!prod`."""
 
 
 class Selection(NamedTuple):
@@ -23,8 +30,17 @@ def split_globs(text: str) -> list[str]:
     return [text[start + 1 : end].strip() for start, end in zip([-1, *commas], [*commas, len(text)], strict=True)]
 
 
-def select(text: str, names: Iterable[str]) -> Selection:
-    """Returns the names that a list of globs matches.
+def check_unmatched(glob: str, *, is_for_topics: bool = False) -> None:
+    """Raises UnsupportedGlob if a glob that matches no name has unsupported syntax."""
+    if sign := (_IN_NO_TOPIC if is_for_topics else _OTHER_SYNTAX).search(_SET.sub("", glob)):
+        problem = "braces are not supported" if sign[0] in "{}" else f"{sign[0]!r} is not supported there"
+        raise UnsupportedGlob(
+            f"the glob {glob!r} is invalid: {problem}. Use only *, ?, [a-z], [!a-z] and lists such as 'a-*,b-*'"
+        )
+
+
+def select(text: str, names: Iterable[str], *, is_for_topics: bool = False) -> Selection:
+    """Returns the names that a list of globs matches. Raises UnsupportedGlob.
 
     A group id may contain commas and spaces. If the whole text matches such a name, it is therefore one glob.
     """
@@ -32,7 +48,10 @@ def select(text: str, names: Iterable[str]) -> Selection:
     if whole := [name for name in candidates if matches_glob(name, text)]:
         return Selection(whole, [])
     matches = {glob: [name for name in candidates if matches_glob(name, glob)] for glob in split_globs(text)}
-    return Selection(sorted(set().union(*matches.values())), [glob for glob, own in matches.items() if not own])
+    unmatched = [glob for glob, own in matches.items() if not own]
+    for glob in unmatched:
+        check_unmatched(glob, is_for_topics=is_for_topics)
+    return Selection(sorted(set().union(*matches.values())), unmatched)
 
 
 def matches_glob(name: str, glob: str) -> bool:

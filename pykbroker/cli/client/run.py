@@ -10,6 +10,7 @@ from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.client.signals import interruptible
 from pykbroker.cli.client.values import GivenSeconds
 from pykbroker.cli.output import run_quietly
+from pykbroker.text.globs import UnsupportedGlob
 
 # Selects among the settings that a framework's --config file has for its producers and its consumers.
 _ROLES = {
@@ -41,6 +42,9 @@ def run_function(program: str, function: Callable[[], None]) -> int:
     except Failure as failure:
         remark(f"{program}: {failure}")
         return failure.exit_code
+    except UnsupportedGlob as error:
+        remark(f"{program}: {error}. Nothing was changed.")
+        return Failure.exit_code
     except MemoryError:
         remark(f"{program}: out of memory. A line, a JSON list and a record must each fit in memory")
         return Failure.exit_code

@@ -43,5 +43,4 @@ def _announced(glob: str, noun: str, names: list[str]) -> list[str]:
 
 
 def _no_match(glob: str, noun: str) -> str:
-    advice = "braces are not supported, so write a list such as 'a-*,b-*'" if "{" in glob else None
-    return f"{glob!r} matches the whole name of no {noun}; {advice or f'`pykbroker {noun}s` lists them'}"
+    return f"{glob!r} matches the whole name of no {noun}; `pykbroker {noun}s` lists them"

@@ -19,7 +19,7 @@ from pykbroker.protocol.messages.describe_configs import DescribeConfigsResult
 from pykbroker.protocol.messages.metadata import MetadataResponseTopic
 from pykbroker.state.model import Topic
 from pykbroker.text import words
-from pykbroker.text.globs import matches_glob
+from pykbroker.text.globs import check_unmatched, matches_glob
 from pykbroker.text.near_names import most_similar
 
 Listed = dict[str, MetadataResponseTopic]
@@ -53,6 +53,7 @@ def chosen_topics(kafka: Client, listed: Listed, globs: list[str], notes: Notes)
     """Returns the topics that match a glob, or all topics, without those that the clone cannot declare."""
     for glob in globs:
         if not any(matches_glob(name, glob) for name in listed):
+            check_unmatched(glob, is_for_topics=True)
             near = most_similar(glob, listed)
             advice = f"did you mean {words.name(near)}?" if near else "write a pattern in quotes, such as 'shop.*'"
             raise Failure(f"--topics {words.name(glob)} matches no topic that this user may describe; {advice}")

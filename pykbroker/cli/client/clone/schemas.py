@@ -26,7 +26,7 @@ from pykbroker.registry.transfer.responses import expect, expect_list
 from pykbroker.registry.transfer.restore import Restorer, topic_of
 from pykbroker.serde.saved_schema import Place, SavedSchema
 from pykbroker.text import words
-from pykbroker.text.globs import matches_glob
+from pykbroker.text.globs import check_unmatched, matches_glob
 
 
 class SchemaCopy:
@@ -66,6 +66,7 @@ class SchemaCopy:
         self._requested: set[str] = set()
         for glob in globs:
             if not (matching := {subject for subject in self._subjects if matches_glob(subject, glob)}):
+                check_unmatched(glob)
                 raise Failure(f"--subjects {words.name(glob)} matches no subject that this user may list")
             self._requested |= matching
         if self._has_registry:

@@ -177,19 +177,20 @@ def _texts_of(folder: Folder, path: Path) -> tuple[SchemaTexts, list[Path]]:
 def _entries(folder: Folder, names: Collection[str], chosen_subjects: dict[str, str]) -> list[Entry]:
     own: dict[str, dict[str, None]] = defaultdict(dict)  # the subjects of each file
     references: dict[str, dict[str, str]] = defaultdict(dict)
+    json_paths = folder.relative_paths([name for name in names if folder.file(name).type == JSON])
     for name in names:
         folder.report_warnings(name)
         for imported, target in folder.targets[name].items():
-            references[name][imported] = _subject_of_import(imported, folder.file(target))
+            references[name][imported] = _subject_of_import(imported, folder.file(target), json_paths)
             own[target][references[name][imported]] = None
     entries: dict[str, Entry] = {}
-    # Protobuf's packages repeat names, as in v1/order.proto and v2/order.proto.
-    stems = Counter(_stem(name) for name in names if not own[name] and folder.file(name).type == PROTOBUF)
+    # Folders repeat names, as in v1/order.avsc and v2/order.avsc.
+    stems = Counter((folder.file(name).type, _stem(name)) for name in names if not own[name])
     for name in names:
         file, stem = folder.file(name), _stem(name)
         if stem.endswith(("-key", "-value")):
             own[name][chosen_subjects.get(name, stem)] = None
-        elif not own[name] and file.type == PROTOBUF and stems[stem] > 1:
+        elif not own[name] and stems[file.type, stem] > 1:
             folder.warn(f"{file.path} gets its path as its subject, because another file is named {stem} too")
             own[name][name] = None
         elif not own[name]:
@@ -203,10 +204,10 @@ def _entries(folder: Folder, names: Collection[str], chosen_subjects: dict[str, 
     return _in_reference_order(entries)
 
 
-def _subject_of_import(imported: str, target: SourceFile) -> str:
+def _subject_of_import(imported: str, target: SourceFile, json_paths: dict[str, str]) -> str:
     """Returns the subject for an imported file.
 
     As in Confluent's serializers, that is Protobuf's import path or Avro's full name. For JSON Schema it is the
     file's path in the folder.
     """
-    return {PROTOBUF: imported, JSON: target.name}.get(target.type) or target.declared[0]
+    return {PROTOBUF: imported, JSON: json_paths.get(target.name)}.get(target.type) or target.declared[0]

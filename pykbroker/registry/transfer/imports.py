@@ -1,12 +1,12 @@
 """Reads the schema files of a folder, finds their imports, and parses each file with those.
 
-Every problem is a FileError that names the file. Only Protobuf's imports can lead out of the folder. They are searched
+Every problem is a FileError that names the file. An import is searched
 
-1. in the include folders of the ProtoPath,
-2. in the root, and beside the importing file. The root is the given folder. For a given file it is the nearest folder
-   that has all imports, or else the file's own.
+1. in the root, and beside the importing file. The root is the given folder, or see root_of().
+2. in the include folders of the ProtoPath. For Protobuf they come first, as with protoc.
 3. in the folders above the importing file, the nearest first.
 
+Protobuf imports a path, Avro a name that a file declares, and JSON Schema either of them.
 A Protobuf import that is not found is left out if none of its types is used, as when it only declares options.
 """
 
@@ -15,7 +15,7 @@ import posixpath
 import re
 import unicodedata
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from functools import cached_property
 from pathlib import Path
@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn, cast
 from urllib.parse import unquote, urljoin
 
 from pykbroker.registry import format_rules
-from pykbroker.registry.transfer.proto_path import ProtoPath, folders_above, is_below
+from pykbroker.registry.transfer.proto_path import ProtoPath, folders_above, is_below, real, related_folders
 from pykbroker.schemas.base import AVRO, JSON, MAX_REFERENCE_DEPTH, PROTOBUF, Schema, UnknownType
 from pykbroker.schemas.formats import TYPE_OF_SUFFIX, schema_class
 from pykbroker.serde.schema_file import NotASchema, SchemaFile, read_schema_path, type_of_name
@@ -47,7 +47,7 @@ class FileError(Exception):
 
 
 class SourceFile(NamedTuple):
-    """A schema file. `name` is its path in the folder, with slashes.
+    """A schema file. `name` is its path in the folder, with slashes, or its absolute path if it is outside.
 
     `declared` has the full names of its Avro types, or its JSON Schema `$id`. `not_a_schema` is the reason why the
     file may only be imported.
@@ -63,6 +63,9 @@ class SourceFile(NamedTuple):
     @property
     def type(self) -> str:
         return self.content.type
+
+
+_Declarations = dict[tuple[str, str], list[SourceFile]]  # by format and declared name
 
 
 @contextmanager
@@ -102,7 +105,11 @@ def _raise(error: OSError) -> NoReturn:
 
 
 def root_of(path: Path, folder_at: "Callable[[Path], Folder]") -> "Folder":
-    """Returns the folder from which a given file's imports are searched."""
+    """Returns the folder from which a given file's imports are searched.
+
+    Protobuf's paths start at a common root, which is the nearest folder that has all imports. Otherwise it is the
+    file's own folder.
+    """
     roots = map(folder_at, folders_above(path) if type_of_name(path.name) == PROTOBUF else ())
     return next((root for root in roots if root.has_imports_of(path)), None) or folder_at(path.parent)
 
@@ -132,12 +139,7 @@ class Folder:
         self.targets: dict[str, dict[str, str]] = {}  # file → name of an import → the imported file
         self.schemas: dict[str, Schema | None] = {}  # by file name
         self._unreadable: list[FileError] = []
-        self._advice = (  # for a missing import
-            "Correct the name, or put the file that defines it into that folder"
-            if is_whole or is_for_type
-            else "If it is in a subfolder or a parent folder, copy it there, or register the folder that contains both "
-            "files, whose names then give the subjects"
-        )
+        self._declared_below: dict[tuple[Path, str, str], _Declarations] = {}
         with blaming(root):
             self.paths = dict(sorted(self._walk()))
 
@@ -163,7 +165,7 @@ class Folder:
             except FileError:  # parsing reports it
                 continue
             for imported in file.imports:
-                if (target := self._included(imported) or self._nearby(file, imported)) is None:
+                if (target := self._included(file, imported) or self._nearby(file, imported)) is None:
                     return False
                 if target not in names:
                     names.append(target)
@@ -202,7 +204,8 @@ class Folder:
             return
         targets: dict[str, str] = {}
         for imported in file.imports:
-            target = self._resolve(file, imported)
+            if (target := self._find(file, imported)) is None:
+                raise self._not_in_folder(file, imported)
             if target == name and file.type == JSON:
                 problem = f"it refers to itself as {imported[:200]!r}, but a registry does not know a file's name"
                 raise FileError(file.path, f'{problem}. Start each such $ref with "#"')
@@ -218,9 +221,7 @@ class Folder:
         targets: dict[str, str] = {}
         missing, faults = [], []
         for imported in file.imports:
-            if (
-                target := self._included(imported) or self._nearby(file, imported) or self._above(file, imported)
-            ) is None:
+            if (target := self._find(file, imported)) is None:
                 if not is_below(imported):
                     raise self._not_in_folder(file, imported)
                 missing.append(imported)
@@ -294,29 +295,51 @@ class Folder:
         ]
         return parsed
 
-    def _resolve(self, file: SourceFile, imported: str) -> str:
-        """Returns the name of the file that an import of Avro or JSON Schema means."""
-        if target := self._nearby(file, imported):
-            return target
+    def _find(self, file: SourceFile, imported: str) -> str | None:
+        """Returns the name of the file that an import means."""
         with blaming(file.path):
-            wanted = urljoin(file.declared[0], imported) if file.type == JSON and file.declared else imported
-        declaring = self._declarations.get((file.type, wanted), [])
+            return next(filter(None, self._candidates(file, imported)), None)
+
+    def _candidates(self, file: SourceFile, imported: str) -> Iterator[str | None]:
+        """Yields the result of each place in the order of the search, so that the costly ones are seldom reached."""
+        if file.type == PROTOBUF:
+            yield self._included(file, imported)
+            yield self._nearby(file, imported)
+            yield self._above(file, imported, folders_above(file.path))
+            return
+        if not os.path.isabs(file.name) and not os.path.isabs(unquote(imported)):
+            yield self._nearby(file, imported)
+        yield self._declaring(file, imported, self._declarations)
+        if file.type == JSON and (relative := _RELATIVE_FILE_URL.fullmatch(imported)):
+            yield self._find(file, relative[1])
+        path, related = unquote(imported), related_folders(file.path)
+        yield self._above(file, path, [file.path.parent])
+        yield self._included(file, path)
+        for folder in self._search.folders:
+            yield self._declaring(file, imported, self._declarations_below(real(folder), file))
+        yield self._above(file, path, related)
+        for folder in related:
+            yield self._declaring(file, imported, self._declarations_below(folder, file))
+
+    def _declaring(self, file: SourceFile, imported: str, declarations: _Declarations) -> str | None:
+        """Returns the name of the file that declares an Avro type or a `$id`. Raises FileError if several do."""
+        wanted = urljoin(file.declared[0], imported) if file.type == JSON and file.declared else imported
+        declaring = declarations.get((file.type, wanted), [])
         # A .json file beside an .avsc file is often a copy of it, for curl.
         declaring = [other for other in declaring if type_of_name(other.name) == file.type] or declaring
         declaring = [other for other in declaring if other.declared[0] == wanted] or declaring
-        if len(declaring) > 1:
-            both = f"{declaring[0].name} and {declaring[1].name}"
-            raise FileError(file.path, f"it uses {imported[:200]!r}, which both {both} define. Define it once")
-        if not declaring and file.type == JSON and (relative := _RELATIVE_FILE_URL.fullmatch(imported)):
-            return self._resolve(file, relative[1])
-        if not declaring:
-            raise self._not_in_folder(file, imported)
-        return declaring[0].name
+        for other in declaring[1:]:
+            # Build tools copy schemas to their output folders.
+            if not os.path.isabs(other.name) or other.content != declaring[0].content:
+                problem = f"it uses {imported[:200]!r}, which both {declaring[0].name} and {other.name} define"
+                choice = "" if declarations is self._declarations else f", or choose one: {_PROTO_PATH_ADVICE}"
+                raise FileError(file.path, f"{problem}. Define it once{choice}")
+        return declaring[0].name if declaring else None
 
     def _not_in_folder(self, file: SourceFile, imported: str) -> FileError:
-        advice = self._advice
+        advice = f"Correct the name, or {_PROTO_PATH_ADVICE}"
         if self._unreadable:
-            advice = f"Perhaps it is in a file that cannot be read: {self._unreadable[0]}"
+            advice += f". Perhaps it is in a file that cannot be read: {self._unreadable[0]}"
         return FileError(file.path, f"it uses {imported[:200]!r}, which is in no file of {self.root}. {advice}")
 
     def _nearby(self, file: SourceFile, imported: str) -> str | None:
@@ -331,41 +354,86 @@ class Folder:
             self.paths[name] = self.root / name
         return name in self.paths
 
-    def _included(self, imported: str) -> str | None:
+    def _included(self, file: SourceFile, imported: str) -> str | None:
         """Follows links, as protoc does, because the user has chosen these folders."""
         for folder in self._search.folders if is_below(imported) else ():
-            if name := self._add_import(folder, imported):
+            if name := self._add_import(file, folder, imported):
                 self._bounds[name] = None
                 return name
         return None
 
-    def _above(self, file: SourceFile, imported: str) -> str | None:
-        if self._is_whole and not is_below(imported):
-            return None
-        for folder in folders_above(file.path) if is_below(imported) else [file.path.parent]:
-            if name := self._add_import(folder, imported):
+    def _above(self, file: SourceFile, imported: str, folders: Iterable[Path]) -> str | None:
+        """Searches a path in `folders`. A path with `..` starts only at the importer.
+
+        A schema must not publish just any file in a registry. So only in an include folder may `..` end outside a
+        given folder, or a file outside the root be JSON that is no schema.
+        """
+        for folder in folders if is_below(imported) else [file.path.parent]:
+            if name := self._add_import(file, folder, imported):
                 bound = Path(os.path.commonpath(map(os.path.abspath, (folder, folder / imported))))
                 self._bounds.setdefault(name, bound)
-                return name
+                if self._search.include_folder_of(self.paths[name]):
+                    return name
+                if self._is_whole and not is_below(imported):
+                    return None
+                if file.type != JSON or not self.file(name).not_a_schema:
+                    return name
         return None
 
-    def _add_import(self, folder: Path, imported: str) -> str | None:
-        """Returns the name of a Protobuf file, which is absolute outside the root, or None if `folder` lacks it."""
-        if type_of_name(imported) != PROTOBUF or not self._search.has(folder, imported):
+    def _add_import(self, file: SourceFile, folder: Path, imported: str) -> str | None:
+        """Returns the name of the file at an imported path, or None if `folder` lacks it."""
+        if type_of_name(imported) != file.type or not self._search.has(folder, imported):
             return None
-        path, root = Path(os.path.normpath(Path(os.path.realpath(folder), imported))), os.path.realpath(self.root)
-        name = _composed((path.relative_to(root) if path.is_relative_to(root) else path).as_posix())
+        name = self._name_of(Path(os.path.normpath(real(folder) / imported)))
         self.paths.setdefault(name, folder / imported)
         return name
 
+    def _name_of(self, path: Path) -> str:
+        root = real(self.root)
+        return _composed((path.relative_to(root) if path.is_relative_to(root) else path).as_posix())
+
+    def relative_paths(self, names: Collection[str]) -> dict[str, str]:
+        """Returns a distinct path for each file, which does not depend on where the repository is.
+
+        It starts at the given folder, or else at an include folder, or else at the nearest folder that has the root
+        and the remaining files.
+        """
+        root = Path(_composed(str(real(self.root))))
+        outside = {name: self._search.include_folder_of(self.paths[name]) for name in names if os.path.isabs(name)}
+        common = Path(os.path.commonpath([root, *(name for name, folder in outside.items() if folder is None)]))
+        by_path: dict[str, str] = {}
+        for name in sorted(names, key=lambda name: (name in outside, name)):
+            start = outside.get(name) or (root if self._is_whole and name not in outside else common)
+            parts = (root / name).parts
+            paths = ("/".join(parts[skipped:]) for skipped in range(min(len(start.parts), len(parts) - 1), -1, -1))
+            by_path[next(path for path in paths if path not in by_path)] = name
+        return {name: path for path, name in by_path.items()}
+
     @cached_property
-    def _declarations(self) -> dict[tuple[str, str], list[SourceFile]]:
+    def _declarations(self) -> _Declarations:
+        names = [name for name in self.paths if type_of_name(name) != PROTOBUF and not os.path.isabs(name)]
+        return self._declarations_of(names, must_be_valid=self._is_whole)
+
+    def _declarations_below(self, folder: Path, importer: SourceFile) -> _Declarations:
+        """Reads only the files with the suffix of the importer or of its format, because JSON files abound."""
+        suffix_types = importer.type, type_of_name(importer.name) or importer.type
+        if (key := (folder, *suffix_types)) not in self._declared_below:
+            names = []
+            for path in (path for path in self._search.files_below(folder) if type_of_name(path.name) in suffix_types):
+                if os.path.isabs(name := self._name_of(path)) or not self._is_whole:
+                    self.paths.setdefault(name, path)
+                    self._bounds.setdefault(name, None if self._search.include_folder_of(path) else folder)
+                    names.append(name)
+            self._declared_below[key] = self._declarations_of(names, must_be_valid=False)
+        return self._declared_below[key]
+
+    def _declarations_of(self, names: list[str], *, must_be_valid: bool) -> _Declarations:
         declarations = defaultdict(list)
-        for name in [name for name in self.paths if type_of_name(name) != PROTOBUF]:
+        for name in names:
             try:
                 file = self.file(name)
             except FileError as error:
-                if self._is_whole:
+                if must_be_valid:
                     raise
                 self._unreadable.append(error)
                 continue

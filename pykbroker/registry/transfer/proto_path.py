@@ -1,14 +1,19 @@
-"""The folders in which Protobuf's imports are searched, and a record of the search for the caches of its result."""
+"""The folders in which imports are searched, and a record of the search for the caches of its result."""
 
 import os
+import stat
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+_MAX_LEVELS_WITHOUT_REPOSITORY = 2
+_SKIPPED_FOLDERS = ("node_modules", "__pycache__")
+
 
 class ProtoPath:
-    """`folders` are searched first and in their order, as with protoc's --proto_path.
+    """`folders` are the include folders of all formats. They are searched in their order.
 
     The result of a search holds as long as the `read` files are unchanged, and none of the `absent` paths exists.
+    `read` also has the folders that were listed.
     """
 
     def __init__(self, folders: Iterable[str | os.PathLike[str]] = ()) -> None:
@@ -28,6 +33,45 @@ class ProtoPath:
                 self.absent[Path(os.path.abspath(folder))] = None
                 break
         return False
+
+    def include_folder_of(self, path: Path) -> Path | None:
+        """Returns the real path of the first include folder that contains the file."""
+        parent = real(path.parent)
+        return next((folder for folder in map(real, self.folders) if parent.is_relative_to(folder)), None)
+
+    def files_below(self, folder: Path) -> Iterator[Path]:
+        """Yields the files at any depth, except hidden ones, npm's packages, and those in unreadable folders."""
+        for parent, folders, names in os.walk(folder):
+            self.read[Path(parent)] = None
+            folders[:] = sorted(name for name in folders if name[0] != "." and name not in _SKIPPED_FOLDERS)
+            yield from (Path(parent, name) for name in sorted(names) if name[0] != ".")
+
+
+def real(path: Path) -> Path:
+    """Resolves links. Unlike Path.resolve() before Python 3.13, it does not raise for a loop."""
+    return Path(os.path.realpath(path))
+
+
+def related_folders(path: Path) -> list[Path]:
+    """Returns the folders around a file whose whole content may be searched, the nearest first.
+
+    They end with the repository or the project, because an unrelated file could define a type of the same name.
+    """
+    home, folders = real(Path(os.path.expanduser("~"))), []
+    for folder in (real(path.parent) / path.name).parents[:-1]:
+        if home.is_relative_to(folder) or folder.stat().st_mode & stat.S_ISVTX:  # shared, as /tmp is
+            break
+        folders.append(folder)
+    for marker in (".git", "pykbroker.toml"):
+        for count, folder in enumerate(folders, 1):
+            if os.path.exists(folder / marker):
+                return folders[:count]
+    folders = folders[: 1 + _MAX_LEVELS_WITHOUT_REPOSITORY]
+    for count, folder in enumerate(folders, 1):
+        # A temporary folder is private, and its siblings belong to other tests or programs.
+        if stat.S_IMODE(folder.stat().st_mode) == stat.S_IRWXU:
+            return folders[:count]
+    return folders
 
 
 def is_below(imported: str) -> bool:

@@ -1,0 +1,134 @@
+"""Avro and JSON Schema files find their imports in other folders, in every front end."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from pykbroker.admin.project import cache
+from pykbroker.admin.project.preparing import prepare
+from pykbroker.cli.main import main
+from pykbroker.project.reader import read_project
+from pykbroker.registry.transfer.files import FileError, read
+from pykbroker.registry.transfer.proto_path import ProtoPath
+from pykbroker.testing import KafkaBroker
+from tests.cli.schemas.test_files import record
+
+pytestmark = pytest.mark.slow
+ORDER, MONEY, VALUE = record("Order", "Money"), record("Money", "int"), {"f0": {"f0": 5}}
+JSON_MONEY = '{"$id": "urn:money", "type": "object"}'
+
+
+def refers_to(*targets):
+    return json.dumps({"allOf": [{"$ref": target} for target in targets]})
+
+
+def write(texts):
+    for name, text in texts.items():
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_text(text, encoding="utf-8")
+
+
+def subjects(given, *folders):
+    """Returns the file of each subject."""
+    entries = read([Path(given)], lambda _: None, search=ProtoPath(folders))
+    return {entry.subject: entry.path.resolve().relative_to(Path.cwd()).as_posix() for entry in entries}
+
+
+@pytest.fixture(autouse=True)
+def repository(tmp_path, monkeypatch):
+    (tmp_path / "repository/.git").mkdir(parents=True)
+    monkeypatch.chdir(tmp_path / "repository")
+
+
+@pytest.mark.parametrize(
+    ("suffix", "order", "money", "subject"),
+    [
+        ("avsc", ORDER, MONEY, "Money"),
+        ("json", ORDER, MONEY, "Money"),
+        ("json", refers_to("../../common/money.json"), JSON_MONEY, "common/money.json"),
+        ("json", refers_to("common/money.json"), JSON_MONEY, "common/money.json"),
+        ("json", refers_to("urn:money"), JSON_MONEY, "common/money.json"),
+    ],
+)
+def test_a_single_file_gets_the_same_subjects_as_the_folder_around_it(suffix, order, money, subject):
+    given, imported = f"all/shop/v1/order.{suffix}", f"all/common/money.{suffix}"
+    write({given: order, imported: money})
+    assert subjects(given) == subjects("all") == {subject: imported, "order": given}
+
+
+def test_the_own_folder_precedes_an_include_folder_which_precedes_the_nearest_sibling():
+    write({"a/shop/order.avsc": ORDER, "a/broken/x.avsc": "{"})
+    for folder in ("far", "a/near", "vendor/deep", "a/shop"):
+        write({f"{folder}/money.avsc": MONEY})
+        for given in ("a/shop", "a/shop/order.avsc"):
+            assert subjects(given, "vendor")["Money"] == f"{folder}/money.avsc"
+
+
+def test_different_definitions_are_an_error_but_copies_are_not():
+    write({"shop/order.avsc": ORDER, "a/money.avsc": MONEY, "b/money.avsc": MONEY})
+    assert subjects("shop")["Money"] == "a/money.avsc"
+    write({"b/money.avsc": record("Money", "long")})
+    with pytest.raises(FileError, match=r"which both .*--proto-path"):
+        subjects("shop")
+    assert subjects("shop", "b")["Money"] == "b/money.avsc"
+
+
+@pytest.mark.parametrize("boundary", [".git", "pykbroker.toml", "home", "private", "depth"])
+def test_the_search_does_not_reach_unrelated_folders(boundary, monkeypatch):
+    Path(".git").rmdir()
+    given = "own/a/b/order.avsc" if boundary == "depth" else "own/order.avsc"
+    write({given: ORDER, "other/money.avsc": MONEY, f"own/{boundary}": ""})
+    if boundary == "home":
+        monkeypatch.setenv("HOME", str(Path.cwd()))
+    Path("own").chmod(0o700 if boundary == "private" else 0o755)
+    with pytest.raises(FileError, match="--proto-path"):
+        subjects(given)
+    assert "Money" in subjects(given, "other")
+
+
+@pytest.mark.parametrize(("given", "text"), [("shop", "{}"), ("shop/order.json", '{"password": "x"}')])
+def test_leaving_a_whole_folder_or_importing_other_json_needs_an_include_folder(given, text):
+    write({"shop/order.json": refers_to("../common/a.json"), "common/a.json": text})
+    with pytest.raises(FileError, match="--proto-path"):
+        subjects(given)
+    assert subjects(given, "common")["a.json"] == "common/a.json"
+
+
+def test_files_with_equal_names_get_distinct_subjects():
+    files = {"v1/a.avsc": MONEY, "v2/a.avsc": MONEY, "v1/b.json": "{}", "v2/b.json": "{}"}
+    write(files)
+    assert subjects(".") == {name: name for name in files}
+    write({"v1/c.json": refers_to("b.json", "../v2/b.json")})
+    assert list(subjects("v1/c.json")) == ["v1/b.json", "v2/b.json", "c"]
+    assert list(subjects("v1/c.json", "v2")) == ["b.json", "v2/b.json", "c"]
+
+
+@pytest.mark.parametrize(
+    ("suffix", "order", "money"), [("avsc", ORDER, MONEY), ("json", refers_to("money.json"), JSON_MONEY)]
+)
+def test_every_front_end_uses_include_folders(suffix, order, money):
+    given = f"shop/order.{suffix}"
+    value_type = given if suffix == "avsc" else "none"  # plain JSON needs no type
+    project = f'schemas = "shop"\nproto_path = "../vendor"\ntopics.t.value_type = "{value_type}"'
+    write({given: order, f"../vendor/money.{suffix}": money, "v.json": json.dumps(VALUE), "pykbroker.toml": project})
+    with KafkaBroker(project="pykbroker.toml") as kit:
+        assert kit.produce("s", VALUE, schema="order").decoded == VALUE
+        assert kit.register_schema("again", given) == 2
+        for command in (
+            ["schemas", "register", given, "--registry", kit.schema_registry_url],
+            ["produce", "u", "v.json", "--value-type", value_type, "-b", kit.bootstrap_servers],
+        ):
+            assert main([*command, "-I", "../vendor"]) == 0
+
+
+def test_the_caches_of_a_project_see_a_changed_import_and_a_nearer_one(monkeypatch):
+    monkeypatch.setattr(cache, "MIN_FILES", 0)
+    write({"pykbroker.toml": 'schemas = "a/shop"', "a/shop/order.avsc": ORDER, "a/near/README": ""})
+    for folder, kind, value in (("far", "int", 5), ("far", "string", "x"), ("a/near", "boolean", True)):
+        write({f"{folder}/money.avsc": record("Money", kind)})
+        state = prepare(read_project("pykbroker.toml"), {}, pytest.fail)
+        assert state.cached
+        assert kind in state.schemas.entries[0].content.text
+        with KafkaBroker(project="pykbroker.toml") as kit:
+            assert kit.produce("t", {"f0": value}, schema="Money").decoded == {"f0": value}

@@ -149,6 +149,8 @@ class BeforeReady:
             served.read_at_ns = start.read_at_ns
             served.topics, served.schemas = dict(options.topics or ()), options.schemas
             served.config, served.declarations = config, holder
+            if holder is not None and start.remembered is not None and project is not None:
+                served.on_incompatible = holder.note_rejected_schema
             served.has_remote_clients = not is_loopback(options.http_host)
 
         self.on_cluster = describe

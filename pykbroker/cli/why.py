@@ -20,7 +20,6 @@ from pykbroker.discovery.projects import broker_processes
 from pykbroker.discovery.running import RunningBroker, running
 from pykbroker.system.browser import open_browser
 from pykbroker.system.exit_codes import MISUSED
-from pykbroker.system.installation import replacement
 from pykbroker.system.runtime import VARIABLE
 from pykbroker.text import words
 from pykbroker.text.addresses import split_address
@@ -126,7 +125,7 @@ def _check_version(broker: RunningBroker) -> str | None:
     for process in broker_processes():
         if process.addresses != broker.addresses:
             continue
-        if process.package and (problem := replacement(process.package, process.version)):
+        if problem := process.missing_code():
             return f"{broker.addresses[0]} must be restarted, because {problem}"
         if process.version != __version__:
             print(f"The broker runs pykbroker {process.version}, and this command is {__version__}.", file=sys.stderr)

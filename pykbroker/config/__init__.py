@@ -12,5 +12,5 @@ parse (with properties, known_names and sources/) loads the static config.
 validation/, listeners and quorum validate it.
 dynamic applies the dynamic configs from the metadata image, and describe reports the source of each value.
 releases/ has the configs of earlier Kafka releases.
-admin, broker_updates and loggers validate the changes that clients request.
+admin, broker_updates and loggers validate the changes that clients request. deleting finds those that lose records.
 """

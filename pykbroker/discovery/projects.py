@@ -27,6 +27,15 @@ class BrokerProcess(NamedTuple):
     directories: tuple[str, ...] = ()  # of its data
     lock: str = ""  # the file that the broker keeps locked
     is_container_service: bool = False  # it starts and stops with its container
+    python_file: str = ""  # a file of its standard library
+
+    def missing_code(self) -> str | None:
+        """Returns why it can no longer import its modules, or None if it can."""
+        from pykbroker.system.installation import replacement
+
+        if self.python_file and not os.path.exists(self.python_file):
+            return f"its Python has been replaced or deleted ({self.python_file} is missing)"
+        return replacement(self.package, self.version) if self.package else None
 
     def serves(self, folder: str) -> bool:
         return self.identity == identity_of(folder) if self.identity else self.folder == folder

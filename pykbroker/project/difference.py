@@ -4,6 +4,9 @@ from collections.abc import Sequence
 from enum import StrEnum
 from typing import NamedTuple
 
+# The name of the SETTING that only --upgrade-features changes. Its values are Kafka releases.
+FEATURE_LEVELS = "metadata.version"
+
 
 class Kind(StrEnum):
     TOPIC = "missing_topic"

@@ -10,6 +10,8 @@ import pykbroker
 from pykbroker.errors import CodeReplaced
 
 PACKAGE = os.path.dirname(os.path.abspath(pykbroker.__file__))
+# A file of the standard library, unless that is in an archive. Its folder may survive an upgrade, with caches in it.
+PYTHON_FILE = re.__file__ if os.path.isfile(getattr(re, "__file__", "")) else ""
 NOT_IMPORTED = ("sdk", "manual")  # folders of the package
 
 

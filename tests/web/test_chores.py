@@ -52,6 +52,13 @@ def test_only_a_change_that_keeps_less_is_called_deleting(kafka):
         ({policy: "compact"}, {policy: None}, [policy]),
         ({policy: "compact"}, {time: "1s"}, []),
         ({policy: "compact", time: "-1"}, {policy: "compact, delete"}, []),
+        (
+            {policy: "compact", "min.compaction.lag.ms": "1d"},
+            {"min.compaction.lag.ms": "1h"},
+            ["min.compaction.lag.ms"],
+        ),
+        ({policy: "compact"}, {"delete.retention.ms": "1h"}, ["delete.retention.ms"]),
+        ({}, {"delete.retention.ms": "1h"}, []),
         ({policy: "compact,delete"}, {policy: "delete"}, []),
     ]
     for number, (configs, changes, deleting) in enumerate(cases):

@@ -11,7 +11,7 @@ from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.project import dormant
-from pykbroker.admin.project.state import StartState, Warn
+from pykbroker.admin.project.state import IncompatibleSchema, StartState, Warn
 from pykbroker.admin.project.topics import create_missing
 from pykbroker.config.errors import ConfigError
 from pykbroker.errors import KafkaError
@@ -96,7 +96,17 @@ async def _complete(cluster: Cluster, state: StartState, warn: Warn) -> None:
     if state.schemas or state.registry_records or state.compatibility:
         from pykbroker.admin.project import seeding
 
-        is_as_rehearsed = await seeding.complete_registry(cluster, state, warn)
+        try:
+            is_as_rehearsed = await seeding.complete_registry(cluster, state, warn)
+        except IncompatibleSchema as error:
+            from pykbroker.admin.project.served import ServedProject
+
+            if (report := cluster.part(ServedProject).on_incompatible) is None:
+                raise
+            # Only a running broker can delete the stored versions. The records wait, because they may need the schema.
+            report(error.problem)
+            await create_missing(cluster, state.topics, warn)
+            return
     created = await create_missing(cluster, state.topics, warn)
     if state.files:
         from pykbroker.admin.project import loading

@@ -11,18 +11,22 @@ from pykbroker.admin.operation import broker_call
 from pykbroker.admin.project import cache
 from pykbroker.admin.project.ledger import ENDED, Ledger, content_digest, identity_of
 from pykbroker.admin.project.served import LEVELS, SUBJECTS, TOPICS, ServedProject, declared_names
-from pykbroker.admin.project.state import StartRecords, StartState, StartTopic
+from pykbroker.admin.project.state import StartRecords, StartState, StartTopic, Warn
 from pykbroker.admin.project.topics import PARTITIONS, REPLICAS, Shape, shape_differences, survey_topics
 from pykbroker.admin.records.types import DeclaredTypes, rules_of
 from pykbroker.admin.topics import BROKER_DEFAULT
 from pykbroker.clock import SystemClock
 from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.config.deleting import POLICY, deleting_configs
+from pykbroker.config.known_names import KAFKA_VERSION
 from pykbroker.config.redaction import redact_setting
 from pykbroker.config.topic_config import TopicConfig
 from pykbroker.loading.limits import Limits
 from pykbroker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC, is_internal
-from pykbroker.project.difference import Difference, Kind, Obstacle
+from pykbroker.project.difference import FEATURE_LEVELS, Difference, Kind, Obstacle
 from pykbroker.project.model import Project
+from pykbroker.protocol.feature_levels import METADATA_VERSIONS
+from pykbroker.raft.opening import first_metadata_version
 from pykbroker.serde.data_types import NO_RULES
 from pykbroker.state.topics import led_logs
 
@@ -36,7 +40,9 @@ class Content(NamedTuple):
     age_ms: int
 
 
-async def compare(cluster: Cluster, project: Project, state: StartState) -> list[Difference]:
+async def compare(
+    cluster: Cluster, project: Project, state: StartState, warn: Warn = lambda _: None
+) -> list[Difference]:
     """Returns the differences, in the order in which they can be removed. Raises KafkaError, BrokerUnavailable."""
     served = cluster.part(ServedProject)
     assert served.declarations is not None
@@ -56,6 +62,7 @@ async def compare(cluster: Cluster, project: Project, state: StartState) -> list
         if actual != declared:
             differences.append(Difference(Kind.PARTITIONER, name, None, actual, declared))
     differences += await _setting_differences(cluster, project)
+    differences += await _feature_differences(cluster, project, warn)
     # A name is forgotten once it is gone, because an application may then create it for itself.
     kinds = {Kind.UNDECLARED_TOPIC: TOPICS, Kind.UNDECLARED_SUBJECT: SUBJECTS, Kind.COMPATIBILITY: LEVELS}
     left = {(kinds[each.kind], each.name) for each in differences if each.kind in kinds}
@@ -97,7 +104,7 @@ async def _setting_differences(cluster: Cluster, project: Project) -> list[Diffe
     old, new = _shown_settings(at_start), _shown_settings(project)
     if not (changed := [name for name in sorted({*old, *new}) if old.get(name) != new.get(name)]):
         return []
-    shrinking = await _shrinking_topics(cluster, at_start.settings if at_start else {}, project.settings)
+    shrinking = await _shrinking_topics(cluster, project)
     obstacle = Obstacle.LOSES_DATA if shrinking else Obstacle.NEEDS_RESTART
     shown = ((name, old.get(name, (None, None))[1], new.get(name, (None, None))[1]) for name in changed)
     return [
@@ -114,26 +121,53 @@ def _shown_settings(project: Project | None) -> Mapping[str, tuple[str | None, s
     return {**settings, **{name: (text, text) for name, text in own.items() if text is not None}}
 
 
-async def _shrinking_topics(cluster: Cluster, old: Mapping[str, str], new: Mapping[str, str]) -> list[str]:
-    """Returns the topics from which a broker with the project's `new` settings would delete records now."""
+def _next_config(served: ServedProject, project: Project) -> BrokerConfig:
+    """Returns the config of the next start, as far as it decides the release, retention and compaction."""
+    assert served.config is not None
+    old = {name: text for name, text, _ in served.at_start.as_settings()} if served.at_start else {}
+    of_other_sources = {name: text for name, text in served.config().texts.items() if old.get(name) != text}
+    # Only a start resolves a config provider's value.
+    new = {name: text for name, text, _ in project.as_settings() if "${" not in text}
+    relevant = {name: text for name, text in new.items() if name.startswith("log.") or name == KAFKA_VERSION}
+    return BrokerConfig(relevant | of_other_sources)
+
+
+async def _feature_differences(cluster: Cluster, project: Project, warn: Warn) -> list[Difference]:
+    """Compares the stored feature levels, which a plain restart does not raise, with those of a new cluster."""
+    if not cluster.has_persistent_data:
+        return []
+    stored = await cluster.brokers.call_any(stored_metadata_version)
+    wanted = first_metadata_version(_next_config(cluster.part(ServedProject), project))
+    if stored >= wanted:
+        return []
+    actual, declared = METADATA_VERSIONS[stored].short, METADATA_VERSIONS[wanted].short
+    if project.kafka_version is None:  # an upgrade of pykbroker alone must not make `apply` fail
+        warn(f"the data has the feature levels of Kafka {actual}. To raise them, start once with --upgrade-features")
+        return []
+    return [Difference(Kind.SETTING, FEATURE_LEVELS, None, actual, declared, Obstacle.NEEDS_RESTART)]
+
+
+@broker_call
+async def stored_metadata_version(local: LocalBroker) -> int:
+    return local.broker.image.features.metadata_version
+
+
+async def _shrinking_topics(cluster: Cluster, project: Project) -> list[str]:
+    """Returns the topics from which a broker with the project's settings would delete records now."""
     served = cluster.part(ServedProject)
     assert served.config is not None
-    if old == new or not cluster.has_persistent_data:
+    if not cluster.has_persistent_data:
         return []
-    before = served.config()
-    of_other_sources = {name: text for name, text in before.texts.items() if old.get(name) != text}
-    # Only these settings decide retention and compaction. Only a start resolves a config provider's value.
-    retention = {name: text for name, text in new.items() if name.startswith("log.") and "${" not in text}
-    after = BrokerConfig(retention | of_other_sources)
+    before, after = served.config(), _next_config(served, project)
     names = await cluster.brokers.call_any(list_topics)
     topics = (await cluster.brokers.call_any(survey_topics, names)).existing
     contents = await _contents(cluster, topics)
 
-    def deleting(name: str, config: BrokerConfig) -> set[str]:
+    def deleting(name: str) -> set[str]:
         own = topics[name].config
-        return _deleting_configs(TopicConfig.build(before, own), TopicConfig.build(config, own), contents[name])
+        return _deleting_configs(TopicConfig.build(before, own), TopicConfig.build(after, own), contents[name])
 
-    return [name for name in sorted(topics) if deleting(name, after) - deleting(name, before)]
+    return sorted(filter(deleting, topics))
 
 
 @broker_call
@@ -181,9 +215,11 @@ def _shape_differences(
     undeclared = () if topic.origin == "--topic" and not topic.config else existing.config.keys() - wanted.config
     changes: list[tuple[str, str | None, str | None]] = [*shape_differences(existing, wanted)]
     changes += [(key, existing.config[key], None) for key in sorted(undeclared)]
-    deleting = _deleting_configs(
-        TopicConfig.build(config, existing.config), TopicConfig.build(config, wanted.config), content
-    )
+    before = TopicConfig.build(config, existing.config)
+    deleting = _deleting_configs(before, TopicConfig.build(config, wanted.config), content)
+    if POLICY in deleting:  # `apply` then leaves the old policy, under which the other changes must be safe too
+        partly = wanted.config | {POLICY: ",".join(before.cleanup_policy)}
+        deleting |= _deleting_configs(before, TopicConfig.build(config, partly), content)
     for key, actual, declared in changes:
         kind = {PARTITIONS: Kind.PARTITIONS, REPLICAS: Kind.REPLICAS}.get(key, Kind.CONFIG)
         is_safe = (
@@ -204,24 +240,10 @@ def _lifted(topic: StartTopic, config: BrokerConfig) -> set[str]:
 
 def _deleting_configs(before: TopicConfig, after: TopicConfig, content: list[Content]) -> set[str]:
     """Returns the configs whose change would let the broker delete records now that it has kept so far."""
-
-    def expiring(config: TopicConfig) -> set[str]:
-        if "delete" not in config.cleanup_policy:
-            return set()
-        limits = {"retention.ms": (config.retention_ms, age), "retention.bytes": (config.retention_bytes, size)}
-        return {name for name, (limit, reached) in limits.items() if 0 <= limit < reached}
-
     if not (filled := [partition for partition in content if partition.end > partition.start]):
         return set()
     age, size = max(each.age_ms for each in filled), max(each.size for each in filled)
-    names = expiring(after)
-    added = set(after.cleanup_policy) - set(before.cleanup_policy)
-    if "compact" in added or ("delete" in added and names):
-        names.add("cleanup.policy")
-    if "compact" in after.cleanup_policy:
-        delays = {"min.compaction.lag.ms": "min_compaction_lag_ms", "delete.retention.ms": "delete_retention_ms"}
-        names |= {name for name, field in delays.items() if getattr(after, field) < min(getattr(before, field), age)}
-    return names
+    return set(deleting_configs(before, after, age, size))
 
 
 def _records_differences(

@@ -10,7 +10,7 @@ import trio
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
-from pykbroker.admin.project.state import SchemaFolder, Warn
+from pykbroker.admin.project.state import IncompatibleSchema, SchemaFolder, Warn
 from pykbroker.admin.records.saved_schemas import with_registry
 from pykbroker.admin.schemas import registry_of
 from pykbroker.config.errors import ConfigError
@@ -56,7 +56,10 @@ def _naming(folder: SchemaFolder, warn: Warn) -> Iterator[Warn]:
     except registration.IncompatibleFile as error:
         command = f"pykbroker schemas delete {shlex.quote(error.subject)}"
         advice = f"To drop the earlier versions instead, start once with the old file and run `{command}`"
-        raise ConfigError(one_line(f"{folder.origin}: {str(error).removesuffix('.')}. {advice}")) from None
+        problem = one_line(f"{folder.origin}: {str(error).removesuffix('.')}")
+        rejection = IncompatibleSchema(f"{problem}. {one_line(advice)}")
+        rejection.problem = problem
+        raise rejection from None
     except files.FileError as error:
         raise ConfigError(one_line(f"{folder.origin}: {error}")) from None
 

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from pykbroker.config.errors import ConfigError
 from pykbroker.text import words
 
 if TYPE_CHECKING:
@@ -17,6 +18,12 @@ if TYPE_CHECKING:
     from pykbroker.serde.saved_topic import SavedTopic
 
 Warn = Callable[[str], None]
+
+
+class IncompatibleSchema(ConfigError):
+    """A schema file conflicts with the stored versions. `problem` is the message without its advice."""
+
+    problem = ""
 
 
 class StartRecords(NamedTuple):

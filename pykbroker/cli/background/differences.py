@@ -12,14 +12,16 @@ from pykbroker.cli.background.readiness import private_client, why_not_ready
 from pykbroker.cli.client.screen import Failure, warn
 from pykbroker.cli.directories import shown
 from pykbroker.cli.output import as_json
+from pykbroker.cli.progress import shown_if_slow
 from pykbroker.discovery.http_client import RequestFailed
-from pykbroker.project.difference import Difference, Kind, Obstacle
+from pykbroker.project.difference import FEATURE_LEVELS, Difference, Kind, Obstacle
 from pykbroker.project.location import FILE_NAME
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.text import words
 from pykbroker.text.escaping import one_line
 
 _TIMEOUT = 600.0  # seconds, in which the broker may check and load large records files
+_STAGES = {"compare": "Comparing the broker with its project", "apply": "Applying the project"}
 
 
 def project_of(folder: Folder, state: State) -> str | None:
@@ -37,7 +39,8 @@ def request(folder: Folder, state: State, action: str = "compare") -> list[Diffe
     if (client := private_client(state, _TIMEOUT)) is None:
         raise Failure("the broker's private port is not published")
     try:
-        response = client.ask(f"/project/{action}", {"project": project})
+        with shown_if_slow(_STAGES[action]):
+            response = client.ask(f"/project/{action}", {"project": project})
     except RequestFailed as error:
         raise Failure(str(error)) from None
     for warning in response["warnings"]:
@@ -84,12 +87,46 @@ def as_fields(folder: Folder, state: State, difference: Difference) -> dict[str,
 
 
 def lines(folder: Folder, state: State, differences: Sequence[Difference]) -> list[str]:
-    """Returns a line for each difference. One that `apply` leaves is followed by its commands."""
-    result = []
+    """Returns a line for each difference, and the commands for those that `apply` leaves, which work in this order.
+
+    Differences that need the same commands share them. `apply` comes last, because it fails while any other is left.
+    """
+    again, result = folder.command("apply"), []
+    recreated = {each.name: each for each in differences if _recreates_topic(each)}
+    steps: dict[tuple[str, ...], list[Difference]] = {}
     for each in differences:
-        result.append(f"  {one_line(describe(folder, each))}{_consequence(state, each)}")
-        result += [f"      {one_line(command)}" for command in commands(folder, state, each) if each.obstacle]
+        if each.obstacle is None:
+            result.append(f"  {one_line(describe(folder, each))}")
+        else:
+            leader = recreated.get(each.name, each) if each.kind is Kind.CONFIG else each
+            steps.setdefault(tuple(commands(folder, state, leader)), []).append(each)
+    printed = {again}
+    # A reset follows the other commands, which would find nothing to delete after it.
+    for step, group in sorted(steps.items(), key=lambda item: _needs_reset(item[1][0])):
+        *others, last = sorted(group, key=_recreates_topic)
+        # A subject can be deleted only once, but can refer to several incompatible ones.
+        due = [command for command in step if command not in printed or last.kind is Kind.SETTING]
+        printed.update(due)
+        result += [f"  {one_line(describe(folder, each))}" for each in others]
+        consequence = _consequence(state, last) if due else " This depends on a schema that is listed here."
+        result.append(f"  {one_line(describe(folder, last))}{consequence}")
+        result += [f"      {one_line(command)}" for command in due]
+    if any(again in step for step in steps):
+        result += ["  To finish:", f"      {one_line(again)}"]
+    if recreated or any(map(_needs_reset, differences)):
+        result.append(
+            "  Then restart your applications, because running consumers keep the offsets of a deleted topic."
+        )
     return result
+
+
+def _needs_reset(difference: Difference) -> bool:
+    return (difference.kind, difference.obstacle) == (Kind.SCHEMA, Obstacle.LOSES_DATA)
+
+
+def _recreates_topic(difference: Difference) -> bool:
+    kinds = Kind.PARTITIONS, Kind.REPLICAS, Kind.RECORDS, Kind.CHANGED_RECORDS, Kind.DELETED_RECORDS
+    return difference.obstacle is Obstacle.LOSES_DATA and difference.kind in kinds
 
 
 def describe(folder: Folder, difference: Difference) -> str:
@@ -101,6 +138,8 @@ def describe(folder: Folder, difference: Difference) -> str:
             count = words.count(int(actual or 0), kind.removesuffix("s"))
             moving = "" if difference.obstacle else " New records of a key may then go to another partition."
             return f"The topic {name} has {count}, and the project declares {declared}.{moving}"
+        case Kind.SETTING if difference.name == FEATURE_LEVELS:
+            return f"The data has the feature levels of Kafka {actual}, so the new features of {declared} are off."
         case Kind.LATER_VERSIONS:
             latest = (actual or "").rpartition(",")[2]
             return f"The latest schema of {name} is version {latest}, and the project's file is version {declared}."
@@ -122,14 +161,12 @@ def describe(folder: Folder, difference: Difference) -> str:
 
 def _consequence(state: State, difference: Difference) -> str:
     match difference.obstacle, difference.kind:
-        case None, _:
-            return ""
+        case Obstacle.NEEDS_RESTART, _ if difference.name == FEATURE_LEVELS:
+            return " To raise the levels, which cannot be undone:"
         case Obstacle.NEEDS_RESTART, _:
             return f" This needs a restart{'' if state.directories else ', which deletes the data of --ephemeral'}:"
-        case Obstacle.NEEDS_SCHEMA, _:
-            return " This depends on a schema that is listed above. Resolve that first, then run:"
         case Obstacle.INCOMPATIBLE, _:
-            return " The file is incompatible with the stored versions. To replace them:"
+            return " The file is incompatible with the stored versions. To replace them, which keeps the records:"
         case _, Kind.SCHEMA:
             return (
                 " The registry has another schema under the version in that name. To add a version, restore the file, "
@@ -158,6 +195,8 @@ def commands(folder: Folder, state: State, difference: Difference) -> list[str]:
     match difference.obstacle, difference.kind:
         case None | Obstacle.NEEDS_SCHEMA, _:
             return [again]
+        case Obstacle.NEEDS_RESTART, _ if difference.name == FEATURE_LEVELS:
+            return [folder.command("down"), f"{folder.command('up')} --upgrade-features"]
         case Obstacle.NEEDS_RESTART, _ if state.options is not None:
             return [folder.command("restart")]
         case _, Kind.SETTING:

@@ -55,6 +55,7 @@ class State(NamedTuple):
     identity: tuple[int, ...] = ()  # of the checkout
     pulse_port: int | None = None  # its event loop closes each connection to this port
     client_files: str | None = None  # their directory with --tls or --user, in the same form as `directories`
+    rejected_schema: str | None = None  # why the start has left out a schema
 
 
 class Folder:

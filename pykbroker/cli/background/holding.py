@@ -148,6 +148,10 @@ class Holder(logging.Handler):
         )
         folder.publish(self._state)
 
+    def note_rejected_schema(self, problem: str) -> None:
+        LOG.info("The start continues without a schema: %s", problem)
+        self._state = self._state._replace(rejected_schema=problem)
+
     async def watch(self) -> None:
         """Closes each connection to the pulse port, which shows that the event loop runs. Repairs the state file."""
         self._pulse.setblocking(False)

@@ -13,7 +13,7 @@ from pykbroker.discovery.projects import BrokerProcess, identity_of, published_p
 from pykbroker.discovery.running import Publication, publish_again
 from pykbroker.log.directory import log_dir
 from pykbroker.supervisor.lines import HAS_SUPERVISOR
-from pykbroker.system.installation import PACKAGE
+from pykbroker.system.installation import PACKAGE, PYTHON_FILE
 from pykbroker.text import words
 from pykbroker.text.addresses import port_of
 
@@ -49,7 +49,9 @@ class Presence:
             Publication.is_lasting = True
         identity = identity_of(checkout)
         self._process = BrokerProcess(checkout, identity, os.getpid(), [], [], is_owned, __version__, PACKAGE, paths)
-        self._process = self._process._replace(is_container_service=self.is_image or os.getpid() == 1)
+        self._process = self._process._replace(
+            is_container_service=self.is_image or os.getpid() == 1, python_file=PYTHON_FILE
+        )
         self._is_listed = HAS_SUPERVISOR not in os.environ
         try:
             if self._is_listed:

@@ -7,7 +7,6 @@ from pykbroker.cli.client.screen import remark
 from pykbroker.discovery.http_client import Client, RequestFailed
 from pykbroker.discovery.projects import broker_processes
 from pykbroker.discovery.running import running
-from pykbroker.system.installation import replacement
 from pykbroker.system.runtime import VARIABLE
 from pykbroker.text import words
 
@@ -28,7 +27,7 @@ def why_not_ready(folder: Folder, state: State) -> str | None:
     """Returns a sentence if a broker does not serve. Prints a notice if that cannot be checked."""
     restart = f"`{folder.command('restart' if state.options is not None else 'down')}`"
     for process in broker_processes():
-        if process.pid == state.pid and process.package and (problem := replacement(process.package, process.version)):
+        if process.pid == state.pid and (problem := process.missing_code()):
             return f"It cannot load all its code, because {problem}. Run {restart}."
     try:
         if problem := why_frozen(state):

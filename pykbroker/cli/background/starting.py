@@ -63,11 +63,16 @@ def _known(folder: Folder, options: Namespace) -> tuple[Remembered, str | None]:
 
 
 def show_started(folder: Folder, options: Namespace, state: State, condition: str, *, is_new: bool = False) -> None:
-    """`is_new` means that the data is new. It then needs no comparison with the project, unless JSON must have one."""
-    if options.json or not is_new:
+    """Shows the broker. Raises Failure if it has started without one of the project's schemas.
+
+    `is_new` means that the data is new. It then needs no comparison with the project, unless JSON must have one.
+    """
+    if options.json or not is_new or state.rejected_schema:
         status.compare_and_show(folder, options, state, condition)
     else:
         status.show(folder, options, state, condition)
+    if state.rejected_schema:
+        raise Failure(f"{state.rejected_schema}. The broker runs without that schema until you run the listed commands")
 
 
 def _mention_surroundings(folder: Folder) -> None:
@@ -231,7 +236,7 @@ def check_start(folder: Folder) -> None:
 
 
 def _reject_harmful_differences(folder: Folder, state: State | None) -> None:
-    """Raises Failure if a stored schema would stop the start, or a new setting would delete records."""
+    """Raises Failure if the start would reject a schema, or a new setting would delete records."""
     from pykbroker.cli.background import differences, readiness
     from pykbroker.project.difference import Kind, Obstacle
 
@@ -247,8 +252,8 @@ def _reject_harmful_differences(folder: Folder, state: State | None) -> None:
         (Kind.SCHEMA, Obstacle.INCOMPATIBLE, "the broker would not start with that schema"),
         (Kind.SETTING, Obstacle.LOSES_DATA, "the broker would delete records"),
     ):
-        if rejected := [each for each in found if (each.kind, each.obstacle) == (kind, obstacle)]:
-            for line in differences.lines(folder, state, rejected):
+        if any((each.kind, each.obstacle) == (kind, obstacle) for each in found):
+            for line in differences.lines(folder, state, found):
                 remark(line)
             raise Failure(f"{problem}. Nothing was changed.")
 

@@ -41,5 +41,5 @@ async def _compare_or_apply(cluster: Cluster, request: Request, action: str) -> 
             with trio.CancelScope(shield=True):
                 differences = await updating.update(cluster, project, state, warnings.append)
         else:
-            differences = await updating.compare(cluster, project, state)
+            differences = await updating.compare(cluster, project, state, warnings.append)
     return json_response({"differences": [each._asdict() for each in differences], "warnings": warnings})

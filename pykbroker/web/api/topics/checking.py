@@ -1,12 +1,12 @@
 """Says what a change of topic configs would do, so that the page can ask before records are lost."""
 
-import math
 from collections.abc import Mapping
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
+from pykbroker.config.deleting import deleting_configs
 from pykbroker.config.sources.units import unit_notice, without_unit
 from pykbroker.config.topic_config import TopicConfig
 from pykbroker.config.validation.validate import validate_topic_overrides
@@ -41,15 +41,4 @@ async def deleting_changes(local: LocalBroker, name: str, changes: dict[str, str
     overrides = {key: text for key, text in merged.items() if text is not None}
     validate_topic_overrides(overrides, broker.dynamic_config.current)
     old, new = broker.dynamic_config.topic_config(name), TopicConfig.build(broker.dynamic_config.current, overrides)
-    before, after = _limits(old), _limits(new)
-    shrunk = [key for key in before if after[key] < before[key]]
-    gained = set(new.cleanup_policy) - set(old.cleanup_policy)
-    if "compact" in gained or (shrunk and "delete" in gained):
-        return ["cleanup.policy", *(key for key in shrunk if key in changes)]
-    return shrunk
-
-
-def _limits(config: TopicConfig) -> dict[str, float]:
-    limits = {"retention.ms": config.retention_ms, "retention.bytes": config.retention_bytes}
-    is_deleting = "delete" in config.cleanup_policy
-    return {key: limit if is_deleting and limit >= 0 else math.inf for key, limit in limits.items()}
+    return [key for key in deleting_configs(old, new) if key in changes]

@@ -48,7 +48,8 @@ def hashed(partitions, function=zlib.crc32):
 def test_every_writer_follows_the_declared_partitioner(project, tmp_path):
     with KafkaBroker(project=project(TOPIC + "partitions = 6"), topics={"other": 6}) as kafka:
         kafka.fill("other", "a.csv", key="id")
-        assert places(others := kafka.records("other")) == hashed(6, MURMUR2.hash)
+        others = kafka.records("other")
+        assert places(others) == hashed(6, MURMUR2.hash)
         kafka.save("other", saved := tmp_path / "a.kafka")
         writers = {
             "produce": lambda: run(kafka, "produce", "t", "a.csv", "--key", "id"),

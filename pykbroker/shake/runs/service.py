@@ -3,6 +3,7 @@
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
+from pykbroker.project.reader import read_project_service
 from pykbroker.project.service import Service
 from pykbroker.shake.observation.recorder import Declaration, Recorder
 from pykbroker.shake.runs.inference import infer_service
@@ -22,9 +23,10 @@ def recorder_of(cluster: Cluster) -> Recorder:
 
 
 @operation(public=False)
-async def project_file(cluster: Cluster) -> str | None:
-    """Returns the path of the project file from which the broker has started."""
-    return kit_of(cluster).options.project
+async def project_service(cluster: Cluster) -> Service | None:
+    """Reads [service] of the broker's project file. The broker does so, because the test may fake its file system."""
+    path = kit_of(cluster).options.project
+    return read_project_service(path) if path else None
 
 
 @operation(public=False)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from threading import Lock
 from typing import Any, NamedTuple
 
-from pykbroker.project.reader import read_project_service, read_service
+from pykbroker.project.reader import read_service
 from pykbroker.project.service import Service
 from pykbroker.shake.loss_check.plan import plan_loss_check
 from pykbroker.shake.observation.baseline import Baseline
@@ -13,7 +13,7 @@ from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.runs import operations, run
 from pykbroker.shake.runs.operations import MishapState
 from pykbroker.shake.runs.plan import MishapPlan, plan_mishaps
-from pykbroker.shake.runs.service import declare_service, project_file
+from pykbroker.shake.runs.service import declare_service, project_service
 from pykbroker.shake.runs.steps import Step
 from pykbroker.testing.link import Face, method
 
@@ -30,8 +30,7 @@ class Selection(NamedTuple):
 
     def service_for(self, broker: Face) -> Service | None:
         """Prefers the declaration in the broker's own project file. The markers override its keys."""
-        path = method(project_file)(broker)
-        declared = (read_project_service(path) if path else None) or self.service
+        declared = method(project_service)(broker) or self.service
         return read_service(self.marked_service, declared) if self.marked_service else declared
 
 

@@ -93,3 +93,14 @@ def test_consumers_that_start_simultaneously_are_not_told_apart():
     readers, both = Readers(), {"g", "watcher"}
     readers.starting[ORDERS] |= both
     assert [readers.on_fetch(connection, ORDERS, lambda: both, both) for connection in (1, 2)] == [both, both]
+
+
+@pytest.mark.parametrize("own", [set(), {"test"}])
+@pytest.mark.parametrize("partition", [ORDERS, BILLS])
+def test_a_reader_that_starts_before_the_service_has_joined_does_not_keep_its_group(own, partition):
+    readers = Readers()
+    readers.looked_up |= {"g", *own}
+    assert readers.on_fetch("reader", partition, set, set()) == {"g", *own}
+    readers.starting[ORDERS].add("g")
+    assert readers.on_fetch("reader", partition, lambda: {"g"} if partition == ORDERS else set(), {"g"}) == own
+    assert [readers.on_fetch("service", ORDERS, lambda: {"g"}, {"g"}) for _ in range(2)] == [{"g"}, {"g"}]

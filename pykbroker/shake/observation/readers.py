@@ -14,6 +14,7 @@ class Readers:
         # The groups whose committed offset was requested, and that have not fetched since.
         self.starting: dict[TopicPartition, set[str]] = defaultdict(set)
         self.groups: dict[Hashable, dict[TopicPartition, frozenset[str]]] = defaultdict(dict)  # by open connection
+        self._guessed: set[tuple[Hashable, TopicPartition]] = set()  # the links that rest only on `looked_up`
 
     def on_fetch(
         self, connection: Hashable, partition: TopicPartition, owners: Callable[[], set[str]], joined: set[str]
@@ -30,6 +31,11 @@ class Readers:
             assigned, starting = owners(), self.starting[partition]
             candidates = (assigned - taken) | (starting & assigned) | (starting - joined)
             known[partition] = frozenset(candidates or self.looked_up - joined - taken)
+            if not candidates:
+                self._guessed.add((connection, partition))
+        elif (connection, partition) in self._guessed:
+            # This reader uses assign(), so a group that has got a member since was looked up by another consumer.
+            known[partition] -= joined
         if len(known[partition]) == 1:
             self.starting[partition] -= known[partition]
         return known[partition]

@@ -6,7 +6,7 @@ import pytest
 
 from pykbroker.ids import TopicPartition
 from pykbroker.project.service import Service
-from pykbroker.shake.loss_check.ending import Activity, may_react, why_over
+from pykbroker.shake.loss_check.ending import Activity, may_react, stays_without_retrying, why_over
 from pykbroker.shake.loss_check.proof import find_proof
 from pykbroker.shake.observation.history import Start
 from tests.shake.test_shake_damage import ORDERS, evidence
@@ -93,9 +93,9 @@ def test_a_commit_from_outside_the_group_counts_only_if_it_has_no_members():
     assert proof_of(run).requests
 
 
-def test_a_partial_commit_is_named_as_a_possible_loss():
-    assert "may be lost" in proof_of(evidence("0-3 a! c1", service=SERVICE)).obstacle
-    assert "may be lost" not in proof_of(evidence("0-3 a!", service=SERVICE)).obstacle
+def test_a_filter_that_commits_the_records_without_output_is_not_suspected():
+    proof = proof_of(evidence("0-1 c1 1-2 b!", service=SERVICE))
+    assert proof.obstacle == f"{UNCOMMITTED} the record at offset 1 of orders"
 
 
 def test_a_topic_that_may_be_an_undeclared_dead_letter_topic_is_named():
@@ -155,3 +155,10 @@ def test_every_group_of_the_service_must_have_committed():
 def test_the_end_of_a_run(activity, reason, is_watched_if_committed):
     assert why_over(activity, 6) == reason
     assert may_react(activity, 6) is is_watched_if_committed
+
+
+def test_only_a_service_that_neither_stops_nor_retries_may_commit_later():
+    assert stays_without_retrying("is idle", inf)
+    assert stays_without_retrying("", 3)  # The test's own timeout has ended the run.
+    assert not stays_without_retrying("has stopped", 0.1)
+    assert not stays_without_retrying("keeps retrying", inf)

@@ -26,6 +26,11 @@ def why_over(activity: Activity, wait_seconds: float) -> str | None:
     return RETRYING if activity.retrying > wait_seconds or activity.age > MAX_WAITS * wait_seconds else None
 
 
+def stays_without_retrying(reason: str, stayed_seconds: float) -> bool:
+    """Returns whether the service neither retries nor stops. `stayed_seconds` count from the last rejection."""
+    return reason != RETRYING and stayed_seconds > RESTART_SECONDS
+
+
 def may_react(activity: Activity, wait_seconds: float) -> bool:
     """Returns whether a service that is still connected may only be pausing between two attempts."""
     pause = max(wait_seconds, _BACKOFF_FACTOR * activity.longest_pause)

@@ -1,6 +1,7 @@
 """Proves that a service has committed input whose output was rejected. Uses only the order of the requests."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from enum import Enum, auto
 from heapq import merge
 from math import inf
 from operator import attrgetter
@@ -14,7 +15,6 @@ from pykbroker.text import words
 
 Input = tuple[str, TopicPartition]  # a group, and a partition that it reads
 Source = tuple[str, str]  # a group, and a topic that it reads
-_IN_PART = ". It has committed earlier input, which may be lost. To find out, let the test send one record"
 
 
 class Proof(NamedTuple):
@@ -65,43 +65,113 @@ def diversions(history: History, service: Service) -> list[Write]:
     return [write for write in writes if matches(write.partition.topic, (*service.dead_letters, *service.retries))]
 
 
-def find_proof(run: Evidence, service: Service, topic: str, without: Collection[Source] = ()) -> Proof:
-    """Takes the first rejected write to `topic` that neither a redelivery nor a dead letter has followed.
+class _State(Enum):
+    NO_INPUT = auto()
+    WORKING = auto()  # The service has input, and no rejection has counted yet.
+    DIVERTED_EARLY = auto()  # It has diverted its last delivery before any rejection counted.
+    AT_RISK = auto()  # A write was rejected, and nothing has kept its input since.
+    DIVERTED = auto()  # The service has diverted a record after a rejection, and has received no input since.
+    RECOVERED = auto()  # The input of the last rejection was kept, but another rejection would count.
 
-    No other write needs to be tried, because the service had received at least as much input before a later one.
+
+class _Event(Enum):
+    DELIVERY = auto()
+    REDELIVERY = auto()  # The delivery repeats input that is at risk.
+    REJECTED_WRITE = auto()  # to the checked topic
+    ACCEPTED_WRITE = auto()  # to the checked topic
+    DIVERSION = auto()  # a write to another topic, which is for dead letters or retries
+    FULL_DIVERSION = auto()  # The dead letters since the last delivery have as many records as it had.
+
+
+# A state ignores the events that it does not list. The two diverted states ignore a rejected write, because it cannot
+# lose input that a dead letter has kept. AT_RISK ignores it, because the first rejection needs the fewest commits.
+_TRANSITIONS = {
+    _State.NO_INPUT: {_Event.DELIVERY: _State.WORKING},
+    _State.WORKING: {_Event.REJECTED_WRITE: _State.AT_RISK, _Event.FULL_DIVERSION: _State.DIVERTED_EARLY},
+    _State.DIVERTED_EARLY: {_Event.DELIVERY: _State.WORKING, _Event.DIVERSION: _State.DIVERTED_EARLY},
+    _State.AT_RISK: {
+        _Event.REDELIVERY: _State.RECOVERED,
+        _Event.ACCEPTED_WRITE: _State.RECOVERED,
+        _Event.DIVERSION: _State.DIVERTED,
+    },
+    _State.DIVERTED: {_Event.DELIVERY: _State.RECOVERED, _Event.DIVERSION: _State.DIVERTED},
+    _State.RECOVERED: {_Event.REJECTED_WRITE: _State.AT_RISK, _Event.DIVERSION: _State.DIVERTED},
+}
+
+
+def find_proof(run: Evidence, service: Service, topic: str, without: Collection[Source] = ()) -> Proof:
+    """Proves a loss if the run ends in AT_RISK, and the service has committed all input from before that rejection.
+
     A result that leaves out the input in `without` proves no loss.
     """
-    alternatives, diverted_to = {write.tick for write in diversions(run.history, service)}, ""
-    received: dict[Input, range] = {}
-    before: dict[Input, range] = {}  # what had been received before `suspect`
-    suspect: Write | None = None
-    remaining = 0  # the records of the last delivery, minus the dead letters since then
-    obstacle, has_rejected, is_diverted = "the service had received no input before its write", False, False
-    events: list[Sequence[Delivery | Write]] = [deliveries_to_service(run.history, without), run.history.writes]
-    for event in merge(*events, key=attrgetter("tick")):
-        name = event.partition.topic
-        if isinstance(event, Delivery):
-            is_diverted, remaining = False, event.end - event.start
-            for key in ((group, event.partition) for group in event.groups):
-                if suspect and key in before and event.start < before[key].stop:
-                    suspect, obstacle = None, "the input was delivered again after the rejection"
-                known = received.get(key, range(event.start, event.end))
-                received[key] = range(min(known.start, event.start), max(known.stop, event.end))
-        elif name == topic:
-            # After a dead letter, further writes for the same input cannot lose it.
-            if event.error and received and not (suspect or is_diverted):
-                suspect, before, has_rejected = event, dict(received), True
-            elif suspect and not event.error:
-                suspect, obstacle = None, "the service kept retrying until the check ended"
-        elif received and event.tick in alternatives:
-            remaining -= event.record_count if service.is_dead_letter(name) else 0
-            if has_rejected or remaining <= 0:  # Earlier dead letters count if they account for the whole delivery.
-                suspect, obstacle, is_diverted = None, f"the service wrote to {name} instead", True
-                diverted_to = name
-    if suspect:
-        return _with_commits(run, suspect, before)._replace(diverted_to=diverted_to)
-    is_early, lacks_input = is_diverted and not has_rejected, not (has_rejected or diverted_to)
-    return Proof(obstacle=obstacle, is_diverted_early=is_early, lacks_input=lacks_input, diverted_to=diverted_to)
+    search = _Search(run.history, service, topic)
+    requests: list[Sequence[Delivery | Write]] = [deliveries_to_service(run.history, without), run.history.writes]
+    for request in merge(*requests, key=attrgetter("tick")):
+        search.follow(request)
+    if search.state is _State.AT_RISK:
+        assert search.rejected is not None
+        return _with_commits(run, search.rejected, search.at_risk)._replace(diverted_to=search.diverted_to)
+    return Proof(
+        obstacle=search.obstacle,
+        is_diverted_early=search.state is _State.DIVERTED_EARLY,
+        lacks_input=search.state in (_State.NO_INPUT, _State.WORKING) and not search.diverted_to,
+        diverted_to=search.diverted_to,
+    )
+
+
+class _Search:
+    """Turns requests into events, applies _TRANSITIONS, and keeps the details that explain the state."""
+
+    def __init__(self, history: History, service: Service, topic: str) -> None:
+        self._service, self._topic = service, topic
+        self._diversion_ticks = {write.tick for write in diversions(history, service)}
+        self._received: dict[Input, range] = {}
+        self._undiverted = 0  # the records of the last delivery, minus the dead letters since then
+        self.state = _State.NO_INPUT
+        self.rejected: Write | None = None  # the write that last led to AT_RISK
+        self.at_risk: dict[Input, range] = {}  # the input from before that write
+        self.obstacle = "the service had received no input before its write"
+        self.diverted_to = ""
+
+    def follow(self, request: Delivery | Write) -> None:
+        events = self._on_delivery(request) if isinstance(request, Delivery) else self._on_write(request)
+        for event in events:
+            if event in _TRANSITIONS[self.state]:
+                self.state = _TRANSITIONS[self.state][event]
+                self._note_cause(event, request)
+
+    def _on_delivery(self, delivery: Delivery) -> Iterator[_Event]:
+        self._undiverted = delivery.end - delivery.start
+        yield _Event.DELIVERY
+        for group in delivery.groups:
+            key = group, delivery.partition
+            known = self._received.get(key, range(delivery.start, delivery.end))
+            self._received[key] = range(min(known.start, delivery.start), max(known.stop, delivery.end))
+            if key in self.at_risk and delivery.start < self.at_risk[key].stop:
+                yield _Event.REDELIVERY
+
+    def _on_write(self, write: Write) -> Iterator[_Event]:
+        if write.partition.topic == self._topic:
+            yield _Event.REJECTED_WRITE if write.error else _Event.ACCEPTED_WRITE
+        elif write.tick in self._diversion_ticks:
+            yield _Event.DIVERSION
+            if self._service.is_dead_letter(write.partition.topic):
+                self._undiverted -= write.record_count
+            if self._undiverted <= 0:
+                yield _Event.FULL_DIVERSION
+
+    def _note_cause(self, event: _Event, request: Delivery | Write) -> None:
+        match event:
+            case _Event.REJECTED_WRITE:
+                assert isinstance(request, Write)
+                self.rejected, self.at_risk = request, dict(self._received)
+            case _Event.REDELIVERY:
+                self.obstacle = "the input was delivered again after the rejection"
+            case _Event.ACCEPTED_WRITE:
+                self.obstacle = "the service kept retrying until the check ended"
+            case _Event.DIVERSION | _Event.FULL_DIVERSION:
+                self.diverted_to = request.partition.topic
+                self.obstacle = f"the service wrote to {self.diverted_to} instead"
 
 
 def _with_commits(run: Evidence, write: Write, received: dict[Input, range]) -> Proof:
@@ -117,9 +187,7 @@ def _with_commits(run: Evidence, write: Write, received: dict[Input, range]) -> 
             # The stored offset decides, because a transaction may abort and a later commit may lower the offset.
             if commit is None or stored <= offsets[-1]:
                 missing = f"group {words.name(group)} has not committed {run.records_at(partition, offsets[-1:])}"
-                return Proof(
-                    (), missing + _IN_PART if offsets[0] < stored <= offsets[-1] else missing, lacks_commit=True
-                )
+                return Proof(obstacle=missing, lacks_commit=True)
             covered.append((commit, partition, offsets))
     if not covered:
         return Proof(obstacle="the service had received no committed record before its write", lacks_input=True)

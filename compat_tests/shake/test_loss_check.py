@@ -1,5 +1,6 @@
 """The loss check fails exactly the services that lose input, under pytest and under `pykbroker run`."""
 
+import os
 import re
 import shlex
 import shutil
@@ -49,6 +50,8 @@ def test_each_reaction_to_a_failed_write_gets_its_result(project: Path) -> None:
     assert "kafka-loss-check: 22 tests, 7 lost, 6 held, 2 not applicable, 7 not checked\n" in output
     assert "No selected test used" not in output
     assert "A service that gives up after 1 s needs a higher wait_seconds" in output
+    assert not re.search("instead.*a later commit would lose", output)
+    assert "select one test" not in output.lower()
     assert "threads outlived" not in output
     for report in re.findall(r"Input was lost\.(?:.*\n)+?To replay it", output):
         assert report.count("\n") == 6
@@ -85,6 +88,55 @@ def test_the_replay_shows_the_same_requests_and_passes_after_the_fix(project: Pa
     assert requests.findall(run(project, "pytest", test, expect=1))[:3] == requests.findall(output)[:3] != []
     file.write_text(file.read_text().replace("order.value()), auto_commit=True", "order.value())"))
     run(project, "pytest", test, expect=0)
+
+
+@pytest.mark.parametrize(
+    ("command", "has_addopts"),
+    [
+        pytest.param(CHECK, False, id="pytest"),
+        pytest.param(["pytest"], True, id="addopts", marks=pytest.mark.full),
+        pytest.param(["pykbroker", "run", "--env", "BROKERS", "--loss-check", "--", sys.executable], False, id="run"),
+    ],
+)
+def test_the_printed_command_finds_the_loss_by_a_later_commit(project, monkeypatch, command, has_addopts) -> None:
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
+    (project / "pykbroker.toml").write_text(f"{BILLING}wait_seconds = 2", encoding="utf-8")
+    file = (project / "skips_failures.py").rename(project / "it's $late.py")
+    if has_addopts:
+        monkeypatch.setenv("PYTEST_ADDOPTS", "--kafka-loss-check -n1")
+        ini = project / "pytest.ini"
+        ini.write_text(ini.read_text("utf-8").replace("addopts =", "addopts = --kafka-loss-check"), "utf-8")
+    output = run(project, *command, file.name, expect=0)
+    assert "1 test, 0 lost, 1 held" in output
+    assert "a later commit would lose this one" in output
+    assert "select one test" not in output
+    [printed] = re.findall(r"^To try it:  (.+)", output, re.MULTILINE)
+    done = subprocess.run(printed, shell=True, cwd=project, capture_output=True, encoding="utf-8", timeout=TIMEOUT)
+    print(output := done.stdout + done.stderr)
+    assert done.returncode == 1
+    assert re.search(r"^To replay it: .*write-failed topic=bills nth=1", output, re.MULTILINE)
+
+
+UNDER_PYFAKEFS = """
+import pytest
+from test_losses import careless, check
+
+def test_loss(fs, kafka):
+    check(kafka, careless)
+
+@pytest.mark.kafka(mishap="write-failed topic=bills")
+def test_mishap(fs, kafka):
+    check(kafka, careless, output="orders")
+"""
+
+
+def test_a_kit_in_a_child_process_is_checked_and_shaken_under_pyfakefs(project: Path) -> None:
+    (project / "pykbroker.toml").write_text(f"{BILLING}wait_seconds = 1\n[topics.orders]", encoding="utf-8")
+    (project / "test_fake.py").write_text(UNDER_PYFAKEFS, encoding="utf-8")
+    output = run(project, *CHECK, "-o", "pykbroker_process=true", "test_fake.py", expect=1)
+    assert failed(output) == {"test_fake.py::test_loss", "test_fake.py::test_mishap"}
+    assert "OffsetCommit: group billing committed orders" in output
+    assert 'record for "bills" failed with UNKNOWN_SERVER_ERROR' in output
 
 
 def test_the_declaration_that_is_printed_can_be_pasted(project: Path) -> None:

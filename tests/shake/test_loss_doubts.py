@@ -112,4 +112,4 @@ def test_a_test_with_a_doubt_is_not_held(facts, counts):
     texts = ["loss-check topic=out", "loss-check topic=dead"]
     runs = (Run(False, MishapState("", True, 0, "", "", "", ["line"], False, facts=each)) for each in facts)
     verdict = drive(judge_loss([MishapPlan(texts, None, texts, [])]), lambda _: next(runs))
-    assert counts in conclude({"test": tally_of(verdict)})[0][-1]
+    assert counts in conclude({"test": tally_of(verdict)}, str.split)[0][-1]

@@ -8,7 +8,6 @@ from pykbroker.cli.run.named_kits import Named, RunKits
 from pykbroker.cli.run.reported import Expected, Output, Reported
 from pykbroker.cli.run.rounds import Round, Rounds, Seen, Start, Trial
 from pykbroker.cli.run.shaken_run import Launch, Run
-from pykbroker.cli.run.whole_command import SEPARATE_TESTS
 from pykbroker.shake import wording
 from pykbroker.shake.judge import Judging, judge
 from pykbroker.shake.loss_check.judge import judge_loss
@@ -16,6 +15,7 @@ from pykbroker.shake.runs.verdict import Result, Verdict
 from pykbroker.text.words import count, listed
 
 _SKIPPED = "it was skipped"
+_SEPARATE_TESTS = "give each test its own kit, or select one test at a time"
 _STRIKES_ONCE = "each mishap strikes only one of them, usually the first. To shake them all"
 _CHECKS_ONCE = "only the first that writes a topic is checked for it. To check them all"
 
@@ -55,7 +55,7 @@ class Suite:
             tests = len(self._expected[name].passes)
             if verdict.reached and tests > len(self._kits[name]):
                 limit = _CHECKS_ONCE if self._judging.is_loss_check else _STRIKES_ONCE
-                verdict.left_out.append(f"{tests:,} tests share a kit, and {limit}, {SEPARATE_TESTS}")
+                verdict.left_out.append(f"{tests:,} tests share a kit, and {limit}, {_SEPARATE_TESTS}")
         return {
             name: rounds.verdicts.get(name) or Verdict(not_shaken=reason, is_exempt=reason == _SKIPPED)
             for name, reason in obstacles.items()

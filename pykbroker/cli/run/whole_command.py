@@ -21,7 +21,6 @@ MAX_SHAKEN_KITS = 8  # each mishap of each kit costs a run of the whole command
 _ATTEMPTS = 3  # for a mishap that has hit the kit of another test
 _DECOY = "write-unconfirmed topic=pykbroker.unused"
 _INVISIBLE = "a broker that a Python test starts itself is not visible here: {} it with `pytest --{}`"
-SEPARATE_TESTS = "give each test its own kit, or select one test at a time"
 _NOT_PYTHON = {"mvn", "mvnw", "gradle", "gradlew", "java", "go", "node", "npm", "npx", "pnpm", "yarn"}
 _NO_TEST = "check that the tests ran, and that they use a kit or KAFKA_BOOTSTRAP_SERVERS"
 
@@ -41,7 +40,7 @@ class WholeCommand:
         verdict.runs += self._repeats
         verdict.left_out += left_out
         if judging.is_loss_check and self._was_ended:
-            verdict.left_out.append(f"later or parallel tests on the same kit. If there are any, {SEPARATE_TESTS}")
+            verdict.left_out.append("later or parallel tests on the same kit. If there are any, give each its own kit")
         if places := [place for place in matching.confusable(self._known) if plans[place].mishaps]:
             verdict.left_out.append(
                 f"{_brokers(places)}: kits with the same topics and groups ran at the same time, so some may have "

@@ -10,3 +10,4 @@ declaration  proposes the table [service] if the project has none
 
 NAME = "loss-check"  # in the text that replays a run
 NEEDS_ALL_INPUT = "needs-all-input"  # a fact of a run whose service may have waited for the input that was held back
+NEEDS_WRITE_FAILED = "needs-write-failed"  # a fact of a run that has held, although that mishap may show a loss

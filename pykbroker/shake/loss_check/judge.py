@@ -2,8 +2,9 @@
 
 from collections.abc import Generator, Sequence
 
-from pykbroker.shake.loss_check import NEEDS_ALL_INPUT
+from pykbroker.shake.loss_check import NEEDS_ALL_INPUT, NEEDS_WRITE_FAILED
 from pykbroker.shake.loss_check.plan import NOT_APPLICABLE, NOT_DECLARED
+from pykbroker.shake.mishaps.spec import Spec
 from pykbroker.shake.mishaps.text import parse
 from pykbroker.shake.runs.plan import MishapPlan, why_not_shaken
 from pykbroker.shake.runs.steps import Abandoned, Step
@@ -64,6 +65,8 @@ def _check(
             break
     if is_declared:
         note_result(verdict, text, result)
+    if NEEDS_WRITE_FAILED in _facts(result):
+        verdict.to_try.append(Spec("write-failed", parse(mishap).topic).text)
     return _facts(result)
 
 

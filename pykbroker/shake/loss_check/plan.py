@@ -99,7 +99,10 @@ def _obstacle(history: History, service: Service, topic: str, inputs: set[str], 
     if not is_output_of(service, topic):
         return "is written, but not declared. If the service writes it, add it to `writes` of [service]"
     if topic in early:
-        return "was written before the service had input. Select one test, or fill it with the kit's produce()"
+        return (
+            "was written before the service had input. If the test fills it, use the kit's produce(). If another test "
+            "writes it, give each test its own kit"
+        )
     fed = inputs & (early | history.written_by_test) - {topic}
     declared = (*service.writes, *service.dead_letters, *service.retries)
     patterns = [pattern for pattern in declared if not any(matches(each, [pattern]) for each in fed)]

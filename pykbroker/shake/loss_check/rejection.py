@@ -15,10 +15,18 @@ from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.project.service import Service, matches
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.shake.loss_check import NEEDS_ALL_INPUT
+from pykbroker.shake.loss_check import NEEDS_ALL_INPUT, NEEDS_WRITE_FAILED
 from pykbroker.shake.loss_check.declaration import evidence_of_rejection
 from pykbroker.shake.loss_check.doubts import with_doubt
-from pykbroker.shake.loss_check.ending import IDLE, MAX_WAITS, RESTART_SECONDS, RETRYING, Activity, may_react, why_over
+from pykbroker.shake.loss_check.ending import (
+    IDLE,
+    MAX_WAITS,
+    RETRYING,
+    Activity,
+    may_react,
+    stays_without_retrying,
+    why_over,
+)
 from pykbroker.shake.loss_check.pace import Pace
 from pykbroker.shake.loss_check.proof import Proof, deliveries_to_service, find_proof, receivers
 from pykbroker.shake.mishaps.delivery import wait_while_empty
@@ -163,7 +171,7 @@ class LossCheck(WriteMishap):
             proof = last  # The service has committed when the test closed it.
         # A service that stays may commit only after a number of records. One that collects records may have written
         # the dead letter for another record than the last.
-        is_waiting = proof.lacks_commit and self._left_at() > self._rejected_at + RESTART_SECONDS
+        is_waiting = proof.lacks_commit and stays_without_retrying(self._reason, self._left_at() - self._rejected_at)
         if self._reason != RETRYING and self._pace.has_held_back and (is_waiting or proof.is_diverted_early):
             facts.append(NEEDS_ALL_INPUT)
         if proof.doubt:
@@ -171,6 +179,11 @@ class LossCheck(WriteMishap):
         line = f"held: writes to {topic} were rejected, and {proof.obstacle}"
         if self._reason == RETRYING and not proof.diverted_to:
             line += f". A service that gives up after {self.service.wait_seconds} s needs a higher wait_seconds"
+        elif is_waiting:
+            line += ". If the service continues with the next record, a later commit would lose this one"
+            # Shaking does not plan write-failed for a write in a transaction.
+            if all(name != topic for _, name in run.history.transaction_topics):
+                facts.append(NEEDS_WRITE_FAILED)
         return [line], facts
 
     def _proof(self, run: Evidence) -> Proof:

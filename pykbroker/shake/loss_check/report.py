@@ -2,7 +2,7 @@
 
 import json
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 
 from pykbroker.project.service import Service
 from pykbroker.shake.loss_check.declaration import propose
@@ -14,6 +14,7 @@ from pykbroker.shake.runs.tally import (
     unused_names,
 )
 from pykbroker.system.exit_codes import BROKEN, MISUSED
+from pykbroker.system.terminal import for_shell
 from pykbroker.text.words import count, listed
 
 RESULTS = LOST, HELD, NOT_APPLICABLE, NOT_CHECKED = "lost", "held", "not applicable", "not checked"
@@ -32,9 +33,17 @@ _MEANING_OF_HELD = (
     "topic. It misses a service that logs the error, continues, and commits a later record. It does not try what "
     "happens if only some writes fail, if two topics fail together, or if the service crashes."
 )
+_TRY_WRITE_FAILED = (
+    "The mishap write-failed fails only the first write, so it shows whether a later commit loses that record. The "
+    "test must send at least two records to one partition. Correct services can fail under this mishap too, so use it "
+    "to investigate, and not in CI."
+)
+
+# Returns the user's command line, changed to shake with only these comma-separated mishaps.
+ShakeCommand = Callable[[str], Sequence[str]]
 
 
-def conclude(tallies: Mapping[str, Tally]) -> tuple[list[str], int]:
+def conclude(tallies: Mapping[str, Tally], shake_command: ShakeCommand) -> tuple[list[str], int]:
     """Returns the lines of the summary, and the exit code. The caller prints the losses."""
     results = Counter(map(_result, tallies.values()))
     lines = [f"{some_tests(tests)}: {line}" for line, tests in tests_by(_reasons, tallies).items()]
@@ -52,6 +61,9 @@ def conclude(tallies: Mapping[str, Tally]) -> tuple[list[str], int]:
             problems.append("No test was checked, so the exit code is not 0.")
     if results[HELD]:
         lines.append(_MEANING_OF_HELD)
+    if mishaps := sorted({mishap for tally in tallies.values() for mishap in tally.to_try}):
+        command = " ".join(map(for_shell, shake_command(",".join(mishaps))))
+        lines += [_TRY_WRITE_FAILED, f"To try it:  {command}"]
     counts = [count(len(tallies), "test"), *(f"{results[result]} {result}" for result in RESULTS)]
     if partly := sum(bool(tally.reached and (tally.left_out or tally.not_shaken)) for tally in tallies.values()):
         counts.append(f"{partly} checked only in part")

@@ -33,6 +33,7 @@ class Tally(NamedTuple):
     allowed: list[str]
     service: dict[str, Any]
     used_names: list[str]
+    to_try: list[str]
 
 
 def tally_of(verdict: Verdict[Any], notes: Iterable[str] = (), *, test: str | None = None) -> Tally:
@@ -63,6 +64,7 @@ def tally_of(verdict: Verdict[Any], notes: Iterable[str] = (), *, test: str | No
         notes=list(notes),
         service=verdict.service._asdict() if verdict.service else {},
         used_names=list(verdict.used_names),
+        to_try=verdict.to_try,
     )
 
 

@@ -232,6 +232,12 @@ async def save_start_offsets(logs: LogManager, partitions: Iterable[TopicPartiti
     await write_checkpoint(logs, checkpoints.LOG_START_OFFSET, [each for each in logs.directories if each in stale])
 
 
+async def save_recovery_point(logs: LogManager, tp: TopicPartition) -> None:
+    """Checkpoints how far a log is flushed, so that recovery cannot take damage before that point for a torn write."""
+    if (directory := logs.directory_of(tp)) is not None:
+        await write_checkpoint(logs, checkpoints.RECOVERY_POINT, [directory])
+
+
 async def write_checkpoint(logs: LogManager, name: str, directories: Sequence[LogDirectory] | None = None) -> None:
     """Writes the checkpoint `name` in each online directory, or only in `directories`, using a thread."""
     for directory in list(logs.directories) if directories is None else directories:

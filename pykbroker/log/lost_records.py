@@ -12,10 +12,12 @@ from pykbroker.log.directory.saved_copies import CopyKind, save_copy
 from pykbroker.log.files import Files
 from pykbroker.log.segment import SCAN_CHUNK, LogSegment
 from pykbroker.protocol.primitives import INT32_MAX
-from pykbroker.record.batch import HEADER_SIZE, LOG_OVERHEAD, batch_length_at, unpack_header
+from pykbroker.record.batch import HEADER_SIZE, LOG_OVERHEAD, MAGIC_OFFSET, batch_length_at, unpack_header
 
 logger = get_logger(__name__)
 _PAGE_BYTES = 4096
+_SECTOR_BYTES = 512
+_MANY_ZEROS = 16  # more than an intact batch usually ends in
 
 
 def is_hole(segments: Sequence[LogSegment]) -> bool:
@@ -61,19 +63,20 @@ def _was_compacted(segment: LogSegment) -> bool:
 
 def is_torn_tail(segment: LogSegment, position: int) -> bool:
     """Returns whether the invalid bytes from `position` on are at most one partly written batch."""
-    head = segment.read(position, min(_PAGE_BYTES, segment.size - position))
-    if not any(head):
-        # Preallocated space is not read to its end, because that would take a second for each log.
-        return segment.config.preallocate or not any(chunk.strip(b"\0") for chunk in _chunks(segment, position))
-    if len(head) < HEADER_SIZE:
+    if _is_unwritten(segment, position + MAGIC_OFFSET) or segment.size - position < HEADER_SIZE:
         return True
+    head = segment.read(position, HEADER_SIZE)
     try:
         size = batch_length_at(head, 0)
     except KafkaError:
         return False
-    if size is not None and position + size <= segment.size:
-        return False
-    # A damaged length also points beyond the end of the file, but then the next batch is still there.
+    if size is not None and (end := position + size) <= segment.size:
+        # A power failure can keep the file's new length without its last sectors. One zero is no evidence of that,
+        # because every record without headers ends in one.
+        in_last_sector = end % _SECTOR_BYTES or _SECTOR_BYTES
+        if not _is_unwritten(segment, end - max(min(in_last_sector, _MANY_ZEROS), 2)):
+            return False
+    # A damaged length also points beyond the written bytes, but then the next batch is still there.
     next_offset = (unpack_header(head).last_offset + 1).to_bytes(9, signed=True)[1:]
     before = b""
     for chunk in _chunks(segment, position + HEADER_SIZE):
@@ -81,6 +84,14 @@ def is_torn_tail(segment: LogSegment, position: int) -> bool:
             return False
         before = chunk[-LOG_OVERHEAD:]
     return True
+
+
+def _is_unwritten(segment: LogSegment, position: int) -> bool:
+    """Returns whether the segment has only zeros from `position` on."""
+    if segment.config.preallocate and position + _PAGE_BYTES <= segment.size:
+        # Preallocated space is not read to its end, because that would take a second for each log.
+        return not any(segment.read(position, _PAGE_BYTES))
+    return not any(chunk.strip(b"\0") for chunk in _chunks(segment, position))
 
 
 def set_aside(files: Files, segments: Sequence[LogSegment], position: int, end: int) -> None:

@@ -105,6 +105,9 @@ def load_log(
         segments = recovery.repair(segments, False, segments[-1].base_offset)
         segments[-1].flush()
         end, _ = end_of(segments[-1])
+    if is_placed and segments[-1].transaction_index.truncate_to(end):
+        # A backup was unpacked over a later run's files, whose aborted transactions would hide new records.
+        segments[-1].transaction_index.flush()
     if end < start and was_clean and 0 < recovery_point == end:
         # The log is intact, so the checkpointed start offset must be wrong. Kafka would delete the log here.
         logger.warning("%s is intact and ends at %d: ignoring its invalid log start offset %d", directory, end, start)

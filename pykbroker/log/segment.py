@@ -573,11 +573,12 @@ class LogSegment:
     def sanity_check(self) -> None:
         """Raises CorruptIndex if an index is missing or does not fit this segment (LogSegment.sanityCheck)."""
         self.offset_index.sanity_check(self.size)
-        self.time_index.sanity_check(is_segment_empty=self.size == 0)
-        if self.size and self.time_index.is_known_empty and self._begins_with_timestamp():
+        last = self.time_index.sanity_check(is_segment_empty=self.size == 0)
+        # A small segment's index is not synced. One entry of zeros can also be right, for the timestamp 0.
+        if self.size and last in (None, (0, 0)) and self._begins_after(last[0] if last else -1):
             raise CorruptIndex(f"{self.time_index.path} is empty")
         _ = self.transaction_index.entries
 
-    def _begins_with_timestamp(self) -> bool:
+    def _begins_after(self, timestamp: int) -> bool:
         first = next(self.valid_batches(), None)
-        return first is not None and first.max_timestamp >= 0
+        return first is not None and first.max_timestamp > timestamp

@@ -310,3 +310,71 @@ def test_gap_of_a_cleaning_that_an_earlier_release_did_not_finish_is_no_hole(fol
     os.truncate(segment(folder, 0), SIZE)  # the cleaning has removed the segment's last two batches
     segment(folder, 3, ".log.cleaned").touch()
     assert (open_log(folder, clean=False, **COMPACT).log_end_offset, copies_in(str(folder))) == (9, [])
+
+
+def zero_from(path: Path, position: int) -> None:
+    data = path.read_bytes()
+    path.write_bytes(data[:position].ljust(len(data), b"\0"))
+
+
+@pytest.mark.parametrize("preallocate", [False, True])
+@pytest.mark.parametrize("kept", [8, 12, 30, 70, 512 - SIZE])
+@pytest.mark.parametrize(("recovery_point", "is_saved"), [(1, False), (2, True)])
+def test_last_batch_that_ends_in_zeros_is_saved_only_if_it_was_flushed(
+    recovery_point: int, is_saved: bool, kept: int, preallocate: bool, folder: Path
+) -> None:
+    config: dict[str, Any] = {"preallocate": preallocate, "segment_bytes": 20_000}
+    log = open_log(folder, **config)
+    append(log, batch())
+    append(log, batch(value=b"v" * 330))
+    assert 512 + 2 < log.size < 512 + 16
+    zero_from(segment(folder, 0), SIZE + kept)
+    log = open_log(folder, clean=False, recovery_point=recovery_point, **config)
+    assert (log.log_end_offset, bool(saved(folder))) == (1, is_saved)
+
+
+def test_batch_that_ends_in_zeros_is_saved_if_another_follows(folder: Path) -> None:
+    three_segments(folder)
+    data = segment(folder, 6).read_bytes()
+    segment(folder, 6).write_bytes(data[: 2 * SIZE - 40] + bytes(40) + data[2 * SIZE :])
+    assert (open_log(folder, clean=False).log_end_offset, bool(saved(folder))) == (7, True)
+
+
+def test_damaged_last_batch_is_saved_although_its_value_ends_in_a_few_zeros(folder: Path) -> None:
+    append(open_log(folder), batch(value=b"v" * 50 + bytes(8)))
+    flip(segment(folder, 0), 80)
+    assert (open_log(folder, clean=False).log_end_offset, bool(saved(folder))) == (0, True)
+
+
+@pytest.mark.parametrize("was_clean", [True, False])
+def test_transaction_index_of_a_later_run_hides_no_record_after_a_restore(was_clean: bool, folder: Path) -> None:
+    log = open_log(folder)
+    put(log, (b"old", b"v"))
+    log.close()
+    backup = shutil.copytree(folder, folder.parent / "backup")
+    log = open_log(folder, recovery_point=1)
+    put_transactional(log, 7, (b"aborted", b"v"))
+    end_transaction(log, 7, commit=False)
+    log.close()
+    shutil.copytree(backup, folder, dirs_exist_ok=True)
+    log = open_log(folder, clean=was_clean, recovery_point=1)
+    put_transactional(log, 7, (b"new", b"v"))
+    end_transaction(log, 7, commit=True)
+    assert [record.key for record in committed(log)] == [b"old", b"new"]
+
+
+@pytest.mark.parametrize("was_clean", [True, False])
+def test_zeroed_time_index_of_a_rolled_segment_is_rebuilt(was_clean: bool, folder: Path) -> None:
+    three_segments(folder).close()
+    before = (index := segment(folder, 3, ".timeindex")).read_bytes()
+    zero_from(index, 0)
+    assert offsets(open_log(folder, clean=was_clean, recovery_point=9)) == list(range(9))
+    assert index.read_bytes() == before
+
+
+def test_time_index_of_a_record_with_timestamp_zero_is_valid(folder: Path) -> None:
+    log = open_log(folder)
+    append(log, batch([0]))
+    log.close()
+    assert segment(folder, 0, ".timeindex").read_bytes() == bytes(12)
+    assert open_log(folder, recovery_point=1).is_placed, "the start has scanned the segment"

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 
@@ -63,3 +64,16 @@ def test_no_id_is_assigned_until_the_schemas_that_recovery_has_set_aside_are_loa
         assert [register(url, f"s{number}", SCHEMAS[number]) for number in (0, 1, 2)] == [1, 2, 42205]
         os.unlink(copy)
         assert register(url, "s2", SCHEMAS[2]) == 3
+
+
+def test_a_schema_that_ends_in_zeros_blocks_the_registry_only_if_it_was_acknowledged(tmp_path, monkeypatch):
+    monkeypatch.setattr(http_broker, "COMMAND", [part for part in http_broker.COMMAND if part != "--ephemeral"])
+    data, segment = tmp_path / "data", f"_schemas-0/{0:020}.log"
+    with served("--data-dir", str(data)) as api:
+        for number, name in enumerate(("torn", "acknowledged")):
+            assert register(f"{api.url}/registry", f"s{number}", SCHEMAS[number]) == number + 1
+            shutil.copytree(data, tmp_path / name, ignore=shutil.ignore_patterns("*.tmp", ".lock"))
+    for name, expected in (("acknowledged", 42205), ("torn", 2)):
+        (tmp_path / name / segment).write_bytes((data / segment).read_bytes()[:-40] + bytes(40))
+        with served("--data-dir", str(tmp_path / name)) as api:
+            assert register(f"{api.url}/registry", "s2", SCHEMAS[2]) == expected

@@ -14,8 +14,10 @@ from pykbroker.handlers.large_messages import GC_TUNING, empty
 from pykbroker.ids import Uuid
 from pykbroker.log.append_info import LogAppendInfo
 from pykbroker.log.flush_loop import flush_appended
+from pykbroker.log.housekeeping_loop import save_recovery_point
 from pykbroker.log.unified_log import CLIENT
 from pykbroker.log.validator import Checked, NeedsThread, RecordValidationError, Steps
+from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
 from pykbroker.pending import MANY, NowOrLater, Pending, Turn, compute, in_limited_thread, in_steps, in_thread, in_turns
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
@@ -505,6 +507,9 @@ class Produce:
             except KafkaError as error:
                 self._fail(where, error.code)
                 continue
+            if (tp := partition.log.topic_partition).topic == SCHEMAS_TOPIC:
+                # If recovery dropped an acknowledged schema as torn, the registry would give its id to another one.
+                await save_recovery_point(self.broker.logs, tp)
             partition.on_flushed(info)
             is_committed = partition.has_led_since(epoch) and partition.log.high_watermark > info.last_offset
             if self.request.acks == ACKS_ALL and not is_committed:

@@ -46,10 +46,11 @@ class TimeIndex(SparseIndex):
             count -= 1
         self.truncate_entries(count)
 
-    def sanity_check(self, *, is_segment_empty: bool = False) -> None:
-        """Raises CorruptIndex if the file is incomplete, or its last entry has a negative value or no batch."""
+    def sanity_check(self, *, is_segment_empty: bool = False) -> tuple[int, int] | None:
+        """Returns the last entry. Raises CorruptIndex if it is incomplete, or has a negative value or no batch."""
         last = self.checked_last()
         if last is not None and is_segment_empty:
             raise CorruptIndex(f"{self.path}: the last entry {last} is invalid for an empty segment")
         if last is not None and (last[0] < 0 or last[1] < 0):
             raise CorruptIndex(f"{self.path}: the last entry {last} has a negative timestamp or offset")
+        return last

@@ -4,6 +4,7 @@ import pytest
 
 from pykbroker.admin.project import apply, loading
 from pykbroker.admin.schemas import register_schema, registry_of
+from pykbroker.log.directory.offset_checkpoints import CheckpointWrite
 from pykbroker.log.flushing import FlushJob
 from pykbroker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC
 from pykbroker.protocol.messages.delete_records import DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic
@@ -71,7 +72,9 @@ async def test_a_schema_that_a_killed_broker_has_left_is_flushed_before_it_is_se
     with pytest.MonkeyPatch.context() as patch:
         async with running(disk) as client:
             await register_schema(client.cluster, "first", schema_with("a"))
+            # The kill comes before the flush, and so before the checkpoint that follows it.
             patch.setattr(FlushJob, "sync_log", lambda _: None)
+            patch.setattr(CheckpointWrite, "__call__", lambda _: None)
             await register_schema(client.cluster, "second", schema_with("b"))
     disk = after_kill(disk.state(), tmp_path / "second")
     async with running(disk) as client:

@@ -85,6 +85,10 @@ class StreamsTopics(Protocol):
 class ProducerIds(Protocol):
     """Allocates producer ids from blocks that the controller grants (RPCProducerIdManager)."""
 
+    @property
+    def block_end(self) -> int:
+        """The id after the current block, or -1 before the first block."""
+
     async def next(self) -> int:
         """Returns an unused producer id. Raises KafkaError."""
 

@@ -25,6 +25,11 @@ class ProducerIdManager:
         # Set while a block is being requested. Other callers wait for that request.
         self._request: Pending[None] | None = None
 
+    @property
+    def block_end(self) -> int:
+        """The id after the current block, or -1 before the first block."""
+        return self._end or -1
+
     async def next(self) -> int:
         """Returns a new producer id. Raises KafkaError COORDINATOR_LOAD_IN_PROGRESS, which is retriable."""
         while (producer_id := self.take()) is None:

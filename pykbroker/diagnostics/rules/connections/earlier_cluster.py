@@ -66,8 +66,10 @@ def _has_earlier_id(sampled: SampledRequest, view: View) -> bool:
     if (sender := sender_of(sampled)) is None or sender.producer_id < _MAX_ID_DISTANCE:
         return False
     image = view.broker.image
-    if image.producer_ids.next_producer_id < 0:
+    # A broker hands out the ids of a new block before its image has that block.
+    next_id = max(image.producer_ids.next_producer_id, view.broker.producer_ids.block_end)
+    if next_id < 0:
         # This broker knows of no issued producer id. That is evidence only if it is the only broker, because another
         # broker may learn of the first ids sooner.
         return len(image.brokers) == 1
-    return abs(sender.producer_id - image.producer_ids.next_producer_id) > _MAX_ID_DISTANCE
+    return abs(sender.producer_id - next_id) > _MAX_ID_DISTANCE

@@ -177,6 +177,7 @@ def test_low_disk_space_is_reported_only_if_topics_grow(monkeypatch):
 
     monkeypatch.setattr(system, "disk_space", disk_space)
     monkeypatch.setattr(housekeeping_loop, "SPACE_CHECK_MS", 20)
+    monkeypatch.setattr(housekeeping_loop, "is_in_kit", lambda: False)  # a kit does not check the free space
     with KafkaBroker() as kafka:
         assert all(checks.acquire(timeout=60) for _ in range(3))
         assert reported_rules(kafka) == []

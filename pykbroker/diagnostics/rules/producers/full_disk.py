@@ -6,6 +6,7 @@ The forecast needs less than 20 % to be free, and more than the free space to ha
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.events.disks import DiskFilling, DiskFull, StoredTopic
+from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_hidden
 from pykbroker.text import words
 
 
@@ -18,15 +19,24 @@ class FullDisk(Rule):
         disk, topic = f"The disk of the data directory {directory}", largest.name if largest else None
         if isinstance(event, DiskFull):
             yield Over((DiskFilling, directory), is_silent=True)
-            text = f"{disk} is full{_about(largest)}. Make room on the disk and start the broker again."
+            text = (
+                f"{disk} is full{_about(largest)}. Make room on the disk and start the broker again.{_deletion(topic)}"
+            )
             yield Finding((DiskFull, directory), text, "error", topic=topic, lasts=float("inf"))
         else:
             shorter = ", or keep that topic's records for less time" if largest and largest.retention_ms else ""
             text = (
                 f"{disk} has {words.size(event.free)} left, and topics grew by {words.size(event.grown)} "
-                f"within an hour{_about(largest)}. Make room on the disk{shorter}."
+                f"within an hour{_about(largest)}. Make room on the disk{shorter}.{_deletion(topic)}"
             )
             yield Finding((DiskFilling, directory), text, topic=topic, lasts=120)
+
+
+def _deletion(topic: str | None) -> str:
+    if topic is None or is_hidden(topic) or topic == SCHEMAS_TOPIC:
+        return ""
+    # A purge is not advised, because it keeps each partition's newest segment.
+    return f" If you do not need that topic, `pykbroker topics delete {topic}` frees its space after a minute or two."
 
 
 def _about(largest: StoredTopic | None) -> str:

@@ -170,6 +170,29 @@ def test_a_failed_query_to_another_broker_gives_a_note(serve, why):
     assert (code, "is well" in text, "The last error was TOPIC_AUTHORIZATION_FAILED" in text) == (0, False, True)
 
 
+def test_group_that_misses_the_records_of_a_recreated_topic_is_well_only_after_a_restart(serve, why):
+    @contextmanager
+    def caught_up(address):
+        settings = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
+        with closing(Consumer({"bootstrap.servers": address, **settings})) as consumer:
+            consumer.subscribe(["orders"])
+            assert len(consumer.consume(3, 60)) == 3
+            consumer.commit(asynchronous=False)
+            assert why("billing") == (0, "Group billing is well: 1 member, 2 partitions of orders, 0 behind.\n")
+            yield
+
+    with serve() as (_, address):
+        produce(address, 10, [0, 0, 0])
+        with caught_up(address):
+            assert main(["topics", "delete", "orders", "-y", "-b", address]) == 0
+            assert main(["topics", "create", "orders", "-b", address]) == 0
+            produce(address, 10, [0, 0, 0])
+            code, text = why("billing")
+            assert (code, "is well" in text, "restart its consumers" in text) == (0, False, True)
+        with caught_up(address):
+            assert why()[0] == 0
+
+
 def test_cluster_reports_each_problem_once(serve, why):
     with serve("--brokers=2", "--http-port=0") as (console, addresses):
         api = Client(last_word(console), None)
@@ -180,7 +203,7 @@ def test_cluster_reports_each_problem_once(serve, why):
             assert len(consumer.consume(5, 60)) == 5
             consumer.commit(offsets=[TopicPartition("orders", one, 1) for one in (0, 1)], asynchronous=False)
             assert "member of billing" in why("rdkafka")[1]
-            assert why("billing") == (0, "Group billing is well: 1 member, 2 partitions of orders, 3 behind.\n")
+            assert why("billing")[1].startswith("Group billing: 1 member, 2 partitions of orders, 3 behind. If it")
 
         produce(addresses, 2000, [0])
         produce(addresses, 3000, [1])

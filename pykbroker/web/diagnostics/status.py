@@ -12,7 +12,7 @@ from pykbroker.admin.topics import describe_topics
 from pykbroker.diagnostics.event import BROKEN_BROKER_RULES
 from pykbroker.pending import in_thread
 from pykbroker.state.groups import coordinated_groups, subscribed_topics
-from pykbroker.state.lag import Lag
+from pykbroker.state.lag import Lag, positions
 from pykbroker.state.model import Group, Topic
 from pykbroker.supervisor.merging import EventFields
 from pykbroker.text import words
@@ -63,6 +63,11 @@ async def status(cluster: Cluster, name: str, events: list[EventFields], *, may_
         f"{kind} {words.name(name)}{' is well' if works and may_be_well and not own else ''}: {', '.join(figures)}."
         for kind, works, figures in _things(name, group, topics, uses)
     ]
+    if group is not None and group.state == "Stable" and not own and not _has_caught_up(group, topics):
+        about[0] += (
+            " If it does not catch up, restart its consumers. "
+            "A running consumer can miss the records of a topic that was deleted and created again."
+        )
     if about or not name:
         return Status(own, about, [])
     candidates = (await cluster.brokers.call_all(similar_names, name)).values()
@@ -92,7 +97,7 @@ def _things(
 ) -> Iterator[tuple[str, bool, list[str]]]:
     """Yields (kind, whether it is healthy, facts) for the group, the topic and the client with this name."""
     if group is not None:
-        yield "Group", group.state == "Stable", list(_about_group(group, topics))
+        yield "Group", group.state == "Stable" and _has_caught_up(group, topics), list(_about_group(group, topics))
     if (topic := topics.get(name)) is not None:
         spans = [offsets.end - offsets.start for offsets in topic.offsets.values()]
         leaderless = len(topic.partitions) - len(spans)
@@ -105,6 +110,11 @@ def _things(
     if uses.connections or uses.member_of:
         membership = f"member of {words.names(uses.member_of)}" if uses.member_of else "in no group"
         yield "Client", uses.connections > 0, [words.count(uses.connections, "connection"), membership]
+
+
+def _has_caught_up(group: Group, topics: Mapping[str, Topic]) -> bool:
+    """Returns whether nothing is left to read. One look at a group that is behind cannot show that it progresses."""
+    return all(position.is_at_end for position in positions(group, topics))
 
 
 def _about_group(group: Group, topics: Mapping[str, Topic]) -> Iterator[str]:

@@ -4,6 +4,7 @@ A running command follows new leaders, coordinators and addresses, and renews it
 begins to deny it.
 """
 
+import os
 from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -119,16 +120,33 @@ def _connection_problem(kafka: Client, error: errors.ClientError) -> str:
             return f"cannot connect to {error}; {advice}"
         case errors.TlsFailed():
             advice = "check security.protocol and the trusted certificates in --config"
-            return f"cannot connect to {error}; TLS failed: {advice}"
+            return f"cannot connect to {error}; TLS failed: {_local_advice(error.address) or advice}"
         case errors.NoResponse():
             advice = "check that it is a broker's port, or raise --timeout"
             return f"{error.address} accepts connections but does not respond in time: {advice}"
         case errors.ConnectionFailed():
-            advice = "check the port; set TLS and SASL with --config FILE"
+            advice = _local_advice(error.address) or "check the port; set TLS and SASL with --config FILE"
             return f"{error.address} does not respond to Kafka requests over {protocol} ({error.cause}): {advice}"
         case errors.BrokerError(code=ErrorCode.UNSUPPORTED_VERSION):
             return f"{error.detail}: it may be a controller's port, or may not support SASL"
     return describe(error)
+
+
+def _local_advice(address: str) -> str | None:
+    """Names the client settings of the pykbroker at `address`, if this user has started it with --tls or --user."""
+    from pykbroker.cli.directories import shown
+    from pykbroker.config.sources.hosts import is_loopback
+    from pykbroker.discovery.projects import broker_processes
+    from pykbroker.node.client_files import JAVA
+
+    host, _, port = address.rpartition(":")
+    for broker in broker_processes():
+        has_port = any(own.endswith(f":{port}") for own in broker.addresses)
+        if address in broker.addresses or (has_port and is_loopback(host.strip("[]"))):
+            for directory in broker.directories:
+                if os.path.exists(path := os.path.join(directory, JAVA)):
+                    return f"it was started with --tls or --user, so give the command `-F {shown(path)}`"
+    return None
 
 
 def describe(error: Exception) -> str:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -33,6 +34,12 @@ def without_fsync_of(topic: str) -> Callable[[pytest.MonkeyPatch], None]:
     return lambda patch: patch.setattr(LogSegment, "flush", flush_others)
 
 
+def without_durable_schemas(patch: pytest.MonkeyPatch) -> None:
+    without_fsync_of("_schemas")(patch)
+    # With the checkpoint, the broker would notice the loss before the simulation does, and would not start.
+    patch.setattr("pykbroker.handlers.broker.produce.save_recovery_point", AsyncMock())
+
+
 def without_ending_transactions(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(recovery_loop, "will_end", lambda *_: True)
 
@@ -46,7 +53,7 @@ def with_unproved_commits(patch: pytest.MonkeyPatch) -> None:
     ("violation", "plant", "first_seed"),
     [
         (verdict.FLUSHED_LOST, without_fsync_of("flushed"), 0),
-        (verdict.SCHEMA_LOST, without_fsync_of("_schemas"), 0),
+        (verdict.SCHEMA_LOST, without_durable_schemas, 0),
         (verdict.COMMIT_LOST, without_fsync_of("events"), 2),
         (verdict.HANGING, without_ending_transactions, 0),
         (verdict.EXPOSED, with_unproved_commits, 0),

@@ -99,12 +99,18 @@ async def _complete(cluster: Cluster, state: StartState, warn: Warn) -> None:
         try:
             is_as_rehearsed = await seeding.complete_registry(cluster, state, warn)
         except IncompatibleSchema as error:
-            from pykbroker.admin.project.served import ServedProject
+            from pykbroker.admin.project.served import LEVELS, ServedProject
+            from pykbroker.registry.state import DEFAULT_LEVEL
 
-            if (report := cluster.part(ServedProject).on_incompatible) is None:
+            served = cluster.part(ServedProject)
+            if served.on_incompatible is None or served.declarations is None:
                 raise
+            if state.compatibility is None and served.declarations.load().get(LEVELS):
+                # As for `apply`, a level that is no longer declared does not judge the schemas.
+                await _complete(cluster, state._replace(compatibility=DEFAULT_LEVEL), warn)
+                return
             # Only a running broker can delete the stored versions. The records wait, because they may need the schema.
-            report(error.problem)
+            served.on_incompatible(error.problem)
             await create_missing(cluster, state.topics, warn)
             return
     created = await create_missing(cluster, state.topics, warn)

@@ -23,6 +23,7 @@ from pykbroker.config.redaction import redact_setting
 from pykbroker.config.topic_config import TopicConfig
 from pykbroker.loading.limits import Limits
 from pykbroker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC, is_internal
+from pykbroker.pending import in_thread
 from pykbroker.project.difference import FEATURE_LEVELS, Difference, Kind, Obstacle
 from pykbroker.project.model import Project
 from pykbroker.protocol.feature_levels import METADATA_VERSIONS
@@ -86,9 +87,14 @@ async def _registry_differences(
     if content is not None and cache.is_known(state, "equal", content):
         return []
     from pykbroker.admin.project.schema_differences import schema_differences
-    from pykbroker.admin.project.schemas import with_schemas
+    from pykbroker.admin.schemas import registry_of
+    from pykbroker.registry.errors import RegistryError
 
-    differences = await with_schemas(cluster, partial(schema_differences, state, dropped, had_level=had_level))
+    try:
+        copy = await (await registry_of(cluster)).read(lambda current: current.copy())
+    except RegistryError as error:
+        raise BrokerUnavailable(str(error)) from error
+    differences = await in_thread(partial(schema_differences, state, dropped, copy, had_level=had_level))
     if content is not None and not differences and content == await _registry_digest(cluster):
         cache.note(state, "equal", content)
     return differences

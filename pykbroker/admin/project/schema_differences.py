@@ -1,66 +1,87 @@
-"""Finds how a registry differs from a project's schema files and compatibility level. It makes blocking calls."""
+"""Finds how a registry differs from a project's schema files and compatibility level.
+
+It tries the changes on a copy of the registry, because each can decide whether the next one is accepted.
+"""
 
 from collections.abc import Iterator, Sequence
-from functools import cache, partial
+from contextlib import suppress
 
-from pykbroker.admin.project.schemas import Schemas, level_of
 from pykbroker.admin.project.state import StartState
 from pykbroker.config.errors import ConfigError
 from pykbroker.project.difference import Difference, Kind, Obstacle
-from pykbroker.registry.errors import RegistryError
+from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
-from pykbroker.registry.state import DEFAULT_LEVEL
-from pykbroker.registry.transfer.calls import Call, find
+from pykbroker.registry.settings import LEVEL
+from pykbroker.registry.state import DEFAULT_LEVEL, State
+from pykbroker.registry.transfer.calls import Call, find, in_memory
 from pykbroker.registry.transfer.files import Entry
 from pykbroker.registry.transfer.registration import body_of, look_up, misread_body
 
 
-def schema_differences(state: StartState, dropped: list[str], schemas: Schemas, *, had_level: bool) -> list[Difference]:
-    """`dropped` are the subjects that the project has declared earlier. Raises ConfigError."""
+def schema_differences(state: StartState, dropped: list[str], copy: State, *, had_level: bool) -> list[Difference]:
+    """Returns the differences, and changes `copy`. `dropped` are the subjects declared earlier. Raises ConfigError."""
+    call, differences = in_memory(copy), []
     try:
-        differences = []
-        if (state.compatibility or had_level) and (level := level_of(schemas)) != (
-            state.compatibility or DEFAULT_LEVEL
-        ):
-            differences.append(Difference(Kind.COMPATIBILITY, "", None, level, state.compatibility or DEFAULT_LEVEL))
+        level, declared = call("GET", "/config")[LEVEL], state.compatibility or DEFAULT_LEVEL
+        if (state.compatibility or had_level) and level != declared:
+            differences.append(Difference(Kind.COMPATIBILITY, "", None, level, declared))
+            with suppress(RegistryError):  # a read-only registry, which `apply` reports
+                call("PUT", "/config", {"compatibility": declared})
         entries = list(state.schemas.entries if state.schemas else ())
-        found = list(_of_files(schemas.call, entries, is_level_current=not differences))
-        subjects = set(schemas.call("GET", "/subjects"))
-        undeclared = [subject for subject in dropped if subject in subjects]
+        found = list(_of_files(in_memory(copy.copy()), entries))
+        undeclared = sorted(set(call("GET", "/subjects")).intersection(dropped))
         found += [Difference(Kind.UNDECLARED_SUBJECT, each, obstacle=Obstacle.LOSES_DATA) for each in undeclared]
-        return differences + _in_order_of_deletion(schemas.call, found, undeclared)
+        deletions = _in_order_of_deletion(copy, entries, found)
     except RegistryError as error:
         raise ConfigError(f"the registry cannot be read: {error}") from None
+    deleted = {each[:3] for each in deletions}
+    return [*differences, *deletions, *(each for each in found if each[:3] not in deleted)]
 
 
-def _in_order_of_deletion(call: Call, found: list[Difference], undeclared: list[str]) -> list[Difference]:
-    """The registry deletes no schema that another refers to. That other one always has fewer referrers itself."""
-    referrers = cache(partial(_referrers, call))
-    superfluous = [each for each in found if each.kind is not Kind.SCHEMA]
-    result = sorted(superfluous, key=lambda each: len(referrers(each.name)))
-    for each in found:
-        if each.obstacle is Obstacle.INCOMPATIBLE:
-            others = sorted(referrers(each.name).difference(undeclared), key=lambda name: (len(referrers(name)), name))
-            result.append(each._replace(affected=others))
-        elif each.kind is Kind.SCHEMA:
-            result.append(each)
-    return result
+def _in_order_of_deletion(copy: State, entries: Sequence[Entry], found: list[Difference]) -> list[Difference]:
+    """Returns the differences that need a deletion, including those that appear only after another deletion."""
+    call = in_memory(copy)
+    done: dict[object, Difference] = {}
+
+    def order(subject: str) -> tuple[int, str]:
+        # The registry deletes no schema that another refers to. That other one always has fewer referrers itself.
+        return len(_referrers(call, subject)), subject
+
+    while due := [each for each in found if _needs_deletion(each) and each[:3] not in done]:
+        for each in sorted(due, key=lambda each: order(each.name)):
+            versions = each.actual.split(",") if each.actual else []
+            affected = sorted(_referrers(call, each.name, versions), key=order)
+            done[each[:3]] = each._replace(affected=affected)
+            own = path_of("subjects", each.name)
+            paths = [path_of("subjects", subject) for subject in affected]
+            paths += [f"{own}/versions/{version}" for version in versions] or [own]
+            for path in paths:
+                with suppress(RegistryError):  # a read-only subject, which the user's command reports
+                    call("DELETE", path)
+        found = list(_of_files(in_memory(copy.copy()), entries))
+    return list(done.values())
 
 
-def _referrers(call: Call, subject: str) -> set[str]:
-    """Returns the other subjects that refer to a version of `subject`, directly or through others."""
-    found, waiting = {subject}, [subject]
+def _needs_deletion(difference: Difference) -> bool:
+    return difference.kind is not Kind.SCHEMA or difference.obstacle is Obstacle.INCOMPATIBLE
+
+
+def _referrers(call: Call, subject: str, versions: Sequence[str] = ()) -> set[str]:
+    """Returns the other subjects that refer to these versions of `subject`, or to any, directly or through others."""
+    found, waiting = {subject}, [(subject, versions)]
     while waiting:
-        versions = path_of("subjects", waiting.pop(), "versions")
-        for version in call("GET", versions):
-            for schema_id in call("GET", f"{versions}/{version}/referencedby"):
+        name, versions = waiting.pop()
+        path = path_of("subjects", name, "versions")
+        for version in versions or find(call, "GET", path) or ():
+            for schema_id in find(call, "GET", f"{path}/{version}/referencedby") or ():
                 new = set(call("GET", path_of("schemas", "ids", schema_id, "subjects"))) - found
                 found |= new
-                waiting += new
+                waiting += [(each, ()) for each in new]
     return found - {subject}
 
 
-def _of_files(call: Call, entries: Sequence[Entry], *, is_level_current: bool) -> Iterator[Difference]:
+def _of_files(call: Call, entries: Sequence[Entry]) -> Iterator[Difference]:
+    """Yields the differences, and registers each missing schema that the registry accepts."""
     versions: dict[str, int] = {}  # of each subject whose files so far are all registered
     missing: dict[str, Obstacle | None] = {}
     for entry in entries:
@@ -73,10 +94,15 @@ def _of_files(call: Call, entries: Sequence[Entry], *, is_level_current: bool) -
                 versions[subject] = max(version, versions.get(subject, 0))
             continue
         obstacle = Obstacle.NEEDS_SCHEMA if any(map(missing.get, (subject, *imported))) else None
-        # The registry can judge only the next version, and only by the level that it has now.
-        can_judge = is_resolved and is_level_current and subject not in missing and not entry.saved
-        if can_judge and not _is_compatible(call, entry, versions):
-            obstacle = Obstacle.INCOMPATIBLE
+        if is_resolved and subject not in missing and not entry.saved:
+            try:
+                added = call("POST", path_of("subjects", subject, "versions"), body_of(entry, versions))
+            except RegistryError as error:  # `apply` reports any other error
+                obstacle = Obstacle.INCOMPATIBLE if error.code == Code.INCOMPATIBLE else None
+            else:
+                versions[subject] = added["version"]
+                yield Difference(Kind.SCHEMA, subject, str(entry.path))
+                continue
         if entry.saved and find(call, "GET", path_of("subjects", subject, "versions", str(entry.saved.version))):
             obstacle = Obstacle.LOSES_DATA  # a cloned file has been edited, and its version is taken
         missing[subject] = obstacle
@@ -91,9 +117,3 @@ def _registered(call: Call, entry: Entry, versions: dict[str, int]) -> int | Non
     body = entry.saved.request() if entry.saved else body_of(entry, versions)
     found = look_up(call, entry.subject, body) or misread_body(call, entry, lambda _: None)
     return None if found is None else found.version
-
-
-def _is_compatible(call: Call, entry: Entry, versions: dict[str, int]) -> bool:
-    path = path_of("compatibility", "subjects", entry.subject, "versions")
-    response = find(call, "POST", path, body_of(entry, versions))
-    return response is None or bool(response["is_compatible"])

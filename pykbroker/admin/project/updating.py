@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.project import loading, schemas, types
 from pykbroker.admin.project.comparing import compare
-from pykbroker.admin.project.state import IncompatibleSchema, StartState, Warn
+from pykbroker.admin.project.state import StartState, Warn
 from pykbroker.admin.project.topics import create_missing
 from pykbroker.admin.topics import add_partitions, alter_configs
 from pykbroker.project.difference import Difference, Kind
@@ -17,18 +17,10 @@ async def update(cluster: Cluster, project: Project, state: StartState, warn: Wa
     plan = await compare(cluster, project, state)
     for level in _planned(plan, Kind.COMPATIBILITY):
         await schemas.declare_level(cluster, level.declared)
-        plan = await compare(cluster, project, state)  # the level decides which schemas are compatible
-    while state.schemas and _planned(plan, Kind.SCHEMA):
+    if state.schemas and _planned(plan, Kind.SCHEMA):
         left = {each.key for each in plan if each.kind is Kind.SCHEMA and each.obstacle}
         entries = [entry for entry in state.schemas.entries if str(entry.path) not in left]
-        try:
-            await schemas.register(cluster, state.schemas._replace(entries=entries), warn)
-            break
-        except IncompatibleSchema:
-            # The registry can judge a schema only after it has the schemas that this one imports.
-            earlier, plan = plan, await compare(cluster, project, state)
-            if plan == earlier:
-                raise
+        await schemas.register(cluster, state.schemas._replace(entries=entries), warn)
     if new := {each.name: state.topics[each.name] for each in _planned(plan, Kind.TOPIC)}:
         await create_missing(cluster, new, warn)
     for each in _planned(plan, Kind.PARTITIONS):

@@ -21,6 +21,7 @@ from pykbroker.text import words
 from pykbroker.text.escaping import one_line
 
 _TIMEOUT = 600.0  # seconds, in which the broker may check and load large records files
+_ALTERED = Kind.CONFIG, Kind.PARTITIONS  # by `topics alter`
 _STAGES = {"compare": "Comparing the broker with its project", "apply": "Applying the project"}
 
 
@@ -94,24 +95,32 @@ def lines(folder: Folder, state: State, differences: Sequence[Difference]) -> li
     again, result = folder.command("apply"), []
     recreated = {each.name: each for each in differences if _recreates_topic(each)}
     steps: dict[tuple[str, ...], list[Difference]] = {}
+    safe: dict[str, list[Difference]] = {}  # a topic's changes are safe only together
     for each in differences:
-        if each.obstacle is None:
-            result.append(f"  {one_line(describe(folder, each))}")
+        if each.kind in _ALTERED and each.obstacle is None:
+            safe.setdefault(each.name, []).append(each)
+    restarts = any(each.kind is Kind.SETTING for each in differences)
+    for each in differences:
+        alters_topic = each.kind in _ALTERED
+        if alters_topic and each.name in recreated:
+            needed = commands(folder, state, recreated[each.name])
+        elif each.obstacle:
+            needed = commands(folder, state, each)
+        elif alters_topic and restarts:  # a start loads records, and applies retention, to the topic as it is
+            needed = [_alter_command(folder, state, safe[each.name])]
         else:
-            leader = recreated.get(each.name, each) if each.kind is Kind.CONFIG else each
-            steps.setdefault(tuple(commands(folder, state, leader)), []).append(each)
-    printed = {again}
+            result.append(f"  {one_line(describe(folder, each))}")
+            continue
+        steps.setdefault(tuple(needed), []).append(each)
     # A reset follows the other commands, which would find nothing to delete after it.
     for step, group in sorted(steps.items(), key=lambda item: _needs_reset(item[1][0])):
         *others, last = sorted(group, key=_recreates_topic)
-        # A subject can be deleted only once, but can refer to several incompatible ones.
-        due = [command for command in step if command not in printed or last.kind is Kind.SETTING]
-        printed.update(due)
+        due = [command for command in step if command != again]
         result += [f"  {one_line(describe(folder, each))}" for each in others]
         consequence = _consequence(state, last) if due else " This depends on a schema that is listed here."
         result.append(f"  {one_line(describe(folder, last))}{consequence}")
         result += [f"      {one_line(command)}" for command in due]
-    if any(again in step for step in steps):
+    if steps and any(again in commands(folder, state, each) for each in differences):
         result += ["  To finish:", f"      {one_line(again)}"]
     if recreated or any(map(_needs_reset, differences)):
         result.append(
@@ -161,6 +170,8 @@ def describe(folder: Folder, difference: Difference) -> str:
 
 def _consequence(state: State, difference: Difference) -> str:
     match difference.obstacle, difference.kind:
+        case None, _:
+            return " To change that before the restart:"
         case Obstacle.NEEDS_RESTART, _ if difference.name == FEATURE_LEVELS:
             return " To raise the levels, which cannot be undone:"
         case Obstacle.NEEDS_RESTART, _:
@@ -177,7 +188,8 @@ def _consequence(state: State, difference: Difference) -> str:
         case _, Kind.CONFIG:
             return " The broker would then delete records. To accept that:"
         case _, Kind.LATER_VERSIONS | Kind.UNDECLARED_SUBJECT:
-            return " To delete those schemas, whose records stay readable:"
+            others = " and the subjects that refer to them" if difference.affected else ""
+            return f" To delete those schemas{others}, whose records stay readable:"
     return " To delete the topic with all its records" + (
         ":" if difference.kind is Kind.UNDECLARED_TOPIC else ", and create it again:"
     )
@@ -187,9 +199,7 @@ def commands(folder: Folder, state: State, difference: Difference) -> list[str]:
     """Returns the commands that remove the difference."""
 
     def client(line: str, *flags: str, name: str = difference.name) -> str:
-        # The name comes last, because it may look like an option.
-        ending = ["--", name] if name.startswith("-") else [name]
-        return " ".join(["pykbroker", line, *map(quote, flags), *_connection(folder, state), *map(quote, ending)])
+        return _client_command(folder, state, line, flags, name)
 
     again = folder.command("apply")
     match difference.obstacle, difference.kind:
@@ -201,20 +211,36 @@ def commands(folder: Folder, state: State, difference: Difference) -> list[str]:
             return [folder.command("restart")]
         case _, Kind.SETTING:
             return [folder.command("down"), folder.command("up")]
-        case _, Kind.CONFIG if difference.declared is None:
-            return [client("topics alter", "--unset", difference.key or "")]
         case _, Kind.CONFIG:
-            return [client("topics alter", "-c", f"{difference.key}={difference.declared}")]
-        case _, Kind.LATER_VERSIONS:
-            return [client("schemas delete", "-y", "--version", each) for each in (difference.actual or "").split(",")]
-        case _, Kind.UNDECLARED_SUBJECT:
-            return [client("schemas delete", "-y")]
+            return [_alter_command(folder, state, [difference])]
         case Obstacle.LOSES_DATA, Kind.SCHEMA:
             return [f"{folder.command('reset')} -y"]
-        case _, Kind.SCHEMA:
-            subjects = *difference.affected, difference.name
-            return [*(client("schemas delete", "-y", name=subject) for subject in subjects), again]
+        case _, Kind.SCHEMA | Kind.LATER_VERSIONS | Kind.UNDECLARED_SUBJECT:
+            result = [client("schemas delete", "-y", name=subject) for subject in difference.affected]
+            if difference.actual:
+                result += [client("schemas delete", "-y", "--version", each) for each in difference.actual.split(",")]
+            else:
+                result.append(client("schemas delete", "-y"))
+            return [*result, again] if difference.affected or difference.kind is Kind.SCHEMA else result
     return [client("topics delete", "-y"), *([] if difference.kind is Kind.UNDECLARED_TOPIC else [again])]
+
+
+def _alter_command(folder: Folder, state: State, of_topic: Sequence[Difference]) -> str:
+    flags: list[str] = []
+    for each in of_topic:
+        if each.declared is None:
+            flags += "--unset", each.key or ""
+        elif each.kind is Kind.PARTITIONS:
+            flags += "--partitions", each.declared
+        else:
+            flags += "-c", f"{each.key}={each.declared}"
+    return _client_command(folder, state, "topics alter", flags, of_topic[0].name)
+
+
+def _client_command(folder: Folder, state: State, line: str, flags: Sequence[str], name: str) -> str:
+    # The name comes last, because it may look like an option.
+    ending = ["--", name] if name.startswith("-") else [name]
+    return " ".join(["pykbroker", line, *map(quote, flags), *_connection(folder, state), *map(quote, ending)])
 
 
 def _connection(folder: Folder, state: State) -> list[str]:

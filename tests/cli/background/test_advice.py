@@ -109,6 +109,14 @@ def test_a_pull_while_the_broker_is_stopped(cli, make_project, options):
     assert cli(shop, "consume orders -e") == records
 
 
+@pytest.mark.full
+def test_a_level_that_is_no_longer_declared_rejects_no_schema_at_a_restart(cli, make_project):
+    cli(shop := make_project(text=f'compatibility = "full"\n{PROJECT}', schema='"int"'), "up --port 0")
+    (shop / "schemas" / "notes-value.avsc").write_text('"long"', encoding="utf-8")
+    (shop / "pykbroker.toml").write_text(PROJECT, encoding="utf-8")
+    assert cli.json(shop, "restart")["differences"] == []
+
+
 def test_a_topic_is_deleted_once_and_the_applications_must_restart(cli, make_project):
     cli(shop := make_project(text=f"{PROJECT}partitions = 2"), "up --port 0")
     config = 'config = { "cleanup.policy" = "compact", "retention.bytes" = 1 }'

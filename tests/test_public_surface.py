@@ -12,6 +12,7 @@ from pykbroker import testing
 from pykbroker.admin.catalog import catalog
 from pykbroker.admin.operation import INTERNAL_OPERATIONS
 from pykbroker.kit_server.openapi import document
+from pykbroker.testing.remote import pool
 from tests.support.http_broker import served
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -35,7 +36,9 @@ def plumbing(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path)
     names = {"__name__": __name__}
     exec(INTERNAL_OPERATION, names)
+    pool.end_idle()  # an earlier child lacks the operation
     yield names["plumbing"]
+    pool.end_idle()
     del INTERNAL_OPERATIONS["plumbing"]
 
 

@@ -14,12 +14,12 @@ from pykbroker.cli.client.screen import Failure, UsageError, confirm, missing, r
 from pykbroker.cli.client.values import GivenSeconds
 from pykbroker.cli.output import as_json, is_coloured
 from pykbroker.cli.schemas import checking, location
+from pykbroker.cli.schemas.include_folders import include_folders
 from pykbroker.cli.schemas.rest import Client
 from pykbroker.cli.schemas.retries import MAX_WAIT_SECONDS
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
 from pykbroker.registry.transfer import files, registration
-from pykbroker.registry.transfer.proto_path import ProtoPath
 from pykbroker.registry.transfer.responses import expect, expect_list, saved_schema, sentences
 from pykbroker.schemas.difference import ADDED, REMOVED, SAME, difference, lines_of
 from pykbroker.serde.saved_schema import SavedSchema
@@ -147,7 +147,7 @@ def _entries(options: Namespace) -> list[files.Entry]:
     first, *others = options.names
     if len(others) == 1 and not Path(first).suffix and not os.path.lexists(first):
         raise UsageError(f"there is no file {first}; a subject is given with --subject {words.name(first)}")
-    return files.read(map(Path, options.names), _warn, options.subject, ProtoPath(options.proto_path or ()))
+    return files.read(map(Path, options.names), _warn, options.subject, include_folders(options, options.names))
 
 
 def _warn(warning: str) -> None:
@@ -214,7 +214,7 @@ def _diff(client: Client, options: Namespace) -> None:
         if name != "latest" and not (name.isdecimal() and len(name) <= 10):
             if Path(name).is_dir():
                 raise UsageError(f"{name} is a folder: give a version number or a file")
-            entry = files.read([Path(name)], _warn, search=ProtoPath(options.proto_path or ()))[-1]
+            entry = files.read([Path(name)], _warn, search=include_folders(options, [name]))[-1]
             text = (entry.schema or entry.content).text
             return name, lines_of(entry.content.type, text), _import_lines(entry.content.references)
         number = numbers[-1] if name == "latest" else _require(subject, int(name), numbers)

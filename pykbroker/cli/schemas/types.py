@@ -78,15 +78,15 @@ def _declared(kafka: Kafka, options: Namespace, topics: Collection[str], kind: s
 
 
 def _given(kafka: Kafka, options: Namespace, text: str, is_writing: bool) -> "DataType | None":
+    from pykbroker.cli.schemas.include_folders import include_folders
     from pykbroker.registry.transfer.files import FileError, read_type
-    from pykbroker.registry.transfer.proto_path import ProtoPath
     from pykbroker.serde.data_types import parse_type
 
     if (declared := parse_type(text)) is None:
         return None
     try:
         if declared.kind == "file":
-            declared = read_type(declared, warn, ProtoPath(options.proto_path or ()))[0]
+            declared = read_type(declared, warn, include_folders(options, [declared.name]))[0]
         declared = _with_subject(kafka, options, declared, is_writing)
         declared.codec()
     except FileError as error:

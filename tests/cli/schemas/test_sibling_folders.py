@@ -120,6 +120,7 @@ def test_every_front_end_uses_include_folders(suffix, order, money):
             ["produce", "u", "v.json", "--value-type", value_type, "-b", kit.bootstrap_servers],
         ):
             assert main([*command, "-I", "../vendor"]) == 0
+            assert main(command) == 0  # the project's proto_path applies
 
 
 def test_the_caches_of_a_project_see_a_changed_import_and_a_nearer_one(monkeypatch):

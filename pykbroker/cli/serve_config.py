@@ -3,7 +3,7 @@
 import os
 import time
 from argparse import Namespace
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.cli.directories import (
@@ -66,7 +66,7 @@ def with_ports(start: Start) -> Start:
     """Returns the start with the project's ports and the remembered ones in its options. Raises ConfigError."""
     options = Namespace(**vars(start.options))
     if start.project is not None and start.project.ports:
-        _use_declared_ports(options, start.project)
+        use_declared_ports(options, start.project)
     start = start._replace(options=options, requested_ports=(options.port, options.http_port, options.registry_port))
     if start.remembered is None:
         return start
@@ -75,7 +75,7 @@ def with_ports(start: Start) -> Start:
     return start._replace(kept_ports=use_kept_ports(options, start.remembered))
 
 
-def _use_declared_ports(options: Namespace, project: "Project") -> dict[str, int]:
+def use_declared_ports(options: Namespace, project: "Project") -> dict[str, int]:
     """Sets the declared ports that no option replaces, and returns them.
 
     --port 0 makes each a free one, so that a second checkout can run.
@@ -134,25 +134,6 @@ def _own_directory(start: Start) -> str | None:
     if (start.remembered is not None or "," in own) and os.path.join(os.getcwd(), "").startswith(root):
         return os.path.relpath(own)
     return own
-
-
-def check(start: Start, own_ports: Collection[int]) -> None:
-    """Raises ConfigError if a start would find a mistake in the settings, the project or its files.
-
-    `own_ports` are those of the running broker, which the start replaces.
-    """
-    from pykbroker.cli.background.kept_ports import is_free
-    from pykbroker.cli.http_port import read_token
-    from pykbroker.cli.own_broker import start_step
-    from pykbroker.cli.run_broker import secured_by
-
-    options, project, secured = start.options, start.project, secured_by(start.options)
-    config = project_config(start, "PLAINTEXT" if secured is None else secured.protocol)
-    read_token(options.http_token)
-    start_step(options, project, lambda: config)
-    for name, port in _use_declared_ports(options, project).items() if project and project.ports else ():
-        if port and port not in own_ports and not is_free(port):
-            raise ConfigError(f"the project declares {name} = {port} in [ports], and that port is in use")
 
 
 def project_config(start: Start, protocol: str = "PLAINTEXT") -> "BrokerConfig":

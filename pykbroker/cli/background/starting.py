@@ -3,7 +3,7 @@
 import logging
 import os
 from argparse import Namespace
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import chdir, contextmanager
 from pathlib import Path
 from shlex import quote
@@ -230,9 +230,28 @@ def check_start(folder: Folder) -> None:
     known, environ = last_start(folder)
     try:
         with as_broker(folder, known, environ) as start:
-            serve_config.check(start, own_ports)
+            _check_config(start, own_ports)
     except ConfigError as error:
         raise Failure(f"{str(error).removesuffix('.')}. Nothing was changed.") from None
+
+
+def _check_config(start: serve_config.Start, own_ports: Collection[int]) -> None:
+    """Raises ConfigError if a start would find a mistake in the settings, the project or its files.
+
+    `own_ports` are those of the running broker, which the start replaces.
+    """
+    from pykbroker.cli.background.kept_ports import is_free
+    from pykbroker.cli.http_port import read_token
+    from pykbroker.cli.own_broker import start_step
+    from pykbroker.cli.run_broker import secured_by
+
+    options, project, secured = start.options, start.project, secured_by(start.options)
+    config = serve_config.project_config(start, "PLAINTEXT" if secured is None else secured.protocol)
+    read_token(options.http_token)
+    start_step(options, project, lambda: config)
+    for name, port in serve_config.use_declared_ports(options, project).items() if project and project.ports else ():
+        if port and port not in own_ports and not is_free(port):
+            raise ConfigError(f"the project declares {name} = {port} in [ports], and that port is in use")
 
 
 def _reject_harmful_differences(folder: Folder, state: State | None) -> None:

@@ -34,9 +34,20 @@ def check_unmatched(glob: str, *, is_for_topics: bool = False) -> None:
     """Raises UnsupportedGlob if a glob that matches no name has unsupported syntax."""
     if sign := (_IN_NO_TOPIC if is_for_topics else _OTHER_SYNTAX).search(_SET.sub("", glob)):
         problem = "braces are not supported" if sign[0] in "{}" else f"{sign[0]!r} is not supported there"
-        raise UnsupportedGlob(
-            f"the glob {glob!r} is invalid: {problem}. Use only *, ?, [a-z], [!a-z] and lists such as 'a-*,b-*'"
-        )
+        raise _unsupported(glob, problem)
+
+
+def _check_sets(text: str) -> None:
+    """Rejects a set that would match other names than it seems to, such as `[^\\d]`, `[[:digit:]]` or `[!z-a]`."""
+    for members in _SET.findall(text):
+        is_reversed = any(low > high for low, high in re.findall(r"(.)-(.)", members[1:-1].lstrip("!^")))
+        if is_reversed or re.search(r"\\\w|\[:\w+:", members):
+            raise _unsupported(text, f"the set {members} is not supported")
+
+
+def _unsupported(glob: str, problem: str) -> UnsupportedGlob:
+    advice = "Use only *, ?, [a-z], [!a-z] and lists such as 'a-*,b-*'"
+    return UnsupportedGlob(f"the glob {glob!r} is invalid: {problem}. {advice}")
 
 
 def select(text: str, names: Iterable[str], *, is_for_topics: bool = False) -> Selection:
@@ -44,6 +55,7 @@ def select(text: str, names: Iterable[str], *, is_for_topics: bool = False) -> S
 
     A group id may contain commas and spaces. If the whole text matches such a name, it is therefore one glob.
     """
+    _check_sets(text)
     candidates = sorted(names)
     if whole := [name for name in candidates if matches_glob(name, text)]:
         return Selection(whole, [])

@@ -72,3 +72,9 @@ def test_commands_and_routes_reject_an_exclusion_and_change_nothing(kafka, capfd
         with pytest.raises(ValueError, match="the glob '!prod' is invalid"):
             kafka._call(route, "*,!prod")
     assert [record.value for record in kafka.records("prod")] == [b"kept"]
+
+
+@pytest.mark.parametrize("glob", [r"test-[^\d]*", r"[\d]*", "[!z-a]*", "[:digit:]*", r"dev,[^\w]*"])
+def test_a_set_with_unsupported_syntax_is_rejected_even_if_it_matches(glob):
+    with pytest.raises(UnsupportedGlob, match="the set"):
+        select(glob, ["test-1", "dev"], is_for_topics=True)

@@ -22,6 +22,7 @@ from pykbroker.text.escaping import one_line
 
 _TIMEOUT = 600.0  # seconds, in which the broker may check and load large records files
 _ALTERED = Kind.CONFIG, Kind.PARTITIONS  # by `topics alter`
+_MOVING_KEYS = " New records of a key may then go to another partition."
 _STAGES = {"compare": "Comparing the broker with its project", "apply": "Applying the project"}
 
 
@@ -112,6 +113,9 @@ def lines(folder: Folder, state: State, differences: Sequence[Difference]) -> li
             result.append(f"  {one_line(describe(folder, each))}")
             continue
         steps.setdefault(tuple(needed), []).append(each)
+    deletes_topics = bool(recreated) or any(map(_needs_reset, differences))
+    if deletes_topics:
+        result.append("  First stop your consumers. They would commit their old offsets, and skip the new records.")
     # A reset follows the other commands, which would find nothing to delete after it.
     for step, group in sorted(steps.items(), key=lambda item: _needs_reset(item[1][0])):
         *others, last = sorted(group, key=_recreates_topic)
@@ -122,10 +126,8 @@ def lines(folder: Folder, state: State, differences: Sequence[Difference]) -> li
         result += [f"      {one_line(command)}" for command in due]
     if steps and any(again in commands(folder, state, each) for each in differences):
         result += ["  To finish:", f"      {one_line(again)}"]
-    if recreated or any(map(_needs_reset, differences)):
-        result.append(
-            "  Then restart your applications, because running consumers keep the offsets of a deleted topic."
-        )
+    if deletes_topics:
+        result.append("  Then restart your applications.")
     return result
 
 
@@ -145,7 +147,7 @@ def describe(folder: Folder, difference: Difference) -> str:
     match kind:
         case Kind.PARTITIONS | Kind.REPLICAS:
             count = words.count(int(actual or 0), kind.removesuffix("s"))
-            moving = "" if difference.obstacle else " New records of a key may then go to another partition."
+            moving = "" if difference.obstacle else _MOVING_KEYS
             return f"The topic {name} has {count}, and the project declares {declared}.{moving}"
         case Kind.SETTING if difference.name == FEATURE_LEVELS:
             return f"The data has the feature levels of Kafka {actual}, so the new features of {declared} are off."
@@ -157,7 +159,7 @@ def describe(folder: Folder, difference: Difference) -> str:
         Kind.CONFIG: f"{key} of the topic {name} {values}.",
         Kind.UNDECLARED_TOPIC: f"The topic {name} is no longer declared.",
         Kind.TYPES: f"The key or value type of the topic {name} has changed.",
-        Kind.PARTITIONER: f"The partitioner of the topic {name} has changed.",
+        Kind.PARTITIONER: f"The partitioner of the topic {name} has changed.{_MOVING_KEYS}",
         Kind.RECORDS: f"The topic {name} lacks the records of {file}.",
         Kind.CHANGED_RECORDS: f"{file} or its options have changed since it was loaded into the topic {name}.",
         Kind.DELETED_RECORDS: f"Retention or a purge has deleted records of {file} from the topic {name}.",

@@ -123,7 +123,7 @@ def test_a_topic_is_deleted_once_and_the_applications_must_restart(cli, make_pro
     (shop / "pykbroker.toml").write_text(f'{PROJECT}partitions = 1\nkey = "id"\n{config}', encoding="utf-8")
     assert cli.json(shop, "apply", 1)["applied"] == [], "retention.bytes deletes records under the old policy"
     follow(cli, shop, message := cli(shop, "apply", 1))
-    assert "restart your applications" in message
+    assert re.search(r"(?s)stop your consumers.*topics delete.*restart your applications", message)
 
 
 def test_a_replaced_python_needs_a_restart(cli, make_project, monkeypatch, tmp_path):

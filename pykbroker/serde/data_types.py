@@ -69,6 +69,7 @@ class WriteRules(NamedTuple):
     partitioner: str | None = None
     schema: str | None = None
     key_schema: str | None = None
+    is_applied: bool = False  # `pykbroker apply` creates the topic, with declared partitions or configs
 
 
 NO_TYPES: Final = TopicTypes()

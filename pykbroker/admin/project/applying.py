@@ -11,6 +11,7 @@ from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.project import dormant
+from pykbroker.admin.project.served import LEVELS, ServedProject
 from pykbroker.admin.project.state import IncompatibleSchema, StartState, Warn
 from pykbroker.admin.project.topics import create_missing
 from pykbroker.config.errors import ConfigError
@@ -36,11 +37,12 @@ async def apply(cluster: Cluster, state: StartState, *, is_shared: bool = False)
         if message not in state.warnings:
             LOG.warning("%s", message)
 
+    can_apply = cluster.part(ServedProject).declarations is not None
     try:
-        if state.types or state.rules or state.compatibility:
+        if state.types or state.rules or state.compatibility or can_apply:
             from pykbroker.admin.project.types import declare
 
-            await declare(cluster, state, warn)
+            await declare(cluster, state, warn, can_apply=can_apply)
         if is_shared or cluster.has_persistent_data:
             await _with_retries(cluster, state, warn)
         else:
@@ -99,7 +101,6 @@ async def _complete(cluster: Cluster, state: StartState, warn: Warn) -> None:
         try:
             is_as_rehearsed = await seeding.complete_registry(cluster, state, warn)
         except IncompatibleSchema as error:
-            from pykbroker.admin.project.served import LEVELS, ServedProject
             from pykbroker.registry.state import DEFAULT_LEVEL
 
             served = cluster.part(ServedProject)

@@ -60,15 +60,23 @@ def with_rules(state: StartState, project: Project) -> StartState:
     return state._replace(rules={name: own for name, own in rules.items() if any(own)})
 
 
-async def declare(cluster: Cluster, state: StartState, warn: Warn) -> None:
-    """Makes the operations follow the declarations, and also the commands as long as the cluster runs."""
+async def declare(cluster: Cluster, state: StartState, warn: Warn, *, can_apply: bool) -> None:
+    """Makes the operations follow the declarations, and also the commands as long as the cluster runs.
+
+    `can_apply` means that `pykbroker apply` works with this cluster.
+    """
     declared = cluster.part(DeclaredTypes)
     declared.topics, declared.rules, declared.compatibility = state.types, state.rules, state.compatibility
     identity, held = await cluster.brokers.call_any(cluster_id), cluster.part(_published)
     addresses = ",".join(cluster.listeners().values()).split(",")
+    rules = dict(state.rules)
+    if can_apply:
+        for name, topic in state.topics.items():
+            if topic.partitions or topic.replicas or topic.config:
+                rules[name] = rules.get(name, WriteRules())._replace(is_applied=True)
     kinds = (
         (TYPES, state.types, "types, so give them --key-type and --value-type"),
-        (RULES, state.rules, "partitioners and subjects, so give them --partitioner and --schema"),
+        (RULES, rules, "partitioners and subjects, so give them --partitioner and --schema"),
     )
     with held.pop_all():  # the earlier files are withdrawn last, so that a command always finds one
         for kind, topics, advice in kinds:

@@ -9,6 +9,7 @@ from contextlib import closing
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
+from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.client_config import addresses
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, UsageError, warn
@@ -54,11 +55,17 @@ def types_of(
 
 
 def rules_of(kafka: Kafka, options: Namespace, topic: str) -> "WriteRules":
-    """Returns what the broker's project declares for the writers of the topic."""
+    """Returns what the broker's project declares for the writers of the topic. Warns if the topic is missing."""
     from pykbroker.serde.data_types import WriteRules
 
     declared = _declared(kafka, options, [topic], RULES).get(topic, {})
-    return WriteRules(*map(declared.get, WriteRules._fields))
+    rules = WriteRules(*map(declared.get, WriteRules._fields))
+    if rules.is_applied and topic not in topic_facts.find(kafka, [topic]):
+        warn(
+            f"the topic {topic} is missing, and this command does not create it with the project's partitions and "
+            "configs. Run `pykbroker apply` afterwards"
+        )
+    return rules
 
 
 def _declared(kafka: Kafka, options: Namespace, topics: Collection[str], kind: str = TYPES) -> dict[str, Any]:

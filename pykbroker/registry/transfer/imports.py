@@ -340,7 +340,8 @@ class Folder:
         advice = f"Correct the name, or {_PROTO_PATH_ADVICE}"
         if self._unreadable:
             advice += f". Perhaps it is in a file that cannot be read: {self._unreadable[0]}"
-        return FileError(file.path, f"it uses {imported[:200]!r}, which is in no file of {self.root}. {advice}")
+        folder = self.root if self.root.name else self.root.absolute()
+        return FileError(file.path, f"it uses {imported[:200]!r}, which is in no file of {folder}. {advice}")
 
     def _nearby(self, file: SourceFile, imported: str) -> str | None:
         """Returns the name of the imported file, if its path leads to one from the root or from the importer."""

@@ -28,3 +28,8 @@ def test_the_partitioner_holds_after_apply_restart_and_reset(cli, make_project):
     cli(shop, "topics delete t -y")
     cli(shop, "apply")
     check("java")
+    assert "is missing" not in cli(shop, "produce t a.csv")
+    cli(shop, "restart")
+    cli(shop, "topics delete t -y")
+    assert "the topic t is missing" in cli(shop, "produce t a.csv")
+    assert "matches its project" in cli(shop, "apply")

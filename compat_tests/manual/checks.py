@@ -15,6 +15,7 @@ from compat_tests.manual.person import SECONDS, Person
 from pykbroker.config.errors import ConfigError
 from pykbroker.image.schema_registry.variables import PREFIX, read_settings
 from pykbroker.testing import KafkaBroker
+from pykbroker.text.release_option import VERSION_VARIABLE
 from tests.support.brokers import READY, ROOT
 from tools import build_hook
 from tools.bench.__main__ import ALL as BENCHMARKS
@@ -75,6 +76,7 @@ def environment(text: str, person: Person) -> None:
     """The page and the table of internal variables list exactly the PYKBROKER_* variables that the source names."""
     variable = re.compile(r"\bPYKBROKER_[A-Z_]*[A-Z]\b")
     source = "\n".join(path.read_text("utf-8") for path in (ROOT / "pykbroker").rglob("*.py"))
+    source += f" {build_hook.VARIABLE}"
     internal = (ROOT / "tools/README.md").read_text("utf-8").partition("\n## Internal variables\n")[2]
     assert set(variable.findall(text + internal.partition("\n## ")[0])) == set(variable.findall(source))
 
@@ -82,7 +84,7 @@ def environment(text: str, person: Person) -> None:
 def zookeeper(text: str, person: Person) -> None:
     """The image's source has each variable that the page names, as a variable or as a dotted setting."""
     source = "\n".join(path.read_text("utf-8") for path in (ROOT / "pykbroker" / "image").rglob("*.py"))
-    known = source.upper().replace(".", "_")
+    known = f"{source} {VERSION_VARIABLE}".upper().replace(".", "_")
     names = re.findall(r"`([A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+)[`=]", text)
     assert names
     assert [name for name in names if name not in known] == []

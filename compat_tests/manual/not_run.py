@@ -31,6 +31,12 @@ NOT_RUN = (
         "compat_tests/manual/test_pages.py::test_the_project_file_of_the_readme_creates_its_topic",
     ),
     NotRun(
+        "testing",
+        "# conftest.py",
+        "needs a project with tests for anyio",
+        "compat_tests/testing/test_guest.py::test_the_failed_trio_variant_shows_the_fixture_that_removes_it",
+    ),
+    NotRun(
         "up",
         "# pykbroker.toml\n[ports]",
         "is a part of a file, and needs several checkouts",

@@ -78,9 +78,9 @@ def test_the_variables_of_a_kraft_node_start_one_broker():
 
 @pytest.mark.parametrize(
     ("argument", "variable", "environment", "expected"),
-    [("3.5", "3.7", "3.8", "3.5"), (None, 3.7, "3.8", "3.7"), (None, None, "3.8", "3.8"), (None, None, "", None)],
+    [("3.5", "3.7", "3.8", "3.5"), (None, 3.7, "3.8", "3.7"), (None, None, "3.8", None), (None, None, "x", None)],
 )
-def test_the_most_specific_version_applies_and_the_image_does_not(
+def test_the_most_specific_version_applies_and_neither_the_image_nor_the_environment_does(
     monkeypatch, argument, variable, environment, expected
 ):
     monkeypatch.setenv(VERSION, environment)

@@ -1,6 +1,5 @@
 """KafkaContainer and RedpandaContainer with the interface of testcontainers-python, but without Docker."""
 
-import os
 import warnings
 from collections.abc import Iterable, Mapping
 from types import SimpleNamespace
@@ -118,9 +117,8 @@ class Container:
         if self._broker is not None:
             return self
         self.configure()
-        # `pytest --kafka-versions` overrides the environment of the process, but not the container's own version.
         version = self._kafka_version or version_in(self.env)
-        settings, self._listeners = convert(self.env, self._host_ports, version or version_in(os.environ))
+        settings, self._listeners = convert(self.env, self._host_ports, version)
         self._listener_of(self._client_port)
         for port, host_port in self._host_ports.items():
             if host_port and port not in self._listeners:
@@ -201,7 +199,7 @@ class KafkaContainer(Container):
         with_kwargs() accepts.
 
         `version` is the Kafka release that the broker behaves like, such as "3.6". The default is the variable
-        `PYKBROKER_KAFKA_VERSION`, from with_env() or else from the environment, or else the latest release.
+        `PYKBROKER_KAFKA_VERSION` from with_env(), or else the latest release.
         """
         super().__init__(image, port, **kwargs)
         self.port = port

@@ -6,7 +6,7 @@ The project file of the working directory is never used, because --bootstrap may
 from argparse import Namespace
 from collections.abc import Collection
 from contextlib import closing
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 from pykbroker.cli.client import topic_facts
@@ -85,7 +85,7 @@ def _declared(kafka: Kafka, options: Namespace, topics: Collection[str], kind: s
 
 
 def _given(kafka: Kafka, options: Namespace, text: str, is_writing: bool) -> "DataType | None":
-    from pykbroker.cli.schemas.include_folders import include_folders
+    from pykbroker.cli.schemas.include_folders import with_include_folders
     from pykbroker.registry.transfer.files import FileError, read_type
     from pykbroker.serde.data_types import parse_type
 
@@ -93,7 +93,7 @@ def _given(kafka: Kafka, options: Namespace, text: str, is_writing: bool) -> "Da
         return None
     try:
         if declared.kind == "file":
-            declared = read_type(declared, warn, include_folders(options, [declared.name]))[0]
+            declared = with_include_folders(options, [declared.name], partial(read_type, declared, warn))[0]
         declared = _with_subject(kafka, options, declared, is_writing)
         declared.codec()
     except FileError as error:

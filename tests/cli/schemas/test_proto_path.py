@@ -152,3 +152,10 @@ def test_the_kit_registers_imports_only_if_the_file_needs_them(write, kafka):
     for subject, folder in (("a", "old"), ("b", "new"), ("c", "old")):
         kafka.register_schema(subject, ORDER, proto_path=folder)
     assert kafka.produce("t", VALUE, schema="c").decoded == VALUE
+
+
+def test_a_projects_include_path_does_not_change_a_file_that_a_command_can_read(write, kafka):
+    write({f"proto/{MONEY}": money(), f"vendor/{MONEY}": "invalid", "pykbroker.toml": 'proto_path = ["vendor"]'})
+    command = ["schemas", "register", ORDER, "--registry", kafka.schema_registry_url]
+    assert main([*command, "-Ivendor"]) == 1
+    assert main(command) == 0

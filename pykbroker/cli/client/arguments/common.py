@@ -82,7 +82,7 @@ def add_proto_path(parser: Parser) -> None:
         type=values.folders,
         action="extend",
         metavar="DIR",
-        help="search DIR for the imports of any schema; may be repeated (default: the project's proto_path)",
+        help="search DIR for the imports of any schema; may be repeated (default: the folders around the file)",
     )
     parser.added_in("0.7", "--proto-path")
 

@@ -24,7 +24,7 @@ def why(capsys):
         capsys.readouterr()
         code = main(["why", "--url", port.url])
         out = capsys.readouterr().out
-        assert code == (0 if out.startswith("Nothing wrong") or "may still be catching up" in out else 1)
+        assert code == (0 if out.startswith("Nothing wrong") else 1)
         return out
 
     return run

@@ -33,6 +33,11 @@ BROKEN_CREATE_TOPICS = """
 from pykbroker.handlers.controller import create_topics
 create_topics.handle = lambda *_: 1 / 0
 """
+CATCHING_UP = """
+from pykbroker.diagnostics import replication
+from pykbroker.ids import TopicPartition
+replication.out_of_sync_replicas = lambda image: {(2, 0): [TopicPartition("orders", 0)]}
+"""
 FAILED_IMPORT = """
 import random
 from pykbroker.handlers.controller import create_topics
@@ -134,6 +139,13 @@ def test_a_replica_that_is_out_of_sync_is_named_before_the_rule_confirms_it(why)
         api.call("create_topic", name="orders", replicas=2, settings={"min.insync.replicas": 2})
         api.call("below_min_isr", topic="orders")  # the rule pauses during a fault
         assert "is out of sync in 1 partition (orders-0), and may still be catching up." in why(api)
+
+
+def test_a_replica_that_is_catching_up_is_only_a_note(plant, why):
+    plant(CATCHING_UP)
+    with http_broker.served() as api:
+        assert why(api).startswith("Nothing wrong")
+        assert "may still be catching up" in str(api.get("why")["notes"])
 
 
 def test_an_import_error_advises_a_restart_and_objects_have_plain_names(plant, why):

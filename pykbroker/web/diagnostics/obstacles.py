@@ -33,15 +33,15 @@ def fault_notes(cluster: Cluster) -> list[str]:
 
 
 @broker_call(timeout=5.0)
-async def replica_notes(local: LocalBroker) -> list[str]:
-    """Lists what the metadata shows before the rule out_of_sync can confirm a problem."""
+async def replica_notes(local: LocalBroker) -> tuple[list[str], str]:
+    """Returns notes on the replicas that are out of sync, and a wrong address if the metadata shows one."""
     image, endpoints = local.broker.image, local.broker.why.view().endpoints
     notes, cause = [], replication.shared_address(endpoints)
     for (number, _), partitions in sorted(replication.out_of_sync_replicas(image).items()):
         where = replication.describe_partitions(partitions)
         notes.append(f"Broker {number} is out of sync in {where}, and may still be catching up.")
         cause = cause or replication.loopback_leader(number, partitions, image, endpoints)
-    return list(filter(None, [*shortened(notes), cause]))
+    return shortened(notes), cause
 
 
 async def group_notes(cluster: Cluster, name: str | None) -> list[str]:

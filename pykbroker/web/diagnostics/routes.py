@@ -165,7 +165,11 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
         unchecked = [note for notes in (await cluster.brokers.call_all(failed_checks)).values() for note in notes]
         if all(event["rule"] != OUT_OF_SYNC_RULE for event in events):
             with checks.of("the replicas"):
-                obstacles += await cluster.brokers.call_any(replica_notes)
+                lagging, wrong_address = await cluster.brokers.call_any(replica_notes)
+                if wrong_address or obstacles:
+                    obstacles += filter(None, [*lagging, wrong_address])
+                else:  # every restart has such replicas, so only the rule out_of_sync may call them a problem
+                    hints += lagging
         with checks.of("the groups"):
             obstacles += await group_notes(cluster, name)
             by_coordinator = await cluster.brokers.call_all(rebalanced_early, name)

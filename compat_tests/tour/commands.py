@@ -110,7 +110,7 @@ def run_all(node: Node) -> None:
         _run_scripts(node)
     try:
         lines += _run_table(node, PROJECT_COMMANDS)
-    except BaseException:
+    except BaseException:  # raised again: the background broker must not outlive a failed tour
         node.run("pykbroker down")
         raise
     names = node.evaluate("pykbroker.cli.commands", "NAMES")

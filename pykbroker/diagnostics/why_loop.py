@@ -147,6 +147,7 @@ class Why:
         if finder.is_due:
             online = {each.path: each.absolute_path for each in self._broker.logs.directories if each.is_online}
             metadata = metadata_directory(self._broker.config)
+            # abspath() reads no file, so it does not block the loop.
             paths = dict.fromkeys((*online.values(), online.get(metadata) or os.path.abspath(metadata)))  # noqa: ASYNC240
             try:
                 await in_thread(partial(finder.refresh, paths))

@@ -11,6 +11,7 @@ from types import ModuleType
 
 def _unpatched_time() -> ModuleType:
     """Returns a new instance of the `time` module, because a test may have patched the shared one already."""
+    # The class itself is the loader of built-in modules, but the stubs expect an instance.
     module = module_from_spec(ModuleSpec("time", BuiltinImporter))  # type: ignore[arg-type]
     BuiltinImporter.exec_module(module)
     return module

@@ -37,7 +37,7 @@ class Sender(logging.Handler):
             self.format(record)  # sets `message` and `exc_text`
             plain = {name: value for name, value in vars(record).items() if isinstance(value, str | int | float | None)}
             self._send(plain | {"msg": record.message, "args": None, "exc_info": None})
-        except Exception:
+        except Exception:  # as in the standard handlers, the error is printed and does not reach the caller
             self.handleError(record)
 
 

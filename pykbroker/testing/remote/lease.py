@@ -36,7 +36,7 @@ class Lease:
         start_native_thread(self._read)
         try:
             self._request(environ=dict(os.environ), directory=_working_directory(), levels=self._levels)
-        except BaseException:
+        except BaseException:  # raised again: a child in an unknown state must not be reused
             child.process.kill()  # it has no data yet
             self.close()
             raise
@@ -79,7 +79,7 @@ class Lease:
             self._send(id=number, **message)
             if not self._has_ended.is_set:
                 response.arrived.wait()
-        except BaseException:
+        except BaseException:  # raised again: after Ctrl-C or a test's timeout, the child must end the call too
             self._send(cancel=number)
             raise
         finally:

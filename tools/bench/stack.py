@@ -39,6 +39,7 @@ class Load(NamedTuple):
 
 LOADS: Final = {
     "10 idle consumers": Load(20, 10, 10, 0),
+    "2/s, 10 consumers": Load(20, 10, 10, 2),
     "5,000/s, 200 partitions": Load(1, 200, 1, 5000),
     "1,000/s, 50 topics": Load(50, 3, 3, 1000),
 }

@@ -1,4 +1,4 @@
-"""Measures what a company's project adds to a test's broker and to `up`, as ratios to the same work without it."""
+"""Measures what a company's project adds to a test's broker and to `up`, in milliseconds and as ratios."""
 
 import os
 import subprocess
@@ -99,9 +99,10 @@ class _User:
 
         return median(once() for _ in range(count))
 
-    def kit_ratio(self, project: Path, brokers: int = 1) -> float:
+    def kit_seconds(self, project: Path, brokers: int = 1) -> tuple[float, float]:
+        """Returns the time from a kit's start to its end, with the project and without it."""
         with_project, without = map(float, self.run("-c", _KITS, str(project), str(brokers), str(KITS))[1].split())
-        return with_project / without
+        return with_project, without
 
     def first_kit_seconds(self, project: Path | None, count: int = 3) -> float:
         return median(self.run("-c", _FIRST_KIT, str(project or ""))[0] for _ in range(count))
@@ -112,15 +113,25 @@ def _size_ratio(folder: Path) -> float:
     return sum(status.st_size for status in stats) / sum(status.st_blocks * 512 for status in stats)
 
 
+def _compare(ratio: str, work: str, with_project: float, without: float) -> Figures:
+    """Returns the ratio of two times in seconds, and both in milliseconds."""
+    return {
+        ratio: with_project / without,
+        f"  {work}, ms": with_project * 1000,
+        f"  {work}: baseline, ms": without * 1000,
+    }
+
+
 def _kits(user: _User, folder: Path, topics: int) -> Figures:
     project = company.write_project(folder / "kits", topics)
+    many = company.write_project(folder / "many", topics, MANY_RECORDS)
     empty = user.first_kit_seconds(None)
     return {
-        FIRST_EVER: user.first_kit_seconds(project, 1) / empty,
-        FIRST_TEST: user.first_kit_seconds(project) / empty,
-        EACH_TEST: user.kit_ratio(project),
-        IN_CLUSTER: user.kit_ratio(project, 3),
-        WITH_MANY: user.kit_ratio(company.write_project(folder / "many", topics, MANY_RECORDS)),
+        **_compare(FIRST_EVER, "first test after an edit", user.first_kit_seconds(project, 1), empty),
+        **_compare(FIRST_TEST, "first test", user.first_kit_seconds(project), empty),
+        **_compare(EACH_TEST, "each test's broker", *user.kit_seconds(project)),
+        **_compare(IN_CLUSTER, "three brokers", *user.kit_seconds(project, 3)),
+        **_compare(WITH_MANY, "120,000 records", *user.kit_seconds(many)),
     }
 
 
@@ -141,14 +152,11 @@ def _starts(user: _User, folder: Path, topics: int) -> Figures:
     (checkout / ".pykbroker" / "declared.json").unlink()  # otherwise `up` would list all topics as no longer declared
     plain = user.start_seconds(checkout)
     return {
-        FIRST_UP: first / empty,
-        RESET: reset / empty,
-        UNCHANGED: unchanged / plain,
+        **_compare(FIRST_UP, "first `up`", first, empty),
+        **_compare(RESET, "`reset`", reset, empty),
+        **_compare(UNCHANGED, "unchanged `up`", unchanged, plain),
         SIZE: size,
         SMALL_SIZE: small_size,
-        "an empty start, s": empty,
-        "first `up`, s": first,
-        "`up` of an unchanged project, s": unchanged,
     }
 
 

@@ -12,6 +12,7 @@ cluster     three brokers: replication, failover and rolling restarts
 failover    three combined nodes lose the node of the active controller
 secured     the cost of TLS, SASL, ACLs and quotas
 kit         the test kit: start, close, leaks, a broker per test
+whole_tests  the suite `tests`: a small test with each client, on the kit, Kafka, kfake and librdkafka's mock
 page        the cost of an open dashboard to a saturated broker
 flood       a client's latency during another client's large requests
 commands    pykbroker's client commands compared with Kafka's tools

@@ -35,11 +35,14 @@ from tools.bench import (
     suites,
 )
 from tools.bench.processes import SETTINGS, Broker, Kafka, Pykbroker, compile_pykbroker
+from tools.bench.whole_tests import suite as whole_tests
 
 Makers = dict[str, Callable[..., Broker]]  # each starts a new broker, optionally with `settings=`
 Starters = dict[str, Callable[[Path], Broker]]  # each starts a broker on a new or existing folder
 # Each of these prints its own table.
-TABLES: dict[str, Callable[[int], str]] = {suite.NAME: suite.table for suite in (projects, offsets, filters)}
+TABLES: dict[str, Callable[[int], str]] = {
+    suite.NAME: suite.table for suite in (projects, offsets, filters, whole_tests)
+}
 ALONE = (kit.NAME, page.NAME, commands.NAME, dumps.NAME, flood.NAME, registry.NAME, shake.NAME, codecs.NAME, *TABLES)
 ALL = (
     *suites.NAMES,

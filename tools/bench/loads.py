@@ -19,6 +19,7 @@ from tools.bench.wire import (
     create_topic_error,
     create_topic_frame,
     fetch_frame,
+    has_leaders,
     list_offsets_frame,
     listed_offsets,
     metadata_frame,
@@ -39,11 +40,25 @@ def new_topic(address: Address, partitions: int) -> str:
     topic = f"bench-{uuid.uuid4().hex[:8]}"
     probe = batch_of(1, 10)
     with Wire(address) as wire:
-        if error := create_topic_error(wire.ask(create_topic_frame(topic, partitions))):
-            raise RuntimeError(f"the topic was not created: error {error}")
+        _create_topic(wire, topic, partitions)
         for partition in range(partitions):
             _until_accepted(wire, produce_frame(topic, partition, probe))
     return topic
+
+
+def create_empty_topic(address: Address, topic: str, partitions: int) -> None:
+    """Creates a topic and waits for its leaders, so that no client has to back off and retry."""
+    deadline = time.monotonic() + LOAD_TIMEOUT
+    with Wire(address) as wire:
+        _create_topic(wire, topic, partitions)
+        while not has_leaders(wire.ask(list_offsets_frame(topic, partitions, _LATEST))):
+            if time.monotonic() > deadline:
+                raise RuntimeError("the topic's partitions have no leader")
+
+
+def _create_topic(wire: Wire, topic: str, partitions: int) -> None:
+    if error := create_topic_error(wire.ask(create_topic_frame(topic, partitions))):
+        raise RuntimeError(f"the topic was not created: error {error}")
 
 
 def _until_accepted(wire: Wire, produce: bytes) -> None:

@@ -148,9 +148,9 @@ def end(process: subprocess.Popen[Any], number: signal.Signals = signal.SIGTERM)
 class Kafka(Broker):
     has_jit = True
 
-    def __init__(self, folder: Path, settings: Mapping[str, str] = SETTINGS) -> None:
+    def __init__(self, folder: Path, settings: Mapping[str, str] = SETTINGS, heap: str = cluster.FULL_HEAP) -> None:
         self.folder = folder
-        self.cluster = cluster.up(folder, settings=settings, patience=PROCESS_TIMEOUT)
+        self.cluster = cluster.up(folder, settings=settings, heap=heap, patience=PROCESS_TIMEOUT)
         super().__init__(self.cluster.nodes[0].pid, self.cluster.bootstrap, self.cluster.ready_seconds)
 
     def stop(self) -> None:

@@ -136,6 +136,12 @@ def listed_offsets(answer: bytes | memoryview) -> list[int]:
     return [partition.offset for partition in partitions]
 
 
+def has_leaders(answer: bytes | memoryview) -> bool:
+    """Returns whether a ListOffsets response has no error in any partition."""
+    response, _ = ListOffsetsResponse.decode(answer, LIST_OFFSETS_VERSION, FLEXIBLE_BODY)
+    return not any(partition.error_code for partition in response.topics[0].partitions)
+
+
 def create_topic_error(answer: bytes | memoryview) -> int:
     response, _ = CreateTopicsResponse.decode(answer, CREATE_TOPICS_VERSION, FLEXIBLE_BODY)
     return response.topics[0].error_code

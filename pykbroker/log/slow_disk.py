@@ -18,19 +18,23 @@ if TYPE_CHECKING:
 # Writes of fewer bytes than this never use a thread, because waking a thread takes as long as copying this many bytes.
 LARGE: Final = 64 * 1024
 SLOW: Final = 0.01  # a write that blocks for more than this many seconds marks the disk as slow
-# After a slow write, the disk counts as slow for this many seconds. Then the event loop writes directly again.
-SLOW_PERIOD_SECONDS: Final = 30.0
+# After a slow write, the disk counts as slow for a period. Then the event loop writes directly again. The first period
+# is short, because a fast disk also has an occasional slow write, and a thread doubles the CPU time of a batch.
+FIRST_PERIOD_SECONDS: Final = 0.5
+PERIOD_GROWTH: Final = 4  # each further slow write multiplies the period by this
+MAX_PERIOD_SECONDS: Final = 30.0  # this long after a period has ended, the next one is a first period again
 HEAD: Final = 16  # The size of the batch fields that are filled in last: base offset, length and leader epoch.
 
 
 class SlowDiskDetector:
     """Tracks whether large writes to one data directory were recently slow. Times are in monotonic seconds."""
 
-    __slots__ = ("_began", "_slow_until", "_times_waited", "_waited_before", "is_slow", "writers")
+    __slots__ = ("_began", "_period", "_slow_until", "_times_waited", "_waited_before", "is_slow", "writers")
 
     def __init__(self, times_waited: Callable[[], int] = times_waited) -> None:
         self.is_slow = False
-        self._slow_until = 0.0
+        self._slow_until = float("-inf")
+        self._period = FIRST_PERIOD_SECONDS
         self._began = 0.0
         self._times_waited = times_waited
         self._waited_before = 0
@@ -44,10 +48,14 @@ class SlowDiskDetector:
     def end(self, now: float) -> None:
         if now - self._began > SLOW and self._times_waited() != self._waited_before:
             self.is_slow = True
-            self._slow_until = now + SLOW_PERIOD_SECONDS
+            if self._began > self._slow_until + MAX_PERIOD_SECONDS:
+                self._period = FIRST_PERIOD_SECONDS
+            else:
+                self._period = min(PERIOD_GROWTH * self._period, MAX_PERIOD_SECONDS)
+            self._slow_until = now + self._period
 
     def is_still_slow(self, now: float) -> bool:
-        """Returns whether the disk still counts as slow, which it does for SLOW_PERIOD_SECONDS after a slow write.
+        """Returns whether the disk still counts as slow, which it does for a period after a slow write.
 
         Writes in threads do not extend that period, because their duration depends on more than the disk.
         """

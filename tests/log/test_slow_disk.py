@@ -10,7 +10,7 @@ import pytest
 
 from pykbroker.clock import ManualClock
 from pykbroker.log.files import Buffer
-from pykbroker.log.slow_disk import LARGE, SLOW, SLOW_PERIOD_SECONDS, SlowDiskDetector
+from pykbroker.log.slow_disk import LARGE, SLOW, SlowDiskDetector
 from pykbroker.log.unified_log import CLIENT, UnifiedLog
 from pykbroker.log.validator import NeedsThread
 from pykbroker.system import times_waited
@@ -85,9 +85,47 @@ def test_disk_counts_as_slow_for_a_period_after_a_slow_write() -> None:
     disk.begin(1)
     disk.end(2)
     assert disk.is_slow
-    assert disk.is_still_slow(2 + SLOW_PERIOD_SECONDS)
-    assert not disk.is_still_slow(2.1 + SLOW_PERIOD_SECONDS)
+    assert disk.is_still_slow(2.5)
+    assert not disk.is_still_slow(2.6)
     assert not disk.is_slow
+
+
+def test_the_period_grows_while_slow_writes_recur_and_is_reset_after_a_quiet_time() -> None:
+    disk, now = SlowDiskDetector(count().__next__), 0.0
+    for quiet, period in [(0, 0.5), (1, 2), (29, 8), (1, 30), (1, 30), (31, 0.5), (1, 2)]:
+        disk.begin(now + quiet)
+        disk.end(now + quiet + 1)
+        now += quiet + 1 + period
+        assert disk.is_still_slow(now)
+        assert not disk.is_still_slow(now + 0.1)
+
+
+def count_direct_writes(log: UnifiedLog, files: SlowFiles, batches: int) -> int:
+    """Appends large batches as the broker does, 0.2 s apart. Returns how many the event loop had to write."""
+    direct = 0
+    for _ in range(batches):
+        files.clock.advance(0.2)
+        records, before = large(), files.writes
+        try:
+            produce(log, records)
+        except NeedsThread as late:
+            log.write_ahead(late.checked, 0, NOW)()
+            before = files.writes
+            produce(log, records, late.checked)
+        direct += files.writes - before
+    return direct
+
+
+def test_one_slow_write_sends_batches_to_threads_for_half_a_second(log: UnifiedLog, files: SlowFiles) -> None:
+    files.seconds = 0
+    assert count_direct_writes(log, files, 2) == 0
+    assert count_direct_writes(log, files, 10) == 10
+
+
+def test_a_disk_that_stays_slow_blocks_other_clients_only_twice_a_minute(log: UnifiedLog, files: SlowFiles) -> None:
+    files.seconds = 0.8  # so each batch takes a second
+    assert count_direct_writes(log, files, 15) == 3
+    assert count_direct_writes(log, files, 62) == 2
 
 
 def test_delay_without_blocking_is_not_a_slow_disk() -> None:

@@ -115,9 +115,9 @@ def install_aiokafka_without_extensions() -> int:
 
 
 def dependencies() -> list[str]:
-    """Returns pykbroker's dependencies, each as `name>=version`, without the limits for single platforms."""
-    requirements = tomllib.loads(SETTINGS.read_text(encoding="utf-8"))["project"]["dependencies"]
-    return [requirement for requirement in requirements if ";" not in requirement]
+    """Returns pykbroker's dependencies with their markers, which pip evaluates."""
+    requirements: list[str] = tomllib.loads(SETTINGS.read_text(encoding="utf-8"))["project"]["dependencies"]
+    return requirements
 
 
 def is_oldest_python() -> bool:
@@ -125,7 +125,8 @@ def is_oldest_python() -> bool:
 
 
 def lowest_versions() -> list[str]:
-    return [dependency.replace(">=", "==") for dependency in dependencies()]
+    """Returns the lowest version of each dependency that all platforms have."""
+    return [dependency.replace(">=", "==") for dependency in dependencies() if ";" not in dependency]
 
 
 @contextmanager

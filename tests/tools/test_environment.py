@@ -6,9 +6,10 @@ import tomllib
 from pathlib import Path
 
 import pytest
+from packaging.requirements import Requirement
 
 from tools import environment
-from tools.windows.make import windows_pins
+from tools.windows.make import for_windows, windows_pins
 
 PROJECT = tomllib.loads(environment.SETTINGS.read_text())["project"]
 PINS = dict(re.findall(r"^([\w-]+)==([^ \n]+)", environment.PINS.read_text(), re.MULTILINE))
@@ -31,6 +32,29 @@ def test_windows_gets_one_pin_for_each_package() -> None:
     names = [pin.partition("==")[0] for pin in windows_pins()]
     assert len(names) == len(set(names))
     assert {"colorama", "cryptography", "fastavro"} <= set(names)
+
+
+def test_windows_gets_its_conditional_dependencies() -> None:
+    names = {Requirement(line).name for line in for_windows(environment.dependencies())}
+    assert names & {"deflate", "psutil"} == {"deflate"}
+
+
+@pytest.mark.parametrize(
+    ("implementation", "system", "machine", "has_wheel"),
+    [
+        ("CPython", "linux", "x86_64", True),
+        ("CPython", "linux", "aarch64", True),
+        ("CPython", "darwin", "arm64", True),
+        ("CPython", "win32", "ARM64", True),
+        *(("CPython", "linux", machine, False) for machine in ("i686", "armv7l", "ppc64le", "s390x", "riscv64")),
+        ("CPython", "freebsd14", "amd64", False),
+        ("PyPy", "linux", "x86_64", False),
+    ],
+)
+def test_deflate_is_required_only_with_a_wheel(implementation: str, system: str, machine: str, has_wheel: bool) -> None:
+    (marker,) = [each.marker for each in map(Requirement, environment.dependencies()) if each.name == "deflate"]
+    platform = {"platform_python_implementation": implementation, "sys_platform": system, "platform_machine": machine}
+    assert marker.evaluate(platform) == has_wheel
 
 
 def test_the_lowest_versions_are_those_that_the_project_allows() -> None:

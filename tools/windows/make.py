@@ -84,8 +84,11 @@ def install_python(scratch: Path) -> None:
 
 
 def windows_pins() -> list[str]:
-    """Returns the pins that apply on Windows, without their markers, which pip would evaluate for this machine."""
-    lines = environment.PINS.read_text(encoding="utf-8").splitlines()
+    return for_windows(environment.PINS.read_text(encoding="utf-8").splitlines())
+
+
+def for_windows(lines: list[str]) -> list[str]:
+    """Returns the requirements for Windows, without their markers, which pip would evaluate for this machine."""
     pins = [Requirement(line) for line in lines if not line.startswith("#")]
     return [f"{pin.name}{pin.specifier}" for pin in pins if pin.marker is None or pin.marker.evaluate(MARKERS)]
 
@@ -95,7 +98,8 @@ def install_wheels(scratch: Path) -> None:
     pins.write_text("\n".join(windows_pins()), encoding="utf-8")
     system = ("--platform=win_amd64", f"--python-version={VERSION}", "--only-binary=:all:", "--no-compile")
     pip = (sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check")
-    run(*pip, *system, "--target", PACKAGES, "-c", pins, *environment.dependencies(), *FOR_TESTS, *ONLY_ON_WINDOWS)
+    dependencies = for_windows(environment.dependencies())
+    run(*pip, *system, "--target", PACKAGES, "-c", pins, *dependencies, *FOR_TESTS, *ONLY_ON_WINDOWS)
 
 
 def fill_gaps_of_wine(scratch: Path) -> None:
@@ -119,7 +123,7 @@ def forward(library: str, targets: dict[str, str], scratch: Path) -> None:
 
 
 def try_out() -> None:
-    modules = "cramjam, cryptography.x509, jwt, regex, ssl, trio, xxhash"
+    modules = "cramjam, cryptography.x509, deflate, jwt, regex, ssl, trio, xxhash"
     command = wine.python("-c", f"import {modules}; trio.run(trio.lowlevel.checkpoint)")
     done = subprocess.run(command, env=wine.environment(), input=b"", capture_output=True, timeout=wine.SECONDS)
     if done.returncode:

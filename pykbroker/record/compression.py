@@ -10,10 +10,12 @@ import zlib
 from collections import deque
 from collections.abc import Callable
 from enum import IntEnum
-from functools import lru_cache
+from functools import cache, lru_cache
+from importlib import import_module
 from struct import Struct
 from typing import Any
 
+from pykbroker.record import fast_gzip
 from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
 
 Buffer = bytes | bytearray | memoryview
@@ -34,12 +36,14 @@ CODEC_NAMES = {codec.name.lower(): codec for codec in Codec}
 _XERIAL_MAGIC = b"\x82SNAPPY\x00"
 _XERIAL_HEADER = _XERIAL_MAGIC + (1).to_bytes(4, "big") * 2
 _XERIAL_BLOCK = 32_768
-_ZSTD_CHUNK = 16_384
+_ZSTD_CHUNK = 16_384  # Java's read size
+_ZSTD_LARGE_CHUNK = 262_144
 _ZSTD_SKIPPABLE_MAGIC = 0x184D2A50
 _ZSTD_RLE = 1
 _LZ4_MAGIC = (0x184D2204).to_bytes(4, "little")
 _LZ4_INDEPENDENT, _LZ4_BLOCK_CHECKSUM, _LZ4_CONTENT_SIZE, _LZ4_CONTENT_CHECKSUM = 0x20, 0x10, 0x08, 0x04
 _LZ4_STORED = 0x80000000  # flag in a block's size field: the block is uncompressed
+_UNPACK_LZ4_SIZE = Struct("<I").unpack_from
 _LZ4_END = bytes(4)
 _LZ4_BLOCK = 65_536
 # The frame header of Kafka's Lz4BlockOutputStream: independent 64 KiB blocks, no checksums, no content size.
@@ -63,6 +67,7 @@ _IS_FREE_THREADED = "free-threading" in sys.version
 # The memory of the last finished buffer. A deque's pop() and append() are thread-safe.
 _spare: deque[bytearray] = deque(maxlen=1)
 _spare_zstd: deque[Any] = deque(maxlen=1)  # the last ZstdDecompressor, because a new one allocates its window again
+_library = cache(import_module)  # for decompression, where an import statement would cost a microsecond each time
 
 
 class OutputBuffer:
@@ -145,6 +150,10 @@ def _gzip(data: Buffer, level: int | None) -> bytes:
 
 
 def _gunzip(data: Buffer, limit: int) -> bytes:
+    return fast_gzip.gunzip(bytes(data), limit) or _gunzip_with_zlib(data, limit)
+
+
+def _gunzip_with_zlib(data: Buffer, limit: int) -> bytes:
     """Decompresses concatenated gzip members. Ignores trailing garbage, as java.util.zip.GZIPInputStream does."""
     out = bytearray()
     view = memoryview(data)
@@ -254,18 +263,17 @@ def _unsnappy(data: Buffer, limit: int) -> bytes:
 
 
 def _snappy_block(block: memoryview, out: OutputBuffer) -> None:
-    from cramjam import DecompressionError, snappy
-
+    cramjam = _library("cramjam")
     try:
-        announced = snappy.decompress_raw_len(block)
+        announced = cramjam.snappy.decompress_raw_len(block)
         # Snappy expands three input bytes to at most 64 bytes. Reject a larger declared size before allocating memory
         # for it.
         if announced > 32 * len(block) + 64:
             raise Undecompressable("snappy: the declared size is too large for the compressed block")
         if announced > out.room:
             raise TooLargeDecompressed(out.room)
-        out.add_block(snappy.decompress_raw_into, block, announced)
-    except DecompressionError as error:
+        out.add_block(cramjam.snappy.decompress_raw_into, block, announced)
+    except cramjam.DecompressionError as error:
         raise Undecompressable(f"snappy: {error}") from None
 
 
@@ -294,16 +302,16 @@ def _lz4(data: Buffer, level: int | None) -> bytes:
 
 def _unlz4(data: Buffer, limit: int) -> bytes:
     """Decompresses one LZ4 frame of independent blocks and ignores trailing bytes (Lz4BlockInputStream)."""
-    from cramjam import DecompressionError, lz4
-
+    cramjam = _library("cramjam")
     view = memoryview(data)
     pos, flags, block_limit = _lz4_header(view)
     checksum_size = 4 if flags & _LZ4_BLOCK_CHECKSUM else 0
     out = OutputBuffer(limit)
     while True:
-        word = int.from_bytes(view[pos : pos + 4], "little")
+        left = len(view) - pos - 4
+        word = _UNPACK_LZ4_SIZE(view, pos)[0] if left >= 0 else 0
         size = word & ~_LZ4_STORED
-        if len(view) < pos + 4 or size > min(block_limit, len(view) - pos - 4):
+        if size > left or size > block_limit:
             raise Undecompressable("lz4: a block is longer than the data or the maximum block size", out.finish())
         if size == 0:
             # The content checksum must be present but, as in Kafka, is not verified.
@@ -321,8 +329,8 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
             # invalid as the start of a block.
             bound = min(block_limit, 256 * size)
             try:
-                out.add_block(lz4.decompress_block_into, bound.to_bytes(4, "little") + block, bound)
-            except DecompressionError as error:
+                out.add_block(cramjam.lz4.decompress_block_into, bound.to_bytes(4, "little") + block, bound)
+            except cramjam.DecompressionError as error:
                 raise Undecompressable(f"lz4: {error}", out.finish()) from None
         else:
             out.reserve(size)[:] = block
@@ -339,6 +347,8 @@ def lz4_header_checksum(descriptor: bytes) -> int:
 
 def _lz4_header(view: memoryview) -> tuple[int, int, int]:
     """Returns (position after the frame header, flags, maximum block size). Raises Undecompressable."""
+    if view[:7] == _LZ4_HEADER:  # Java and librdkafka send this one.
+        return 7, view[4], _LZ4_BLOCK
     if len(view) < 7 or view[:4] != _LZ4_MAGIC:
         raise Undecompressable("lz4: no frame")
     flags, block = view[4], view[5]
@@ -377,26 +387,36 @@ def _zstd(data: Buffer, level: int | None) -> bytes:
 
 
 def _unzstd(data: Buffer, limit: int) -> bytes:
-    """Decompresses zstd data frame by frame, with the same read size as Java.
+    try:
+        return _unzstd_in_chunks(data, limit, _ZSTD_LARGE_CHUNK)
+    except Undecompressable:
+        pass  # A failed read loses its output, so only Java's read size gives the same partial output as in Kafka.
+    return _unzstd_in_chunks(data, limit, _ZSTD_CHUNK)
+
+
+def _unzstd_in_chunks(data: Buffer, limit: int, chunk_bytes: int) -> bytes:
+    """Decompresses zstd data frame by frame.
 
     The frames are split here, because the library's reader does not report where they end.
     """
-    from zstandard import ZstdDecompressor, ZstdError
-
+    zstandard = _library("zstandard")
     view = memoryview(data)
     out = OutputBuffer(limit)
     try:
         decompressor = _spare_zstd.pop()
     except IndexError:
-        decompressor = ZstdDecompressor(max_window_size=_ZSTD_MAX_WINDOW)
+        decompressor = zstandard.ZstdDecompressor(max_window_size=_ZSTD_MAX_WINDOW)
     pos = 0
     while pos < len(view):
         end = _zstd_frame_end(view, pos)
         reader = decompressor.stream_reader(view[pos:end])
+        # If a frame's declared size fits into the first read, the library skips checks that it makes for Java.
+        wanted = _ZSTD_CHUNK
         try:
-            while size := reader.readinto(out.reserve(min(_ZSTD_CHUNK, out.room + 1))):
+            while size := reader.readinto(out.reserve(min(wanted, out.room + 1))):
                 out.advance(size)
-        except (ZstdError, MemoryError) as error:
+                wanted = chunk_bytes
+        except (zstandard.ZstdError, MemoryError) as error:
             raise Undecompressable(f"zstd: {error}", out.finish()) from None
         if end is None:
             raise Undecompressable("zstd: the data ends too early", out.finish())

@@ -46,6 +46,7 @@ _CPU, _RATE = "records: {}, CPU ns", "records: {}, records/s"
 TARGETS = {
     **{_CPU.format(row): "≤ 1.0" for row in LOADS},
     **{_CPU.format(row): "≤ 0.8" for row in (*_WITH_RATE, CLIENT)},
+    **{_CPU.format(row): "≤ 0.7" for row, load in LOADS.items() if load.codec == "gzip"},
     **{_RATE.format(row): "≥ 1.0" for row in _WITH_RATE},
 }
 _BATCHES: dict[Load, events.Batch] = {}  # all brokers get the same bytes

@@ -33,7 +33,7 @@ from pykbroker.log.retention import Removed, arrived_expired, deletable_segments
 from pykbroker.log.segment import LogRead, LogSegment, Region
 from pykbroker.log.slow_disk import LARGE, SlowDiskDetector, WriteAhead
 from pykbroker.log.time_search import TimestampOffset
-from pykbroker.log.validator import Checked, NeedsThread, check, stamp_checked
+from pykbroker.log.validator import Checked, Decompressed, NeedsThread, check, stamp_checked
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.primitives import INT32_MAX
 from pykbroker.protocol.sentinels import NO_TIMESTAMP
@@ -166,12 +166,12 @@ class UnifiedLog:
         if origin != CLIENT:
             return self._append_trusted(records, leader_epoch, now_ms)
         plain = None if checked else stamp_plain(records, self.config, next_offset, leader_epoch, now_ms)
-        if plain is not None:
+        if plain is not None and not isinstance(plain, Decompressed):
             last_offset, max_timestamp, producer_id = plain
             log_append_time = NO_TIMESTAMP
             header = unpack_header(records) if producer_id >= 0 else None
         else:
-            validated = checked or self.check(records, now_ms, must_not_block=True)
+            validated = checked or self.check(records, now_ms, must_not_block=True, content=plain)
             result = stamp_checked(validated, next_offset, leader_epoch)
             records, last_offset, max_timestamp = result.records, result.last_offset, result.max_timestamp
             log_append_time = result.log_append_time
@@ -207,7 +207,9 @@ class UnifiedLog:
             flush_due,
         )
 
-    def check(self, records: WritableBuffer, now_ms: int, *, must_not_block: bool = False) -> Checked:
+    def check(
+        self, records: WritableBuffer, now_ms: int, *, must_not_block: bool = False, content: Decompressed | None = None
+    ) -> Checked:
         """Validates a client's batch for append_as_leader. Thread-safe. Raises as validator.check() does."""
         return check(
             records,
@@ -215,6 +217,7 @@ class UnifiedLog:
             config=self.config,
             now_ms=now_ms,
             must_not_block=must_not_block,
+            content=content,
         )
 
     def _make_room(self, size: int, last_offset: int, max_timestamp: int, now_ms: int) -> None:

@@ -50,6 +50,13 @@ LOG_APPEND_TIME = "LogAppendTime"
 RecordErrors = list[tuple[int, str | None]]
 
 
+class Decompressed(NamedTuple):
+    """The records of a batch. If decompression failed, `data` has the bytes before the failure."""
+
+    data: bytes
+    failure: KafkaError | None = None
+
+
 class RecordValidationError(KafkaError):
     """Individual records were rejected. `record_errors` has (index in the batch, message) for each (KIP-467)."""
 
@@ -129,13 +136,15 @@ def check(
     now_ms: int,
     must_not_block: bool = False,
     max_decompressed: int = DEFAULT_LIMIT,
+    content: Decompressed | None = None,
 ) -> Checked:
     """Runs all validation that does not depend on the batch's offset. Thread-safe. Ignores bytes after the batch.
 
     Raises RecordValidationError or KafkaError: CORRUPT_MESSAGE, MESSAGE_TOO_LARGE, INVALID_RECORD, UNKNOWN_SERVER_ERROR
     (decompression failed). If `must_not_block`, raises NeedsThread for an expensive batch, before changing anything.
+    Pass `content` if the fast path has already decompressed the batch.
     """
-    steps = _check_in_steps(records, topic_partition, config, now_ms, must_not_block, max_decompressed)
+    steps = _check_in_steps(records, topic_partition, config, now_ms, must_not_block, max_decompressed, content)
     count = unpack_header(records).record_count if len(records) >= HEADER_SIZE else 0
     if must_not_block and AT_ONCE_RECORDS < count <= QUICK_RECORDS:
         raise NeedsThread(steps=steps)
@@ -158,6 +167,7 @@ def _check_in_steps(
     now_ms: int,
     must_not_block: bool,
     max_decompressed: int,
+    content: Decompressed | None,
 ) -> Steps:
     header = check_batch(records, topic_partition, config)
     if len(records) != header.size_in_bytes:
@@ -170,7 +180,7 @@ def _check_in_steps(
     payload = memoryview(records)[HEADER_SIZE : header.size_in_bytes]
     limit = min(max_decompressed, QUICK_BYTES) if must_not_block else max_decompressed
     try:
-        data, failure = decompressed(header, payload, config.max_decompressed_message_bytes, limit)
+        data, failure = content or decompressed(header, payload, config.max_decompressed_message_bytes, limit)
     except TooLargeDecompressed:
         if limit < max_decompressed:
             raise NeedsThread from None
@@ -191,17 +201,17 @@ def _check_in_steps(
     return Checked(records, header, max_timestamp, log_append_time)
 
 
-def decompressed(header: BatchHeader, payload: memoryview, largest: int, limit: int) -> tuple[bytes, KafkaError | None]:
+def decompressed(header: BatchHeader, payload: memoryview, largest: int, limit: int) -> Decompressed:
     """Returns the decompressed bytes and the decompression error, if any. Raises TooLargeDecompressed, InvalidRecord.
 
     The error is returned instead of raised, so that the caller can first report an invalid record in the bytes that
     were decompressed. Kafka reports errors in that order, because it parses while it decompresses.
     """
     try:
-        return bytes(decompress_records(header, payload, largest, limit)), None
+        return Decompressed(bytes(decompress_records(header, payload, largest, limit)))
     except Undecompressable as error:
         drop_traceback(error)
-        return error.partial, error
+        return Decompressed(error.partial, error)
 
 
 class RecordSummary(NamedTuple):

@@ -1,20 +1,25 @@
-"""Fast-path validation for the most common batch: uncompressed, CreateTime, no other attributes.
+"""Fast-path validation for the most common batch: CreateTime, a codec that the topic keeps, no other attributes.
 
-The result must equal that of `validator.validate_and_stamp`. For any other batch the fast path returns None, so only
+The result must equal that of `validator.validate_and_stamp`. The fast path declines any other batch, so only
 the full validator rejects or rewrites batches. tests/log/records/test_plain_batch.py compares both validators.
 """
 
 from struct import Struct
 from typing import Final
 
+from pykbroker.errors import drop_traceback
 from pykbroker.log.log_config import LogConfig
 from pykbroker.log.records.walk import walk_records
-from pykbroker.log.validator import AT_ONCE_RECORDS
+from pykbroker.log.validator import AT_ONCE_RECORDS, QUICK_BYTES, Decompressed, NeedsThread
+from pykbroker.protocol.sentinels import NO_TIMESTAMP
 from pykbroker.record.batch import ATTRIBUTES_OFFSET, CURRENT_MAGIC, HEADER_SIZE, LOG_OVERHEAD, WritableBuffer
+from pykbroker.record.compression import CODEC_NAMES, Buffer, decompress
 from pykbroker.record.crc32c import crc32c
+from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
 
 CREATE_TIME: Final = "CreateTime"
-KEEPING_CODECS: Final = ("producer", "uncompressed")
+# For each codec, the values of compression.type with which a topic stores the batch as it is.
+_KEPT_BY: Final = {codec.value: ("producer", name if codec else "uncompressed") for name, codec in CODEC_NAMES.items()}
 # All fields of the header from the base offset to the record count.
 _UNPACK: Final = Struct(">qiibIhiqqqhii").unpack_from
 _STAMP: Final = Struct(">qii").pack_into
@@ -24,10 +29,11 @@ _UNPACK_OWN: Final = Struct(">8xi11xi8xqq").unpack_from
 
 def stamp_plain(
     records: WritableBuffer, config: LogConfig, next_offset: int, leader_epoch: int, now_ms: int
-) -> tuple[int, int, int] | None:
-    """Validates an uncompressed CreateTime batch, and writes its base offset and leader epoch in place.
+) -> tuple[int, int, int] | Decompressed | None:
+    """Validates a plain batch, and writes its base offset and leader epoch in place.
 
-    Returns (last offset, max timestamp, producer id), or None if the full validator must check the batch.
+    Returns (last offset, max timestamp, producer id). If the full validator must check the batch, returns its
+    decompressed records if it has them already, or else None. Raises NeedsThread if they exceed QUICK_BYTES.
     """
     size = len(records)
     if size < HEADER_SIZE or size > config.max_message_bytes:
@@ -36,21 +42,33 @@ def stamp_plain(
         records
     )
     if (
-        attributes
+        attributes not in _KEPT_BY
         or magic != CURRENT_MAGIC
         or base
         or length != size - LOG_OVERHEAD
         or not 0 < count <= AT_ONCE_RECORDS
         or last_delta != count - 1
         or (producer_id >= 0 and sequence < 0)
+        or max_ms < NO_TIMESTAMP
         or crc32c(records[ATTRIBUTES_OFFSET:]) != crc
         or config.message_timestamp_type != CREATE_TIME
-        or config.compression_type not in KEEPING_CODECS
+        or config.compression_type not in _KEPT_BY[attributes]
     ):
         return None
-    walked = walk_records(records[HEADER_SIZE:], count)
+    data: Buffer = records[HEADER_SIZE:]
+    if attributes:
+        if config.max_decompressed_message_bytes < QUICK_BYTES:  # Only the full validator checks each record's size.
+            return None
+        try:
+            data = decompress(attributes, data, QUICK_BYTES)
+        except TooLargeDecompressed:
+            raise NeedsThread from None
+        except Undecompressable as error:
+            drop_traceback(error)
+            return Decompressed(error.partial, error)
+    walked = walk_records(data, count)
     if walked is None:
-        return None
+        return Decompressed(bytes(data)) if attributes else None
     max_delta, min_delta, is_keyless = walked
     if (
         first_ms + max_delta != max_ms
@@ -58,7 +76,7 @@ def stamp_plain(
         or first_ms + min_delta < now_ms - config.message_timestamp_before_max_ms
         or (is_keyless and "compact" in config.cleanup_policy)
     ):
-        return None
+        return Decompressed(bytes(data)) if attributes else None
     _STAMP(records, 0, next_offset, length, leader_epoch)
     return next_offset + last_delta, max_ms, producer_id
 

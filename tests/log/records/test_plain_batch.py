@@ -1,6 +1,8 @@
 """The fast path for plain batches gives the same result as the full validator, or declines."""
 
+from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given, settings
@@ -11,10 +13,13 @@ from pykbroker.config.topic_config import TopicConfig
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.log.records.plain_batch import stamp_own, stamp_plain
-from pykbroker.log.validator import validate_and_stamp
-from pykbroker.record.batch import compute_crc, parse_header, stamp
+from pykbroker.log.validator import QUICK_BYTES, Decompressed, NeedsThread, check, validate_and_stamp
+from pykbroker.record import compression
+from pykbroker.record.batch import HEADER_SIZE, compute_crc, parse_header, set_max_timestamp, stamp
 from pykbroker.record.builder import build_batch
+from pykbroker.record.compression import Codec, compress
 from tests.support.golden_data import golden_lines
+from tests.support.topic_logs import open_log
 
 NOW = 1_700_000_000_000
 OFFSET, EPOCH = 77, 5
@@ -25,16 +30,34 @@ CONFIGS: list[dict[str, str]] = [
     {"compression.type": "lz4"},
     {"compression.type": "uncompressed"},
     {"max.message.bytes": "150"},
+    {"max.decompressed.message.bytes": "100"},
     {"message.timestamp.before.max.ms": "1000", "message.timestamp.after.max.ms": "1000"},
 ]
 BUILT = [TopicConfig.build(BrokerConfig(), overrides) for overrides in CONFIGS]
+
+
+def outcome(raw: bytes, config: TopicConfig, now_ms: int, content: Decompressed | None) -> object:
+    partition = TopicPartition("t", 0)
+    try:
+        return check(bytearray(raw), topic_partition=partition, config=config, now_ms=now_ms, content=content)
+    except KafkaError as error:
+        return error.code, str(error)
+
+
+def with_payload(batch: bytearray, payload: bytes) -> bytearray:
+    raw = batch[:HEADER_SIZE] + payload
+    raw[8:12] = (len(raw) - 12).to_bytes(4, "big")
+    raw[17:21] = compute_crc(raw, 0, len(raw)).to_bytes(4, "big")
+    return raw
 
 
 def assert_agrees(raw: bytes, config: TopicConfig, now_ms: int = NOW) -> bool:
     """Asserts that the fast path agrees with the validator. Returns false if the fast path declined."""
     short = bytearray(raw)
     plain = stamp_plain(short, config, OFFSET, EPOCH, now_ms)
-    if plain is None:
+    if isinstance(plain, Decompressed):
+        assert outcome(raw, config, now_ms, plain) == outcome(raw, config, now_ms, None)
+    if plain is None or isinstance(plain, Decompressed):
         assert short == raw, "nothing is changed by a look"
         return False
     full = bytearray(raw)
@@ -100,11 +123,51 @@ def test_fast_path_agrees_on_all_golden_batches() -> None:
     assert taken > 20
 
 
-def test_fast_path_takes_typical_uncompressed_batches() -> None:
+@pytest.mark.slow
+@settings(max_examples=150)
+@given(records, st.sampled_from(list(Codec)[1:]), st.integers(0, 1000), st.integers(1, 255), st.sampled_from(BUILT))
+def test_fast_path_agrees_on_cut_damaged_and_concatenated_streams(
+    rows: list[Any], codec: Codec, position: int, mask: int, config: TopicConfig
+) -> None:
+    def damaged(data: bytes) -> bytes:
+        changed = bytearray(data)
+        changed[position % len(data)] ^= mask
+        return bytes(changed)
+
+    batch, data = build_batch(rows, codec=codec), bytes(build_batch(rows)[HEADER_SIZE:])
+    whole, middle = compress(codec, data), position % len(data)
+    halves = compress(codec, data[:middle]) + compress(codec, data[middle:])
+    cut = whole[: position % len(whole)]
+    for payload in (whole, cut, damaged(whole), compress(codec, damaged(data)), halves, whole * 2, whole + cut):
+        assert_agrees(bytes(with_payload(batch, payload)), config)
+
+
+def test_fast_path_declines_a_timestamp_that_the_validator_replaces() -> None:
+    batch = build_batch([(b"k", b"v", [], NOW)], codec=Codec.LZ4)
+    batch[27:43] = (-5).to_bytes(8, "big", signed=True) * 2
+    assert not assert_agrees(bytes(with_payload(batch, batch[HEADER_SIZE:])), BUILT[0])
+
+
+def test_a_declined_batch_is_decompressed_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    unlz4 = Mock(wraps=compression._DECOMPRESS[Codec.LZ4])
+    monkeypatch.setitem(compression._DECOMPRESS, Codec.LZ4, unlz4)
+    log, batch = open_log(tmp_path / "t-0"), build_batch([(b"k", b"v", [], NOW)], codec=Codec.LZ4)
+    for payload in (batch[HEADER_SIZE:-8], compress(Codec.LZ4, b"no record")):
+        with pytest.raises(KafkaError):
+            log.append_as_leader(with_payload(batch, payload), EPOCH, NOW)
+    with pytest.raises(NeedsThread):
+        log.append_as_leader(with_payload(batch, compress(Codec.LZ4, bytes(QUICK_BYTES + 1))), EPOCH, NOW)
+    set_max_timestamp(batch, 0, False, -1)
+    assert log.append_as_leader(batch, EPOCH, NOW).max_timestamp == NOW
+    assert [call.args[1] for call in unlz4.call_args_list] == [QUICK_BYTES] * 4
+
+
+@pytest.mark.parametrize("codec", Codec)
+def test_fast_path_takes_typical_batches(codec: Codec) -> None:
     for fields in ({}, {"producer_id": 4, "producer_epoch": 0, "base_sequence": 7}):
-        raw = bytes(build_batch([(None, b"value", [], NOW)] * 3, **fields))
+        raw = bytes(build_batch([(None, b"value", [], NOW)] * 3, codec=codec, **fields))
         assert assert_agrees(raw, BUILT[0])
-    assert not assert_agrees(bytes(build_batch([(b"k", b"v", [], NOW)], codec=3)), BUILT[0])
+        assert assert_agrees(raw, BUILT[CONFIGS.index({"compression.type": "lz4"})]) == (codec == Codec.LZ4)
 
 
 def test_stamp_own_takes_only_a_single_batch_without_a_producer_id() -> None:

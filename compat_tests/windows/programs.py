@@ -87,7 +87,8 @@ def at_a_terminal(*arguments: str) -> Iterator[tuple[Program, int]]:
 def run(*arguments: str) -> str:
     """Runs Python with the arguments, asserts that it succeeds, and returns its output."""
     with python(*arguments) as program:
-        assert program.finish() == 0
+        code = program.finish()
+        assert code == 0, f"the exit code is {code}"
         return program.output
 
 

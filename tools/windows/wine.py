@@ -14,6 +14,9 @@ PREFIX = HOME / "prefix"
 # Holds a hash of the build's inputs. It is written last, so that an incomplete environment is never used.
 STAMP = HOME / "made-of"
 SECONDS = 300
+# Debian's Wine does not reserve the fixed addresses that Windows needs. If Linux places the heap there by chance, the
+# program exits with 1 before it has started.
+WINE = ("setarch", "--addr-no-randomize", "wine")
 
 
 class WineError(Exception):
@@ -31,7 +34,7 @@ def path(on_linux: Path) -> str:
 
 def python(*arguments: str) -> list[str]:
     """Returns a command that runs Python for Windows. That Python fails to start if its output is a regular file."""
-    return ["wine", str(PYTHON / "python.exe"), *arguments]
+    return [*WINE, str(PYTHON / "python.exe"), *arguments]
 
 
 def environment() -> dict[str, str]:
@@ -40,7 +43,8 @@ def environment() -> dict[str, str]:
     kept = {name: value for name, value in os.environ.items() if not name.startswith(foreign)}
     # Wine would offer to download .NET and a browser, write menu entries, and open a debugger after a crash.
     disabled = "mscoree,mshtml,winemenubuilder.exe,winedbg.exe="
-    return kept | {"WINEPREFIX": str(PREFIX), "WINEDEBUG": "-all", "WINEDLLOVERRIDES": disabled, "LC_ALL": "C.UTF-8"}
+    logged = "-all,err+virtual"  # only the errors of memory mapping, which explain a failed start
+    return kept | {"WINEPREFIX": str(PREFIX), "WINEDEBUG": logged, "WINEDLLOVERRIDES": disabled, "LC_ALL": "C.UTF-8"}
 
 
 @contextmanager
@@ -82,5 +86,5 @@ def run_silently(*command: str) -> None:
     """Runs one of Wine's own programs."""
     null = subprocess.DEVNULL
     subprocess.run(
-        ["wine", *command], env=environment(), stdin=null, stdout=null, stderr=null, timeout=SECONDS, check=True
+        [*WINE, *command], env=environment(), stdin=null, stdout=null, stderr=null, timeout=SECONDS, check=True
     )

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeAlias
 
 if TYPE_CHECKING:
+    from pykbroker.handlers.empty_fetches import EmptyFetches
     from pykbroker.network.file_region import FileRegion
     from pykbroker.quota.quota_managers import Usage
 
@@ -13,6 +14,7 @@ ANONYMOUS = "User:ANONYMOUS"
 NODE = "Node:"
 # The security protocol of a request in an Envelope. Only the forwarding broker knows the client's real protocol.
 FORWARDED = ""
+FIRST_VERSION_WITH_SOFTWARE = 3  # the first version of ApiVersions that names the client software (KIP-511)
 _BROKERS_CLIENT_IDS = (
     r"broker-\d+-(fetcher-\d+|txn-marker-sender|why|http)"
     r"|(AddPartitionsManager|Persister|NetworkPartitionMetadataClient|ShareGroupDLQManager)-client-\d+"
@@ -45,6 +47,7 @@ class RequestContext:
         "client_port",
         "correlation_id",
         "early",
+        "empty_fetches",
         "introduction",
         "listener_name",
         "local_host",
@@ -71,11 +74,13 @@ class RequestContext:
         received_at: float = 0.0,
         usage: "Usage | None" = None,
         introduction: tuple[int, bytes] | None = None,
+        empty_fetches: "EmptyFetches | None" = None,
     ) -> None:
         """`received_at` is in clock.monotonic seconds. `client_host` lacks the leading slash that Kafka prints.
 
         `usage` tracks the request's quota usage, and is None if no quotas are configured. `introduction` is the version
-        and body of the connection's latest ApiVersions request, which names the client software.
+        and body of the connection's latest ApiVersions request, which names the client software. `empty_fetches` is
+        None if the connection's fetches always wait in full.
         """
         self.api_key = api_key
         self.api_version = api_version
@@ -91,6 +96,7 @@ class RequestContext:
         self.received_at = received_at
         self.usage = usage
         self.introduction = introduction
+        self.empty_fetches = empty_fetches
         self.early: EarlyResponder | None = None  # set by a handler while its request waits
 
     def __repr__(self) -> str:

@@ -145,6 +145,10 @@ class Services(Protocol):
     @property
     def streams_topics(self) -> StreamsTopics: ...
 
+    @property
+    def has_fetch_fault(self) -> Callable[[], bool]:
+        """A function that returns whether an injected fault may apply to Fetch requests."""
+
     def endpoint_for(self, ctx: "RequestContext", node_id: int) -> tuple[str, int]:
         """Returns the host and port to advertise to this client for a node, on the listener of the request.
 

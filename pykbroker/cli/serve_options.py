@@ -130,7 +130,9 @@ def add_kafka_options(command: Parser) -> None:
         help="behave like this Kafka release, such as 2.8, 3.9 or 3.9-zookeeper (default: 4.4)",
     )
     command.add_argument(
-        "--kafka-timing", action="store_true", help="use Kafka's group timings instead of pykbroker's shorter ones"
+        "--kafka-timing",
+        action="store_true",
+        help="use Kafka's waits for groups and fetches instead of pykbroker's shorter ones",
     )
     command.added_in("0.5", "--kafka-version", "--kafka-timing")
 

@@ -70,7 +70,7 @@ class BrokerValues(ConfigValues):
 
     release: "Release | None"  # the Kafka release that the node acts as, or None for the default
     definitions: Definitions
-    has_kafka_timing: bool  # whether the group timings have Kafka's defaults, none of which is adaptive
+    has_kafka_timing: bool  # whether groups and empty fetches wait as long as in Kafka
     is_strict: bool  # see KAFKA_STRICT
     has_kafka_producer_ids: bool
 
@@ -116,7 +116,7 @@ def definitions_for(release: "Release | None", *, kafka_timing: bool = False) ->
 
 
 def kafka_timing_in(texts: Mapping[str, str]) -> bool:
-    """Returns whether a node's settings ask for Kafka's group timings. Raises InvalidValue."""
+    """Returns whether a node's settings ask for Kafka's timings. Raises InvalidValue."""
     return is_enabled(KAFKA_TIMING, texts)
 
 

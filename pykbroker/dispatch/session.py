@@ -28,12 +28,13 @@ from pykbroker.dispatch.served import ServedApi
 from pykbroker.errors import MalformedFrame, VersionRemoved
 from pykbroker.events.connections import MAX_NAME_LENGTH, Caller, SentRemovedVersion
 from pykbroker.events.journal import note
+from pykbroker.handlers.empty_fetches import EmptyFetches
 from pykbroker.handlers.response_cache import MAX_CACHED_REQUEST_BYTES
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_request_header
 from pykbroker.protocol.message import Message
-from pykbroker.request import RawResponse, RequestContext
+from pykbroker.request import FIRST_VERSION_WITH_SOFTWARE, RawResponse, RequestContext
 from pykbroker.services import Services
 
 if TYPE_CHECKING:
@@ -86,6 +87,7 @@ class Session:
         "_client_id_bytes",
         "_close_listeners",
         "_dispatcher",
+        "_empty_fetches",
         "_identity",
         "_last",
         "_on_close",
@@ -124,6 +126,7 @@ class Session:
         self._client_id_bytes = b""
         self._last: tuple[int, int, int] | None = None  # API key, version, correlation id
         self.introduction: tuple[int, bytes] | None = None  # version and body of the client's ApiVersions request
+        self._empty_fetches: EmptyFetches | None = None
         self.listener_name = listener_name
         self.security_protocol = security_protocol
         self.client_host, self.client_port = client
@@ -202,6 +205,9 @@ class Session:
             question = version, self._identity, bytes(frame[position:])
             if key == _API_VERSIONS:
                 self.introduction = version, question[2]
+                # A library names its software, and repeats an empty fetch. A hand-written client may fetch only once.
+                if version >= FIRST_VERSION_WITH_SOFTWARE and self._empty_fetches is None:
+                    self._empty_fetches = EmptyFetches()
             wanted = question, api.variant(self._broker, None)
             prepared = api.prepared.find(api.basis(self._broker), wanted, received_at)
             if prepared is not None:
@@ -221,6 +227,7 @@ class Session:
             received_at,
             usage,
             self.introduction,
+            self._empty_fetches,
         )
         request = None
         try:

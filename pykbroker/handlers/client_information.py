@@ -2,17 +2,16 @@
 
 from pykbroker.handlers.api_versions_view import is_software_name
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
-from pykbroker.request import RequestContext
+from pykbroker.request import FIRST_VERSION_WITH_SOFTWARE, RequestContext
 from pykbroker.telemetry.client_metrics_manager import ClientInformation
 
 UNKNOWN = "unknown"
-_FIRST_VERSION_WITH_SOFTWARE = 3  # first ApiVersions version with the software name
 
 
 def client_information(ctx: RequestContext) -> ClientInformation:
     """Decodes the connection's saved ApiVersions request. This is done lazily because it is rarely needed."""
     name = version = UNKNOWN
-    if ctx.introduction is not None and ctx.introduction[0] >= _FIRST_VERSION_WITH_SOFTWARE:
+    if ctx.introduction is not None and ctx.introduction[0] >= FIRST_VERSION_WITH_SOFTWARE:
         request, _ = ApiVersionsRequest.decode(ctx.introduction[1], ctx.introduction[0])
         software = request.client_software_name, request.client_software_version
         if all(map(is_software_name, software)):

@@ -254,6 +254,8 @@ class Fetch:
 
     def _end_read(self, result: FetchResult) -> FetchResult:
         """Adds the denied partitions to the result, and counts the idle ones."""
+        if result.size and self.ctx.empty_fetches is not None:
+            self.ctx.empty_fetches.on_activity()
         if self.denied:
             result.partitions += [
                 FetchedPartition(entry, entry.partition, ErrorCode.TOPIC_AUTHORIZATION_FAILED, aborted=[])
@@ -369,15 +371,31 @@ class Fetch:
         early = self.ctx.early = EarlyFetch(self, change)
         return self._wait(result, change, early)
 
+    def _short_deadline(self) -> float | None:
+        """Returns when the fetch stops waiting, if that is before max.wait."""
+        ctx, query = self.ctx, self.query
+        if ctx.empty_fetches is None or query.replica_id >= 0 or self.broker.config.has_kafka_timing:
+            return None
+        return ctx.empty_fetches.early_deadline(ctx.received_at, query.max_wait_ms, query.min_bytes)
+
+    def _ends_at_short_deadline(self) -> bool:
+        """Counts an early response. Returns False instead if the empty response could use up an injected fault."""
+        if self.ctx.empty_fetches is None or self.broker.has_fetch_fault():
+            return False
+        self.ctx.empty_fetches.on_early_response()
+        return True
+
     async def _wait(self, result: FetchResult, change: Change, early: EarlyFetch) -> RawResponse | None:
-        deadline = self.ctx.received_at + self.query.max_wait_ms / 1000
+        deadline, short_deadline = self.ctx.received_at + self.query.max_wait_ms / 1000, self._short_deadline()
         replicas, entries = self.broker.replicas, len(self.responder.partitions)
         replicas.waiting_partitions += entries
         try:
             while True:
-                in_time = await change.wait_until(deadline)
+                in_time = await change.wait_until(deadline if short_deadline is None else short_deadline)
                 if early.has_responded:
                     return None
+                if not in_time and short_deadline is not None:
+                    in_time, short_deadline = not self._ends_at_short_deadline(), None
                 before = result.count
                 try:
                     result = self.read(is_first=False)

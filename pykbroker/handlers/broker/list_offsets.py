@@ -26,6 +26,8 @@ async def handle(broker: Services, ctx: RequestContext, request: ListOffsetsRequ
     """Raises KafkaError for an unknown isolation level."""
     if not 0 <= request.isolation_level <= READ_COMMITTED:
         raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"Unknown isolation level {request.isolation_level}")
+    if ctx.empty_fetches is not None:
+        ctx.empty_fetches.on_activity()
     requested: dict[str, dict[int, ListOffsetsPartition]] = {}
     duplicates: set[tuple[str, int]] = set()
     count = 0

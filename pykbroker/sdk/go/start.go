@@ -47,7 +47,7 @@ func KafkaVersion(version string) Option {
 	return func(args Args) { args["version"] = version }
 }
 
-// KafkaTiming uses Kafka's group timings instead of pykbroker's shorter ones.
+// KafkaTiming uses Kafka's timings instead of pykbroker's shorter ones.
 func KafkaTiming() Option {
 	return func(args Args) { args["kafka_timing"] = true }
 }

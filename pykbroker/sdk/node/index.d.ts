@@ -7,7 +7,7 @@ export interface KitOptions {
   brokers?: number;
   /** The Kafka release to behave like, such as "3.9" or "3.9-zookeeper". */
   version?: string;
-  /** Uses Kafka's group timings instead of pykbroker's shorter ones. */
+  /** Uses Kafka's timings instead of pykbroker's shorter ones. */
   kafkaTiming?: boolean;
   /** The project file to start from, or false for none (default: pykbroker.toml in the working directory or above). */
   project?: string | boolean;

@@ -35,7 +35,7 @@ public @interface Pykbroker {
     /** The Kafka release to behave like, such as "3.9" or "3.9-zookeeper". */
     String version() default "";
 
-    /** Uses Kafka's group timings instead of pykbroker's shorter ones. */
+    /** Uses Kafka's timings instead of pykbroker's shorter ones. */
     boolean kafkaTiming() default false;
 
     /** The project file to start from (default: the pykbroker.toml in the working directory or above it). */

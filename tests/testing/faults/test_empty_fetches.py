@@ -1,0 +1,69 @@
+"""Which connections get early responses to empty fetches, and that no fault is spent on such a response."""
+
+import pytest
+
+from pykbroker.handlers import empty_fetches
+from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
+from pykbroker.protocol.messages.list_offsets import ListOffsetsRequest
+from pykbroker.testing import KafkaBroker
+from tests.support.kit_client import Wire, fetch
+
+WAIT_MS = 100_000
+
+
+@pytest.fixture(autouse=True)
+def long_default_wait(monkeypatch):
+    """Keeps a full wait from ending by itself on a slow machine."""
+    monkeypatch.setattr(empty_fetches, "DEFAULT_WAIT_MS", WAIT_MS)
+
+
+def name_software(wire):
+    wire.ask(ApiVersionsRequest(client_software_name="any", client_software_version="1"), 3)
+
+
+def responds_early(kafka, wire):
+    """Returns whether a fetch has its response before a record that is produced two seconds later."""
+    earlier = len(kafka.requests("Fetch"))
+    wire.send(fetch("a", max_wait_ms=WAIT_MS, min_bytes=1))
+    kafka.wait_for_request("Fetch", earlier + 1)
+    kafka.clock.advance(seconds=2)
+    kafka.produce("a", partition=0)
+    return not wire.receive().responses[0].partitions[0].records
+
+
+def ask_empty(wire):
+    """Raises a timeout unless the response is early."""
+    return wire.ask(fetch("a", max_wait_ms=WAIT_MS, min_bytes=1)).responses[0].partitions[0]
+
+
+def test_any_client_that_names_its_software_gets_an_early_response(kafka, wire):
+    kafka.delay("ApiVersions", 0)  # a fault on another API changes nothing
+    name_software(wire)
+    partition = ask_empty(wire)
+    assert (partition.error_code, partition.high_watermark) == (0, 0)
+
+
+def test_a_client_without_a_software_name_waits_in_full(kafka, wire):
+    wire.ask(ApiVersionsRequest(), 2)
+    assert not responds_early(kafka, wire)
+
+
+def test_kafka_timing_keeps_the_full_wait():
+    with KafkaBroker(topics=["a"], kafka_timing=True) as kafka, Wire(kafka) as wire:
+        name_software(wire)
+        assert not responds_early(kafka, wire)
+
+
+def test_a_fault_on_fetch_applies_to_the_response_with_records(kafka, wire):
+    name_software(wire)
+    fault = kafka.delay("Fetch", 0, times=1)
+    assert not responds_early(kafka, wire)
+    assert fault.fired == 1
+
+
+def test_an_offset_lookup_makes_an_idle_connections_wait_short_again(kafka, wire):
+    name_software(wire)
+    ask_empty(wire)
+    kafka.clock.advance(seconds=WAIT_MS / 1000)
+    wire.ask(ListOffsetsRequest(replica_id=-1), 7)
+    assert not ask_empty(wire).records

@@ -50,11 +50,12 @@ LOG_APPEND_TIME = "LogAppendTime"
 RecordErrors = list[tuple[int, str | None]]
 
 
-class Decompressed(NamedTuple):
+class Decompressed:
     """The records of a batch. If decompression failed, `data` has the bytes before the failure."""
 
-    data: bytes
-    failure: KafkaError | None = None
+    def __init__(self, data: bytes, failure: KafkaError | None = None) -> None:
+        self.data = data
+        self.failure = failure
 
 
 class RecordValidationError(KafkaError):
@@ -180,18 +181,18 @@ def _check_in_steps(
     payload = memoryview(records)[HEADER_SIZE : header.size_in_bytes]
     limit = min(max_decompressed, QUICK_BYTES) if must_not_block else max_decompressed
     try:
-        data, failure = content or decompressed(header, payload, config.max_decompressed_message_bytes, limit)
+        content = content or decompressed(header, payload, config.max_decompressed_message_bytes, limit)
     except TooLargeDecompressed:
         if limit < max_decompressed:
             raise NeedsThread from None
         raise
     validated = yield from validate_records(
-        header, data, failure, stays, topic_partition, config, now_ms, must_not_block=must_not_block
+        header, content.data, content.failure, stays, topic_partition, config, now_ms, must_not_block=must_not_block
     )
     is_append_time = config.message_timestamp_type == LOG_APPEND_TIME
     log_append_time = now_ms if is_append_time else NO_TIMESTAMP
     if not stays:
-        return rebuild(header, data, target, config, log_append_time, topic_partition)
+        return rebuild(header, content.data, target, config, log_append_time, topic_partition)
     if header.codec != Codec.NONE and not validated.is_consecutive:
         raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "Offsets of compressed records are not consecutive")
     max_timestamp = log_append_time if is_append_time else validated.max_timestamp

@@ -15,7 +15,6 @@ from importlib import import_module
 from struct import Struct
 from typing import Any
 
-from pykbroker.record import fast_gzip
 from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
 
 Buffer = bytes | bytearray | memoryview
@@ -150,7 +149,9 @@ def _gzip(data: Buffer, level: int | None) -> bytes:
 
 
 def _gunzip(data: Buffer, limit: int) -> bytes:
-    return fast_gzip.gunzip(bytes(data), limit) or _gunzip_with_zlib(data, limit)
+    from pykbroker.record.fast_gzip import gunzip
+
+    return gunzip(bytes(data), limit) or _gunzip_with_zlib(data, limit)
 
 
 def _gunzip_with_zlib(data: Buffer, limit: int) -> bytes:

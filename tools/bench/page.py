@@ -7,7 +7,6 @@ share those cores.
 
 import os
 import select
-import shutil
 import tempfile
 import time
 from collections.abc import Iterator
@@ -26,6 +25,7 @@ from pykbroker.protocol.messages.offset_commit import (
 from tools.bench import loads
 from tools.bench.processes import Pykbroker
 from tools.bench.wire import Wire, batch_of, connect, frame, metadata_frame, produce_frame
+from tools.testrun import programs
 
 NAME = "page"
 OPEN, CLOSED = "page open", "page closed"
@@ -161,7 +161,7 @@ def _with_page(browser: Any, watched: Loaded, plain: Loaded, view: str) -> list[
 def _chromium() -> Iterator[Any]:
     from playwright.sync_api import sync_playwright
 
-    program = shutil.which(os.environ.get("PYKBROKER_CHROMIUM", "chromium"))
+    program = programs.browser()
     if program is None:
         raise RuntimeError("no chromium on PATH or in PYKBROKER_CHROMIUM")
     quiet = [f"--disable-{one}" for one in ("gpu", "quic", "background-networking", "component-update", "sync")]

@@ -8,12 +8,12 @@ Kafka: GroupMetadataManager.consumerGroupHeartbeat.
 """
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.consumer.checks import check_epoch, check_room
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
-from pykbroker.coordinator.group.consumer.librdkafka import is_librdkafka
+from pykbroker.coordinator.group.consumer.librdkafka import PacedHeartbeat, is_librdkafka
 from pykbroker.coordinator.group.consumer.member import ConsumerMember, with_epoch, without_epochs
 from pykbroker.coordinator.group.consumer.patterns import PATTERNS, Change, Patterns
 from pykbroker.coordinator.group.consumer.reconciliation import Step, reconcile
@@ -59,8 +59,6 @@ if TYPE_CHECKING:
 
 logger = get_logger(__name__)
 
-_NOT_REVOKING: Final = (MemberState.STABLE, MemberState.UNRELEASED_PARTITIONS)
-
 
 class ConsumerGroups:
     """The consumer groups of one shard. The caller must set `migration` after creating this object.
@@ -89,6 +87,9 @@ class ConsumerGroups:
         self.targets = Targets(settings, clock, timers, groups, image)
         self.assignments = self.targets.delayed
         self.migration: Migration
+        # The last heartbeat of each librdkafka member, by group id and member id. It is not in the log, because a new
+        # coordinator gets a full request.
+        self._paced: dict[tuple[str, str], PacedHeartbeat] = {}
 
     # -- ConsumerGroupHeartbeat
 
@@ -102,34 +103,39 @@ class ConsumerGroups:
         group = self._group(request.group_id, request.member_epoch == 0, out)
         check_room(group, request.member_id, request.instance_id, self.settings.max_size)
         reported = _reported(request)
-        member = self._member(group, request, reported, out)
+        paced = None
+        if is_librdkafka(ctx) and not self.settings.has_heartbeat_interval(group.group_id):
+            last = self._paced.get((group.group_id, request.member_id))
+            paced = PacedHeartbeat.after(last, ctx, request.member_epoch, reported)
+        # After a timeout, librdkafka sends its previous epoch without its partitions, which Kafka would fence.
+        member = self._member(group, request, reported if paced is None else paced.acknowledged, out)
         updated = _updated_member(member, ctx, request, topics)
-        is_paced = is_librdkafka(ctx) and not self.settings.has_heartbeat_interval(group.group_id)
         updated, changed, target_epoch, target = self.subscribe(ctx, group, member, updated, out)
-        # librdkafka acknowledges new partitions immediately, so a change in this response would reach it too early.
-        has_new_partitions = bool(reported) and member.state in _NOT_REVOKING
-        if changed or not (is_paced and has_new_partitions):
+        if changed or paced is None or not paced.keeps_assignment(member):
             updated = self.step(group, updated, target_epoch, target, reported, changed=changed, out=out)
         self.timers.restart_session(group.group_id, updated.member_id, self.settings.session_timeout_ms(group.group_id))
-        if is_paced:
-            interval_ms = self.settings.heartbeat_interval_ms(group.group_id)
-        else:
-            is_converging = bool(out.records) or not updated.is_reconciled_to(target_epoch)
-            interval_ms = self.settings.next_heartbeat_ms(group, self.clock.wall_ms(), is_converging=is_converging)
-        out.response = self._response(request, member, updated, interval_ms)
+        is_converging = bool(out.records) or not updated.is_reconciled_to(target_epoch)
+        interval_ms = self.settings.next_heartbeat_ms(group, self.clock.wall_ms(), is_converging=is_converging)
+        with_assignment = request.member_epoch == 0 or _is_full(request) or member.owned != updated.owned
+        if paced is not None:
+            self._paced[group.group_id, updated.member_id] = paced
+            kafka_ms = self.settings.heartbeat_interval_ms(group.group_id)
+            awaits_topic = self._awaits_topic(updated)
+            interval_ms = paced.interval_ms(updated, interval_ms, kafka_ms, awaits_topic=awaits_topic)
+            with_assignment = with_assignment or paced.needs_assignment(updated)
+        out.response = self._response(updated, interval_ms, with_assignment=with_assignment)
         if request.member_epoch == 0:
             address, interval = (ctx.client_host, ctx.client_port), updated.rebalance_timeout_ms / 1000
             note(MemberJoined(group.group_id, updated.member_id, updated.client_id, address, interval, updated.topics))
         return out
 
-    def _response(
-        self, request: "ConsumerGroupHeartbeatRequest", old: ConsumerMember, new: ConsumerMember, interval_ms: int
-    ) -> "ConsumerGroupHeartbeatResponse":
-        """Builds the response.
+    def _awaits_topic(self, member: ConsumerMember) -> bool:
+        """Returns whether the member has no partitions, and subscribes only to names of topics that do not exist."""
+        return not (member.owned or member.revoking or member.regex or self.image().topics.existing(member.topics))
 
-        It includes the assignment if that changed, or if the request is a join or a full request (one that resends all
-        fields).
-        """
+    def _response(
+        self, member: ConsumerMember, interval_ms: int, *, with_assignment: bool
+    ) -> "ConsumerGroupHeartbeatResponse":
         from pykbroker.protocol.messages.consumer_group_heartbeat import (
             Assignment,
             ConsumerGroupHeartbeatResponse,
@@ -137,10 +143,10 @@ class ConsumerGroups:
         )
 
         response = ConsumerGroupHeartbeatResponse(
-            member_id=new.member_id, member_epoch=new.epoch, heartbeat_interval_ms=interval_ms
+            member_id=member.member_id, member_epoch=member.epoch, heartbeat_interval_ms=interval_ms
         )
-        if request.member_epoch == 0 or _is_full(request) or old.owned != new.owned:
-            entries = [TopicPartitions(topic_id=key, partitions=sorted(owned)) for key, owned in new.owned.items()]
+        if with_assignment:
+            entries = [TopicPartitions(topic_id=key, partitions=sorted(owned)) for key, owned in member.owned.items()]
             response.assignment = Assignment(topic_partitions=entries)
         return response
 
@@ -326,6 +332,8 @@ class ConsumerGroups:
         """
         if not members:
             return
+        for member in members:
+            self._paced.pop((group.group_id, member.member_id), None)
         if not self.migration.downgrade_without(group, members, out):
             self._fence(group, members, out)
         timeout = TIMER_RETRY_MS if is_timed_out else self.settings.session_timeout_ms(group.group_id)
@@ -366,6 +374,7 @@ class ConsumerGroups:
         group = self.groups.get(group_id)
         member = group.members.get(member_id) if isinstance(group, ConsumerGroup) else None
         if not isinstance(group, ConsumerGroup) or not isinstance(member, ConsumerMember):
+            self._paced.pop((group_id, member_id), None)  # The member was replaced, or its join was not written.
             return
         if name != REBALANCE or member.epoch == expected:
             if name == SESSION:
@@ -412,6 +421,7 @@ def _reported(request: "ConsumerGroupHeartbeatRequest") -> Partitions | None:
 
 
 def _is_full(request: "ConsumerGroupHeartbeatRequest") -> bool:
+    """Returns whether the request resends all fields."""
     subscribes = request.subscribed_topic_names is not None or request.subscribed_topic_regex is not None
     return request.rebalance_timeout_ms != -1 and subscribes and request.topic_partitions is not None
 

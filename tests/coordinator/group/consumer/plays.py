@@ -56,6 +56,7 @@ def beat(
     *,
     version: int = 1,
     host: str = "10.0.0.1",
+    port: int = 0,
     introduction: tuple[int, bytes] | None = None,
     **fields: Any,
 ) -> Callable[[GroupPlay], None]:
@@ -72,7 +73,7 @@ def beat(
             "topic_partitions": rows,
         }
         request = ConsumerGroupHeartbeatRequest(**(values | fields))
-        ctx = RequestContext(68, version, client_id=name, client_host=host, introduction=introduction)
+        ctx = RequestContext(68, version, client_id=name, client_host=host, client_port=port, introduction=introduction)
         play.run(name, lambda shard: shard.consumers.heartbeat(ctx, request))
 
     return event

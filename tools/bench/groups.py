@@ -6,7 +6,7 @@ import time
 import uuid
 from collections import deque
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from typing import Any, TypeVar
 
 from pykbroker.protocol.apis import ApiKey
@@ -18,20 +18,34 @@ from pykbroker.protocol.messages.offset_commit import (
     OffsetCommitRequestPartition,
     OffsetCommitRequestTopic,
 )
-from tools.bench import loads
+from tools.bench import consumers, loads
 from tools.bench.members import PAUSE, Classic, Consumer, Member, is_spread, is_stable_generation
 from tools.bench.processes import Broker
-from tools.bench.wire import Wire, alter_config_error, alter_config_frame, config_value, describe_config_frame, frame
+from tools.bench.wire import (
+    Wire,
+    alter_config_error,
+    alter_config_frame,
+    config_value,
+    create_topic_error,
+    create_topic_frame,
+    describe_config_frame,
+    frame,
+)
 
 COMMIT, FIND = 9, 4
 PARTITIONS = 10
 _FLEXIBLE_BODY = 5
 _GROUP_CONFIGS = 32  # ConfigResource.Type.GROUP
 _INTERVAL = "consumer.assignment.interval.ms"
+_TOPIC_DELAY_SECONDS = 0.5  # long enough for a consumer to join its group
+_LATE_TOPIC = "groups: librdkafka KIP-848, late topic, s"
+_TEN_CONSUMERS = "groups: 10 librdkafka KIP-848 members, s"
 TARGETS = {
     "groups: 10 classic members stable, s": "≤ 0.2",
     "groups: 50 classic members stable, s": "≤ 0.2",
     "groups: 10 KIP-848 members stable, s": "≤ 0.2",
+    _LATE_TOPIC: "≤ 1 s",
+    _TEN_CONSUMERS: "≤ 1.0",
     "groups: offset commits/s": "≥ 0.7",
     "groups: CPU s per 10,000 commits": "≤ 0.8",
     "groups: transactions/s": "≥ 1.0",
@@ -49,6 +63,8 @@ def groups(broker: Broker) -> dict[str, float]:
     transactions, transaction_cpu = transact(broker, topic)
     return {
         **stable_groups(broker, topic),
+        _LATE_TOPIC: until_late_topic_assigned(broker),
+        _TEN_CONSUMERS: consumers.until_all_assigned(broker, "consumer", PARTITIONS),
         "groups: offset commits/s": commits,
         "groups: CPU s per 10,000 commits": commit_cpu * 10_000,
         "groups: transactions/s": transactions,
@@ -73,6 +89,25 @@ def stable_groups(broker: Broker, topic: str, times: int = 5) -> dict[str, float
         taken.append(until_stable(broker, team, is_spread))
     figures["groups: 10 KIP-848 members, no interval, s"] = statistics.median(taken)
     return figures
+
+
+def until_late_topic_assigned(broker: Broker) -> float:
+    """Returns the seconds from creating a topic until a confluent-kafka consumer that subscribed earlier owns it."""
+    import confluent_kafka
+
+    topic = _name()
+    settings = {"bootstrap.servers": broker.bootstrap, "group.id": _name(), "group.protocol": "consumer"}
+    with closing(confluent_kafka.Consumer(settings)) as consumer, Wire(broker.address) as wire:
+        consumer.subscribe([topic])
+        time.sleep(_TOPIC_DELAY_SECONDS)
+        started = time.monotonic()
+        if error := create_topic_error(wire.ask(create_topic_frame(topic, 1))):
+            raise RuntimeError(f"the topic was not created: error {error}")
+        while not consumer.assignment():
+            if time.monotonic() - started > loads.LOAD_TIMEOUT:
+                raise RuntimeError("the consumer did not get the new topic's partition")
+            consumer.poll(consumers.POLL_SECONDS)
+        return time.monotonic() - started
 
 
 def _name() -> str:

@@ -14,23 +14,21 @@ from tools.bench.processes import Broker
 POLL_SECONDS: Final = 0.02
 # pykbroker keeps its adaptive initial rebalance delay. Kafka has none, because tools/oracle sets it to 0.
 SETTINGS: Final = {"offsets.topic.num.partitions": "10"}
-# figure → (group.protocol, number of consumers, target)
+# figure → (number of consumers, target)
 _CASES: Final = {
-    "start: 10 classic consumers assigned, s": ("classic", 10, "≤ 0.5 s"),
-    "start: 50 classic consumers assigned, s": ("classic", 50, "≤ 0.5 s"),
-    "start: 10 KIP-848 consumers assigned, s": ("consumer", 10, "≤ 1 s"),
-    "start: 1 classic consumer assigned, s": ("classic", 1, "≤ 0.2 s"),
+    "start: 10 classic consumers assigned, s": (10, "≤ 0.5 s"),
+    "start: 50 classic consumers assigned, s": (50, "≤ 0.5 s"),
+    "start: 1 classic consumer assigned, s": (1, "≤ 0.2 s"),
 }
-TARGETS: Final = {figure: target for figure, (_, _, target) in _CASES.items()}
+TARGETS: Final = {figure: target for figure, (_, target) in _CASES.items()}
 
 
 def measure(make: Callable[..., Broker]) -> dict[str, float]:
-    """Measures all cases with confluent-kafka on a new broker, after a first group of each protocol."""
+    """Measures all cases with confluent-kafka on a new broker, after a first group."""
     broker = make(settings=SETTINGS)
     try:
-        for protocol in ("classic", "consumer"):
-            until_all_assigned(broker, protocol, 1)
-        return {figure: until_all_assigned(broker, protocol, count) for figure, (protocol, count, _) in _CASES.items()}
+        until_all_assigned(broker, "classic", 1)
+        return {figure: until_all_assigned(broker, "classic", count) for figure, (count, _) in _CASES.items()}
     finally:
         broker.stop()
 

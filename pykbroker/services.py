@@ -146,8 +146,8 @@ class Services(Protocol):
     def streams_topics(self) -> StreamsTopics: ...
 
     @property
-    def has_fetch_fault(self) -> Callable[[], bool]:
-        """A function that returns whether an injected fault may apply to Fetch requests."""
+    def has_fault(self) -> Callable[[int], bool]:
+        """A function that returns whether an injected fault may apply to the requests with an API key."""
 
     def endpoint_for(self, ctx: "RequestContext", node_id: int) -> tuple[str, int]:
         """Returns the host and port to advertise to this client for a node, on the listener of the request.

@@ -110,7 +110,7 @@ class Broker:
         self.dispatcher = Dispatcher(self, ALL_APIS, config.unstable_api_versions_enable, release=config.release)
         self.why = Why(self, self.endpoint_of, lambda *address: self.connect(*address))
         self.tap = Tap(self.dispatcher, self.why.sampler)
-        self.has_fetch_fault: Callable[[], bool] = lambda: False  # replaced when faults become possible
+        self.has_fault: Callable[[int], bool] = lambda _: False  # replaced when faults become possible
         self._source: MetadataSource
         self.dynamic_config = DynamicBrokerConfig(config, self.node_id)
         self.replicas = ReplicaManager(

@@ -145,6 +145,9 @@ class MemoryCluster:
         topic = self.image.topics.get(name)
         return None if topic is None else len(topic.partitions)
 
+    def has_fault(self, api_key: int) -> bool:
+        return False
+
     def endpoint_for(self, ctx: RequestContext, node_id: int) -> tuple[str, int]:
         return f"broker-{node_id}", 9092
 

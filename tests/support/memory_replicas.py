@@ -66,7 +66,7 @@ class MemoryBroker:
         self.config = BrokerConfig()
         self.node_id = node_id
         self.authorizer = None
-        self.has_fetch_fault = lambda: False
+        self.has_fault = lambda _: False
         # Has only the MetadataImage attributes that the handlers read.
         self.image = Image()
         self.overrides: dict[str, Mapping[str, str]] = {}

@@ -36,7 +36,7 @@ class RuleChain(Protocol):
     """The part of rules.Rules that the interceptor uses."""
 
     def may_apply(self) -> bool: ...
-    def has_fetch_fault(self) -> bool: ...
+    def has_fault(self, api_key: int) -> bool: ...
     def intercept(self, exchange: LoggedExchange) -> Later | None: ...
     async def review(self, exchange: LoggedExchange, answer: Answer) -> Answer: ...
 
@@ -60,10 +60,10 @@ class Requests(Part):
     def on_broker(self, node: Node) -> None:
         is_needed = self.kit.has_test or (self.rules is not None and self.rules.may_apply())
         node.broker.tap.set_interceptor(_BrokerInterceptor(self, node) if is_needed else None)
-        node.broker.has_fetch_fault = self._has_fetch_fault
+        node.broker.has_fault = self._has_fault
 
-    def _has_fetch_fault(self) -> bool:
-        return self.rules is not None and self.rules.has_fetch_fault()
+    def _has_fault(self, api_key: int) -> bool:
+        return self.rules is not None and self.rules.has_fault(api_key)
 
     def on_test(self) -> None:
         self._set_interceptors()

@@ -122,9 +122,9 @@ class Rules(Part):
     def may_apply(self) -> bool:
         return not all(rule.is_used_up for rule in self.active)
 
-    def has_fetch_fault(self) -> bool:
+    def has_fault(self, api_key: int) -> bool:
         """Also counts a rule that is used up, because its last request may still be waiting."""
-        return any(ApiKey.FETCH in rule.match.keys for rule in self.active)
+        return any(api_key in rule.match.keys for rule in self.active)
 
     def intercept(self, exchange: LoggedExchange) -> Later | None:
         """Returns None if the request goes straight to the broker."""

@@ -237,7 +237,7 @@ class GroupCoordinatorService:
             return LeaveGroupResponse(members=entries)
 
     async def consumer_group_heartbeat(
-        self, ctx: "RequestContext", request: "ConsumerGroupHeartbeatRequest"
+        self, ctx: "RequestContext", request: "ConsumerGroupHeartbeatRequest", *, has_fault: bool = False
     ) -> "ConsumerGroupHeartbeatResponse":
         """Handles ConsumerGroupHeartbeat. Raises KafkaError."""
         self._check_consumer_heartbeat(request, ctx.api_version)
@@ -245,7 +245,9 @@ class GroupCoordinatorService:
             names = request.subscribed_topic_names
             topics = await self.learn(request.group_id, lambda shard: shard.consumers.hasher, names) if names else None
             response = _present(
-                await self._write(request.group_id, lambda shard: shard.consumers.heartbeat(ctx, request, topics))
+                await self._write(
+                    request.group_id, lambda shard: shard.consumers.heartbeat(ctx, request, topics, has_fault=has_fault)
+                )
             )
             if (
                 request.member_epoch == 0
@@ -254,7 +256,10 @@ class GroupCoordinatorService:
                 await assigned.wait()
                 next_heartbeat = _next_heartbeat(request, response)
                 later = _present(
-                    await self._write(request.group_id, lambda shard: shard.consumers.heartbeat(ctx, next_heartbeat))
+                    await self._write(
+                        request.group_id,
+                        lambda shard: shard.consumers.heartbeat(ctx, next_heartbeat, has_fault=has_fault),
+                    )
                 )
                 later.assignment = later.assignment or response.assignment
                 return later

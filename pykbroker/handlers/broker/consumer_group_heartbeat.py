@@ -22,4 +22,4 @@ async def handle(
     require_consumer_protocol(broker)
     require_group(broker, ctx, request.group_id)
     await require_topics(broker, ctx, request.subscribed_topic_names or ())
-    return await broker.groups.consumer_group_heartbeat(ctx, request)
+    return await broker.groups.consumer_group_heartbeat(ctx, request, has_fault=broker.has_fault(ctx.api_key))

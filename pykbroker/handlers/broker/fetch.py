@@ -380,7 +380,7 @@ class Fetch:
 
     def _ends_at_short_deadline(self) -> bool:
         """Counts an early response. Returns False instead if the empty response could use up an injected fault."""
-        if self.ctx.empty_fetches is None or self.broker.has_fetch_fault():
+        if self.ctx.empty_fetches is None or self.broker.has_fault(self.ctx.api_key):
             return False
         self.ctx.empty_fetches.on_early_response()
         return True

@@ -422,5 +422,5 @@ class TestEmptyFetches:
         self, stand, client, autojump_clock
     ):
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(after, 0.001, setattr, stand, "has_fetch_fault", lambda: True)
+            nursery.start_soon(after, 0.001, setattr, stand, "has_fault", lambda _: True)
             assert await self.waits_ms(client, 1) == [500]

@@ -94,9 +94,17 @@ class ConsumerGroups:
     # -- ConsumerGroupHeartbeat
 
     def heartbeat(
-        self, ctx: "RequestContext", request: "ConsumerGroupHeartbeatRequest", topics: frozenset[str] | None = None
+        self,
+        ctx: "RequestContext",
+        request: "ConsumerGroupHeartbeatRequest",
+        topics: frozenset[str] | None = None,
+        *,
+        has_fault: bool = False,
     ) -> "Outcome[ConsumerGroupHeartbeatResponse]":
-        """Handles a heartbeat. `topics` is the subscription, if already converted to a set. Raises KafkaError."""
+        """Handles a heartbeat. `topics` is the subscription, if already converted to a set. Raises KafkaError.
+
+        `has_fault` is true if an injected fault may delay heartbeats. A short interval would make librdkafka time out.
+        """
         if request.member_epoch in (LEAVE, LEAVE_STATIC):
             return self._leave(request)
         out: Outcome[ConsumerGroupHeartbeatResponse] = Outcome()
@@ -120,8 +128,8 @@ class ConsumerGroups:
         if paced is not None:
             self._paced[group.group_id, updated.member_id] = paced
             kafka_ms = self.settings.heartbeat_interval_ms(group.group_id)
-            awaits_topic = self._awaits_topic(updated)
-            interval_ms = paced.interval_ms(updated, interval_ms, kafka_ms, awaits_topic=awaits_topic)
+            paced_ms = paced.interval_ms(updated, interval_ms, kafka_ms, awaits_topic=self._awaits_topic(updated))
+            interval_ms = kafka_ms if has_fault else paced_ms
             with_assignment = with_assignment or paced.needs_assignment(updated)
         out.response = self._response(updated, interval_ms, with_assignment=with_assignment)
         if request.member_epoch == 0:

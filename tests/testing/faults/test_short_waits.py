@@ -1,9 +1,11 @@
-"""Which connections get early responses to empty fetches, and that no fault is spent on such a response."""
+"""Which connections get early responses to empty fetches, and that a fault restores Kafka's waits."""
 
 import pytest
 
 from pykbroker.handlers import empty_fetches
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
+from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
+from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.list_offsets import ListOffsetsRequest
 from pykbroker.testing import KafkaBroker
 from tests.support.kit_client import Wire, fetch
@@ -17,8 +19,8 @@ def long_default_wait(monkeypatch):
     monkeypatch.setattr(empty_fetches, "DEFAULT_WAIT_MS", WAIT_MS)
 
 
-def name_software(wire):
-    wire.ask(ApiVersionsRequest(client_software_name="any", client_software_version="1"), 3)
+def name_software(wire, name="any"):
+    wire.ask(ApiVersionsRequest(client_software_name=name, client_software_version="1"), 3)
 
 
 def responds_early(kafka, wire):
@@ -67,3 +69,15 @@ def test_an_offset_lookup_makes_an_idle_connections_wait_short_again(kafka, wire
     kafka.clock.advance(seconds=WAIT_MS / 1000)
     wire.ask(ListOffsetsRequest(replica_id=-1), 7)
     assert not ask_empty(wire).records
+
+
+def test_librdkafka_gets_kafkas_heartbeat_interval_while_a_fault_may_delay_its_heartbeats(kafka, wire):
+    def interval_ms(member):
+        join = {"rebalance_timeout_ms": 60_000, "subscribed_topic_names": ["missing"], "topic_partitions": []}
+        return wire.ask(ConsumerGroupHeartbeatRequest(group_id="g", member_id=member, **join), 1).heartbeat_interval_ms
+
+    name_software(wire, "librdkafka")
+    wire.ask(FindCoordinatorRequest(key="g"), 3)
+    with kafka.delay("ConsumerGroupHeartbeat", 0):
+        assert interval_ms("first") == 5000
+    assert interval_ms("second") == 1000

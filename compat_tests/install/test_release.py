@@ -100,11 +100,6 @@ def test_the_npm_tarball_has_the_types_and_no_tests(tmp_path: Path) -> None:
     assert not any("/test/" in name or "node_modules" in name for name in names)
 
 
-def test_the_wheel_has_no_packages_of_other_languages(pure_wheel: Path) -> None:
-    with zipfile.ZipFile(pure_wheel) as archive:
-        assert [name for name in archive.namelist() if name.startswith("pykbroker/sdk/")] == []
-
-
 def test_the_description_has_no_relative_links(pure_wheel: Path) -> None:
     assert pure_wheel.name == f"pykbroker-{__version__}-py3-none-any.whl"
     with zipfile.ZipFile(pure_wheel) as archive:

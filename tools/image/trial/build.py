@@ -1,6 +1,7 @@
 """Builds the Dockerfile with buildah, on a base image that debootstrap makes. No container registry is needed."""
 
 import fcntl
+import fnmatch
 import hashlib
 import re
 import shutil
@@ -32,12 +33,13 @@ def context() -> Iterator[tuple[Path, str]]:
     """Copies the files that the Dockerfile needs. Yields their folder, and an image name that has their digest."""
     text = DOCKERFILE.read_text()
     lines = re.findall(r"^COPY (?!--from)(.+) \S+$", text.replace("\\\n", ""), re.MULTILINE)
+    ignored = re.findall(r"^\*\*/(.+)$", DOCKERFILE.with_suffix(".dockerignore").read_text(), re.MULTILINE)
     digest = hashlib.sha256(text.encode())
     with tempfile.TemporaryDirectory() as folder:
         for source in " ".join(lines).split():
             for path in [ROOT / source, *sorted((ROOT / source).rglob("*"))]:
                 name = path.relative_to(ROOT)
-                if path.is_file() and "__pycache__" not in name.parts and name.suffix != ".so":
+                if path.is_file() and not any(fnmatch.filter(name.parts, pattern) for pattern in ignored):
                     (folder / name).parent.mkdir(parents=True, exist_ok=True)
                     shutil.copyfile(path, folder / name)
                     digest.update(bytes(name) + hashlib.sha256((folder / name).read_bytes()).digest())

@@ -20,12 +20,13 @@ from compat_tests.kafka_python.test_upstream import RELEASE, download_source
 from compat_tests.manual.scenes import UV
 from compat_tests.node import programs as node_programs
 from compat_tests.older_kafka.brokers import IN_CI, ORACLES
-from compat_tests.sdk import test_go, test_java
+from compat_tests.sdk import test_go, test_java, test_no_clone
 from tools import dist, environment
 from tools.oracle.jars import SMALL, jars
 from tools.released import tree
 from tools.testrun.offline import WHEELS
 
+JAVA_PACKAGE = environment.ROOT / "pykbroker" / "sdk" / "java"
 HERE = Path(__file__).resolve().parent
 MAVEN_REPOSITORY = Path.home() / ".m2" / "repository"
 
@@ -49,7 +50,7 @@ def once(stamp: Path, inputs: list[str | Path], download: Callable[[], None]) ->
 
 
 def python(_: Path) -> None:
-    current = [*environment.dependencies(), *environment.BUILD_TOOLS, UV]
+    current = [*environment.dependencies(), *environment.BUILD_TOOLS, UV, *test_no_clone.PYTHON_PACKAGES]
     old = []
     if environment.is_oldest_python():
         commits = [commit for commit in test_upgrade.COMMITS if not tree.why_unavailable(environment.ROOT, commit)]
@@ -81,18 +82,21 @@ def java(scratch: Path) -> None:
     jars(pom=HERE / "image" / "modules" / "pom.xml")
     for libraries in (test_java.JUNIT, test_java.BOOT_3, test_java.BOOT_4):
         jars(libraries.kafka_version, test_java.SOURCE / libraries.pom)
-    poms = [dist.SDK / "java" / "pom.xml", test_java.SOURCE / test_java.BOOT_3.pom]
+    poms = [JAVA_PACKAGE / "pom.xml", *test_no_clone.POMS.values()]
     once(MAVEN_REPOSITORY / ".pykbroker-plugins", poms, partial(download_maven_plugins, scratch))
+    if shutil.which("micromamba"):  # without it, the test is skipped
+        test_no_clone.install_gradle()
 
 
 def download_maven_plugins(scratch: Path) -> None:
-    """Runs two builds, because Maven downloads a plugin's dependencies only when the plugin has work to do."""
-    package = shutil.copytree(dist.SDK / "java", scratch / "package", ignore=shutil.ignore_patterns("target"))
+    """Runs builds, because Maven downloads a plugin's dependencies only when the plugin has work to do."""
+    package = shutil.copytree(JAVA_PACKAGE, scratch / "package", ignore=shutil.ignore_patterns("target"))
     run("mvn", "-q", "-B", "-Plint", "-Dmaven.install.skip", "install", cwd=package)
     (tests := scratch / "src" / "test" / "java").mkdir(parents=True)
     (tests / "EmptyTest.java").write_text("class EmptyTest {}")
-    shutil.copy(test_java.SOURCE / test_java.BOOT_3.pom, scratch / "pom.xml")
-    run("mvn", "-q", "-B", "test", cwd=scratch)
+    for pom in test_no_clone.POMS.values():
+        shutil.copy(pom, scratch / "pom.xml")
+        run("mvn", "-q", "-B", "test", cwd=scratch)
 
 
 def go(scratch: Path) -> None:

@@ -331,7 +331,7 @@ def pin(_: argparse.Namespace) -> int:
 
 
 def dist(_: argparse.Namespace) -> int:
-    """Build the sdist, the pure wheel, this platform's compiled wheel, the jar and the npm tarball into dist/."""
+    """Build the sdist, the pure wheel and this platform's compiled wheel into dist/."""
     install()
     return python("-m", "tools.dist")
 

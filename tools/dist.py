@@ -1,4 +1,4 @@
-"""Builds the files that a release uploads: the sdist, the wheels, the jar and the npm tarball.
+"""Builds the files that a release uploads: the sdist and the wheels.
 
 Usage: python -m tools.dist [--out FOLDER] [--no-compiled]. Nothing is uploaded.
 """
@@ -11,14 +11,11 @@ import tempfile
 import venv
 from pathlib import Path
 
-from pykbroker import __version__
 from tools import build_hook, environment
 from tools.environment import PROGRAMS, PYTHON, RELEASE_PINS, ROOT
-from tools.publish.files import OLDEST_MACOS, jar_name, npm_tarball_name
-from tools.testrun import programs
+from tools.publish.files import OLDEST_MACOS
 
 RELEASE_VENV = environment.VENV / "release"
-SDK = ROOT / "pykbroker" / "sdk"
 
 
 class BuildError(Exception):
@@ -85,27 +82,10 @@ def portable_variables(platform: str) -> dict[str, str]:
     return {}
 
 
-def build_jar(out: Path) -> Path:
-    """Builds from a copy, so that classes from an earlier build cannot get into the jar."""
-    with tempfile.TemporaryDirectory() as scratch:
-        source = shutil.copytree(SDK / "java", Path(scratch, "java"), ignore=shutil.ignore_patterns("target"))
-        options = ("--quiet", "--batch-mode", "-Dmaven.test.skip=true", "--file", str(source / "pom.xml"))
-        _run("building the jar", shutil.which("mvn") or "mvn", *options, "package")
-        return _move_only_file(source / "target", out, "*.jar", jar_name(__version__))
-
-
-def build_npm_tarball(out: Path) -> Path:
-    with tempfile.TemporaryDirectory() as scratch:
-        options = ("--loglevel=error", "--pack-destination", scratch)
-        _run("building the npm tarball", shutil.which("npm") or "npm", "pack", *options, SDK / "node")
-        return _move_only_file(Path(scratch), out, name=npm_tarball_name(__version__))
-
-
-def _move_only_file(folder: Path, out: Path, pattern: str = "*", name: str | None = None) -> Path:
-    """Moves the file to `out`. The Java and Node packages need a `name`, because their version is not the release's."""
-    (file,) = folder.glob(pattern)
+def _move_only_file(folder: Path, out: Path) -> Path:
+    (file,) = folder.iterdir()
     out.mkdir(parents=True, exist_ok=True)
-    return Path(shutil.move(file, out / (name or file.name)))
+    return Path(shutil.move(file, out / file.name))
 
 
 def check(release_python: Path, *files: Path) -> None:
@@ -121,11 +101,6 @@ def build(out: Path, *, with_compiled: bool) -> list[Path]:
     if with_compiled:
         files.append(build_compiled_wheel(sdist, out, release_python))
     check(release_python, *files)
-    for toolchain, name, build_file in (("java", "jar", build_jar), ("node", "npm tarball", build_npm_tarball)):
-        if reason := programs.missing(toolchain):
-            print(f"Warning: the {name} was not built ({reason})", file=sys.stderr)
-        else:
-            files.append(build_file(out))
     return files
 
 

@@ -1,5 +1,5 @@
 # A pushed tag builds and tries a release, and publishes it after a person's approval. A manual run publishes nothing.
-# The package index trusts this file by its name. tools/README.md lists what the owner must set up.
+# The package index trusts this file by its name. tools/docs/releasing.md lists what the owner must set up.
 name: Release
 
 on:
@@ -23,11 +23,11 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - if: github.ref_type == 'tag'
+      - if: github.event_name == 'push'
         run: python3 -m tools.publish check-tag "$GITHUB_REF_NAME"
 
   source:
-    name: Sdist, pure wheel, jar and npm tarball
+    name: Sdist and pure wheel
     needs: tag
     runs-on: ubuntu-24.04
     timeout-minutes: 20
@@ -167,7 +167,7 @@ jobs:
           pattern: built-*
           merge-multiple: true
           path: dist
-      - run: python3 -m tools.publish sort --dist dist
+      - run: python3 -m tools.publish check-files --dist dist
       - uses: actions/upload-artifact@v7
         with:
           name: release
@@ -185,7 +185,7 @@ jobs:
     timeout-minutes: 30
     permissions:
       actions: read # the environment's reviewers
-      contents: write # the release and the Go module's tag
+      contents: write # the release, and the reference that reserves its version
       id-token: write # trusted publishing
       packages: write # the image
     env:
@@ -205,21 +205,21 @@ jobs:
           path: images
       - name: Log in to the container registry
         run: >
-          echo "$GH_TOKEN" | docker login "${REGISTRY:?set the variable IMAGE_REGISTRY as tools/README.md describes}"
+          echo "$GH_TOKEN" | docker login "${REGISTRY:?set the variable IMAGE_REGISTRY as tools/docs/releasing.md describes}"
           --username "$GITHUB_ACTOR" --password-stdin
         env:
           GH_TOKEN: ${{ github.token }}
-      - name: Check the approval, and tag the Go module
+      - name: Check the approval, and reserve the version for this commit
         run: python3 -m tools.publish begin --repository "$GITHUB_REPOSITORY"
         env:
           GH_TOKEN: ${{ github.token }}
       - uses: pypa/gh-action-pypi-publish@release/v1
         with:
-          packages-dir: dist/index
+          packages-dir: dist
           # A re-run uploads the rest. The step before has checked that existing files are from this commit.
           skip-existing: true
-      - name: Push the image, and publish the release with the Java and Node packages
+      - name: Push the image, and publish the release
         run: >
-          python3 -m tools.publish finish --repository "$GITHUB_REPOSITORY" --registry "$REGISTRY" --dist dist --images images
+          python3 -m tools.publish finish --repository "$GITHUB_REPOSITORY" --registry "$REGISTRY" --images images
         env:
           GH_TOKEN: ${{ github.token }}

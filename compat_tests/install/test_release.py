@@ -7,7 +7,6 @@ import shutil
 import socket
 import subprocess
 import sys
-import tarfile
 import tomllib
 import zipfile
 from email import message_from_bytes
@@ -81,30 +80,21 @@ def test_a_default_install_from_a_git_url_compiles_the_record_modules(
     assert_serves_a_record(folder, "records")
 
 
-@pytest.mark.full
-@pytest.mark.java
-def test_the_jar_has_the_annotation(tmp_path: Path) -> None:
-    jar = dist.build_jar(tmp_path)
-    assert jar.name == f"pykbroker-junit-{__version__}.jar"
-    with zipfile.ZipFile(jar) as archive:
-        assert "pykbroker/junit/Pykbroker.class" in archive.namelist()
-
-
-@pytest.mark.node
-def test_the_npm_tarball_has_the_types_and_no_tests(tmp_path: Path) -> None:
-    tarball = dist.build_npm_tarball(tmp_path)
-    assert tarball.name == f"pykbroker-{__version__}.tgz"
-    with tarfile.open(tarball) as archive:
-        names = archive.getnames()
-    assert any(name.endswith(".d.ts") for name in names)
-    assert not any("/test/" in name or "node_modules" in name for name in names)
-
-
-def test_the_description_has_no_relative_links(pure_wheel: Path) -> None:
+@pytest.fixture
+def description(pure_wheel: Path) -> str:
     assert pure_wheel.name == f"pykbroker-{__version__}-py3-none-any.whl"
     with zipfile.ZipFile(pure_wheel) as archive:
         metadata = archive.read(f"pykbroker-{__version__}.dist-info/METADATA")
-    description = str(message_from_bytes(metadata).get_payload())
+    return str(message_from_bytes(metadata).get_payload())
+
+
+def test_the_description_installs_by_name(description: str) -> None:
+    assert description.count("pip install pykbroker ") == 1
+    only_before_publication = r"(?:a|the)[ _]clone|this repository|install \.|dev\.py|pypi|not (?:yet )?published|<!--"
+    assert re.findall(only_before_publication, " ".join(description.lower().split())) == []
+
+
+def test_the_description_has_no_relative_links(description: str) -> None:
     assert description.startswith("# pykbroker\n")
     assert "`pykbroker help speed`" in description
     assert re.findall(r"\]\((?!https?:).*?\)", description) == []

@@ -21,12 +21,12 @@ def run(*command: str | Path) -> str:
 def parser() -> argparse.ArgumentParser:
     result = argparse.ArgumentParser(prog="python -m tools.publish", description=__doc__)
     steps = result.add_subparsers(dest="step", required=True)
-    steps.add_parser("check-tag", help="check that TAG matches the version").add_argument("tag", metavar="TAG")
-    sort = steps.add_parser("sort", help="check that exactly the release's files exist, and sort them into subfolders")
-    begin = steps.add_parser("begin", help="check the approval and the commit, and create the Go module's tag")
+    tag = steps.add_parser("check-tag", help="check that TAG matches the version, and that the repository is named")
+    tag.add_argument("tag", metavar="TAG")
+    built = steps.add_parser("check-files", help="check that exactly the release's files exist")
+    built.add_argument("--dist", type=Path, required=True, help="read the built files from this folder")
+    begin = steps.add_parser("begin", help="check the approval and the commit, and reserve the version for it")
     finish = steps.add_parser("finish", help="push the image, and publish the release on GitHub")
-    for step in (sort, finish):
-        step.add_argument("--dist", type=Path, required=True, help="read the built files from this folder")
     for step in (begin, finish):
         step.add_argument("--repository", required=True, metavar="OWNER/NAME", help="publish in this repository")
     finish.add_argument("--images", type=Path, required=True, help="read ARCHITECTURE.tar from this folder")
@@ -39,13 +39,13 @@ def main() -> None:
     try:
         if arguments.step == "check-tag":
             versions.check_tag(arguments.tag, __version__)
-        elif arguments.step == "sort":
-            print(*files.sort(arguments.dist, __version__), sep="\n")
+            versions.check_address(Path("pyproject.toml").read_text("utf-8"))
+        elif arguments.step == "check-files":
+            files.check(sorted(path.name for path in arguments.dist.glob("*")), __version__)
         elif arguments.step == "begin":
             Publisher(arguments.repository, __version__, run).begin(run("git", "rev-parse", "HEAD").strip())
         else:
-            publisher = Publisher(arguments.repository, __version__, run)
-            publisher.finish(arguments.registry, arguments.images, arguments.dist)
+            Publisher(arguments.repository, __version__, run).finish(arguments.registry, arguments.images)
     except ReleaseError as error:
         sys.exit(str(error))
 

@@ -1,20 +1,14 @@
-"""Relates tags to versions."""
+"""Relates tags to versions, and checks that a tag may be released."""
 
 import re
+import tomllib
 from collections.abc import Iterable
 
 from tools.publish import ReleaseError
 
-GO_FOLDER = "pykbroker/sdk/go"
-
 
 def release_tag(version: str) -> str:
     return f"v{version}"
-
-
-def go_tag(version: str) -> str:
-    """Returns the tag that Go looks up for a module in a subfolder."""
-    return f"{GO_FOLDER}/{release_tag(version)}"
 
 
 def check_tag(tag: str, version: str) -> None:
@@ -24,7 +18,19 @@ def check_tag(tag: str, version: str) -> None:
             f"Delete the tag, and then push {release_tag(version)} or change the version."
         )
     if not _numbers(tag):
-        raise ReleaseError(f"The version {version} is not valid for both pip and Go. Use three numbers, such as 1.2.0.")
+        raise ReleaseError(
+            f"The version {version} cannot be compared with other releases. Use three numbers, such as 1.2.0."
+        )
+
+
+def check_address(pyproject: str) -> None:
+    """Requires the repository's address, because the package index cannot add a link to an uploaded release."""
+    address = tomllib.loads(pyproject)["project"].get("urls", {}).get("Repository", "")
+    if not re.fullmatch(r"https://[^\s/]+/\S+", address):
+        raise ReleaseError(
+            "pyproject.toml lacks the repository's address. Set Repository in the table [project.urls] to its "
+            "https:// URL. Then commit that, and move the tag to the new commit."
+        )
 
 
 def is_latest(version: str, released_tags: Iterable[str]) -> bool:

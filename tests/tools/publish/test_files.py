@@ -1,10 +1,11 @@
 import pytest
 
 from tools.publish import ReleaseError, files
+from tools.publish.__main__ import main
 
 LINUX = "pykbroker-1.2.3-cp311-abi3-manylinux1_x86_64.manylinux_2_34_x86_64.manylinux_2_5_x86_64.whl"
 MAC = "pykbroker-1.2.3-cp311-abi3-macosx_11_0_universal2.whl"
-FOR_INDEX = [
+NAMES = [
     "pykbroker-1.2.3.tar.gz",
     "pykbroker-1.2.3-py3-none-any.whl",
     LINUX,
@@ -12,27 +13,22 @@ FOR_INDEX = [
     MAC,
     "pykbroker-1.2.3-cp311-abi3-win_amd64.whl",
 ]
-ATTACHED = ["pykbroker-junit-1.2.3.jar", "pykbroker-1.2.3.tgz"]
-NAMES = FOR_INDEX + ATTACHED
 
 
-def test_the_files_are_sorted_by_where_they_are_published(tmp_path):
-    for name in NAMES:
-        (tmp_path / name).touch()
-    files.sort(tmp_path, "1.2.3")
-    folders = {folder.name: {path.name for path in folder.iterdir()} for folder in tmp_path.iterdir()}
-    assert folders == {"index": set(FOR_INDEX), "attachments": set(ATTACHED)}
+def test_the_files_of_a_release_are_accepted():
+    files.check(NAMES, "1.2.3")
 
 
-def test_a_missing_folder_is_rejected(tmp_path):
-    with pytest.raises(ReleaseError, match="found 0"):
-        files.sort(tmp_path / "dist", "1.2.3")
+def test_a_missing_folder_is_rejected(tmp_path, monkeypatch):
+    monkeypatch.setattr("sys.argv", ["publish", "check-files", "--dist", str(tmp_path / "dist")])
+    with pytest.raises(SystemExit, match="found 0"):
+        main()
 
 
 @pytest.mark.parametrize("missing", NAMES)
 def test_each_file_is_required(missing):
     with pytest.raises(ReleaseError, match="found 0"):
-        files.destinations([name for name in NAMES if name != missing], "1.2.3")
+        files.check([name for name in NAMES if name != missing], "1.2.3")
 
 
 @pytest.mark.parametrize(
@@ -49,4 +45,4 @@ def test_each_file_is_required(missing):
 )
 def test_any_other_file_is_rejected(replaced, added, problem):
     with pytest.raises(ReleaseError, match=problem):
-        files.destinations([added, *(name for name in NAMES if name != replaced)], "1.2.3")
+        files.check([added, *(name for name in NAMES if name != replaced)], "1.2.3")

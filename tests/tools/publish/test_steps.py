@@ -6,7 +6,7 @@ import pytest
 from tools.publish import ReleaseError
 from tools.publish.steps import Publisher
 
-GO_TAG = "pykbroker/sdk/go/v1.2.3"
+TAG, RESERVATION = "refs/tags/v1.2.3", "refs/published/v1.2.3"
 IMAGE = "registry.example/some-owner/pykbroker"
 BOTH = ["amd64.tar", "arm64.tar"]
 
@@ -16,7 +16,7 @@ class Host:
 
     def __init__(self, fail_at=None):
         self.rules = [{"type": "branch_policy"}, {"type": "required_reviewers", "reviewers": [{"type": "User"}]}]
-        self.tags = {"v1.2.3": "abc", f"{GO_TAG}0": "def"}
+        self.refs = {TAG: "abc", f"{RESERVATION}0": "def"}
         self.releases = []
         self.registry = {}
         self._local_images = {}
@@ -36,9 +36,7 @@ class Host:
             case "release", "list", *_:
                 return self.releases
             case "release", "create", tag, *options:
-                self.releases.append({"tagName": tag, "isDraft": "--draft" in options})
-            case "release", "upload", _, "--repo", _, "--clobber", *paths:
-                self.releases[-1]["assets"] = [path.name for path in paths]
+                self.releases.append({"tagName": tag, "isDraft": False, "isLatest": "--latest=true" in options})
             case "release", "edit", _, "--repo", _, "--draft=false", latest:
                 self.releases[-1] |= {"isDraft": False, "isLatest": latest == "--latest=true"}
         return None
@@ -46,16 +44,15 @@ class Host:
     def _api(self, path, options):
         if path == "environments/release":
             return {"protection_rules": self.rules}
-        kind, _, name = path.partition("/tags/")
-        if kind == "commits":
-            return {"sha": self.tags[name]}
-        if kind == "git/matching-refs":
-            return [{"ref": f"refs/tags/{tag}"} for tag in self.tags if tag.startswith(name)]
+        if path.startswith("commits/"):
+            return {"sha": self.refs[path.replace("commits/", "refs/")]}
+        if path.startswith("git/matching-refs/"):
+            prefix = path.replace("git/matching-refs/", "refs/")
+            return [{"ref": ref, "object": {"sha": sha}} for ref, sha in self.refs.items() if ref.startswith(prefix)]
         assert path == "git/refs"
         fields = dict(option.split("=") for option in options[1::2])
-        tag = fields["ref"].removeprefix("refs/tags/")
-        assert tag not in self.tags
-        self.tags[tag] = fields["sha"]
+        assert fields["ref"] not in self.refs
+        self.refs[fields["ref"]] = fields["sha"]
         return {}
 
     def _docker(self, *arguments):
@@ -72,26 +69,21 @@ class Host:
 
 @pytest.fixture
 def publish(tmp_path):
-    (tmp_path / "attachments").mkdir()
-    for name in ("java.jar", "node.tgz"):
-        (tmp_path / "attachments" / name).touch()
-
-    def publish(host):
+    def publish(host, commit="abc"):
         publisher = Publisher("Some-Owner/Name", "1.2.3", host.run)
-        publisher.begin("abc")
-        publisher.finish("registry.example", tmp_path, tmp_path)
+        publisher.begin(commit)
+        publisher.finish("registry.example", tmp_path)
 
     return publish
 
 
 def assert_is_published(host):
-    assert host.tags[GO_TAG] == "abc"
+    assert host.refs[RESERVATION] == "abc"
     assert host.registry[f"{IMAGE}:1.2.3"] == host.registry[f"{IMAGE}:latest"] == BOTH
-    assets = ["java.jar", "node.tgz"]
-    assert host.releases == [{"tagName": "v1.2.3", "isDraft": False, "isLatest": True, "assets": assets}]
+    assert host.releases == [{"tagName": "v1.2.3", "isDraft": False, "isLatest": True}]
 
 
-def test_a_release_has_a_go_tag_one_image_in_lower_case_and_its_attachments(publish):
+def test_a_release_reserves_its_version_and_has_one_image_in_lower_case(publish):
     publish(host := Host())
     assert_is_published(host)
 
@@ -102,15 +94,16 @@ def test_a_second_run_completes_the_release_after_a_failure_of_any_command(publi
             publish(host := Host(fail_at))
             break
         except ConnectionError:
-            assert all(release["isDraft"] or "assets" in release for release in host.releases)
+            assert not host.releases or f"{IMAGE}:1.2.3" in host.registry
         publish(host)
         assert_is_published(host)
     assert fail_at > 10
 
 
-def test_a_release_that_was_created_by_hand_gets_its_attachments(publish):
+@pytest.mark.parametrize("is_draft", [False, True])
+def test_a_release_that_was_created_by_hand_is_completed(publish, is_draft):
     host = Host()
-    host.releases.append({"tagName": "v1.2.3", "isDraft": False})
+    host.releases.append({"tagName": "v1.2.3", "isDraft": is_draft})
     publish(host)
     assert_is_published(host)
 
@@ -130,13 +123,20 @@ def test_nothing_is_published_without_a_required_reviewer(publish, rules):
     host.rules = rules
     with pytest.raises(ReleaseError, match="no required reviewer"):
         publish(host)
-    assert (host.tags, host.registry, host.releases) == (Host().tags, {}, [])
+    assert (host.refs, host.registry, host.releases) == (Host().refs, {}, [])
 
 
-@pytest.mark.parametrize(("tag", "problem"), [("v1.2.3", "has moved"), (GO_TAG, "with a new version")])
-def test_nothing_is_published_if_the_version_belongs_to_another_commit(publish, tag, problem):
+def test_nothing_is_published_if_the_tag_has_moved_during_the_run(publish):
     host = Host()
-    host.tags[tag] = "other"
-    with pytest.raises(ReleaseError, match=problem):
-        publish(host)
-    assert (host.tags, host.registry, host.releases) == (Host().tags | {tag: "other"}, {}, [])
+    with pytest.raises(ReleaseError, match="has moved"):
+        publish(host, "earlier")
+    assert (host.refs, host.registry, host.releases) == (Host().refs, {}, [])
+
+
+def test_another_commit_cannot_complete_a_release_that_has_begun(publish):
+    host = Host()
+    Publisher("Some-Owner/Name", "1.2.3", host.run).begin("abc")
+    host.refs[TAG] = "fixed"
+    with pytest.raises(ReleaseError, match=r"commit abc has been published as 1\.2\.3"):
+        publish(host, "fixed")
+    assert (host.refs[RESERVATION], host.registry, host.releases) == ("abc", {}, [])

@@ -1,3 +1,4 @@
+import os
 import subprocess
 import sys
 
@@ -7,6 +8,8 @@ from pykbroker import __version__
 from tools.environment import ROOT
 from tools.publish import ReleaseError, versions
 
+WITH_ADDRESS = '[project.urls]\nRepository = "https://example.com/owner/name"'
+
 
 @pytest.mark.parametrize("tag", ["1.2.3", "v1.2", "v1.2.30", "v1.2.3-rc1", "V1.2.3"])
 def test_another_tag_is_rejected(tag):
@@ -14,22 +17,32 @@ def test_another_tag_is_rejected(tag):
         versions.check_tag(tag, "1.2.3")
 
 
-def test_a_version_that_go_cannot_use_is_rejected():
+def test_a_version_with_a_suffix_is_rejected():
     with pytest.raises(ReleaseError, match="Use three numbers"):
         versions.check_tag("v1.2.3rc1", "1.2.3rc1")
 
 
-@pytest.mark.parametrize(("tag", "code"), [(f"v{__version__}", 0), ("v0.0.1", 1)])
-def test_the_command_checks_a_tag_without_any_installed_package(tag, code):
+@pytest.mark.parametrize("line", ["", 'Repository = "URL"', 'Repository = "git@example.com:owner/name"'])
+def test_the_address_must_be_a_web_address(line):
+    with pytest.raises(ReleaseError, match="lacks the repository's address"):
+        versions.check_address(f"[project.urls]\n{line}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("tag", "pyproject", "problem"),
+    [
+        (f"v{__version__}", WITH_ADDRESS, b""),
+        (f"v{__version__}", "[project]", b"lacks the repository's address"),
+        ("v0.0.1", WITH_ADDRESS, b"does not match"),
+    ],
+)
+def test_the_command_checks_a_tag_without_any_installed_package(tag, pyproject, problem, tmp_path):
+    (tmp_path / "pyproject.toml").write_text(pyproject, "utf-8")
     command = (sys.executable, "-S", "-m", "tools.publish", "check-tag", tag)
-    result = subprocess.run(command, cwd=ROOT, capture_output=True)
-    assert (result.returncode, b"does not match" in result.stderr) == (code, bool(code))
-
-
-def test_the_go_tag_begins_with_the_folder_of_the_module():
-    folder, _, tag = versions.go_tag("1.2.3").rpartition("/")
-    assert tag == "v1.2.3"
-    assert (ROOT / folder / "go.mod").exists()
+    result = subprocess.run(command, cwd=tmp_path, env=os.environ | {"PYTHONPATH": str(ROOT)}, capture_output=True)
+    assert result.returncode == (1 if problem else 0)
+    assert problem in result.stderr
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,6 @@
 """Runs a whole cluster of real nodes under faults, on a simulated clock, and judges what its clients see.
 
-`python -m tests.simulation --help` runs seeds. tools/README.md explains how to replay and debug one.
+`python -m tests.simulation --help` runs seeds. tools/docs/simulation.md explains how to replay and debug one.
 
 processes     runs the simulated processes one at a time, and owns the simulated time
 network       the simulated sockets, with their delays and cuts

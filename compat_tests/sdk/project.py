@@ -6,19 +6,18 @@ import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Iterable
 from pathlib import Path
 
-from compat_tests.manual.page import MANUAL, blocks, expected
+from compat_tests.manual.page import Block, expected
 from tests.support.brokers import ROOT
 from tests.support.waiting import eventually
 
-CLONE = "PATH_OF_THE_CLONE"  # how the pages write it
-INSTALL_COMMAND = "uv tool install ."  # the README's; a package's message about a missing or old program has it
+INSTALL_COMMAND = "uv tool install"  # a package's message about a missing or old program has it
 # Users' builds name the version of the Java and Node packages, so no release may change it.
 PACKAGE_VERSION = "0.5.0"
 TIMEOUT_SECONDS = 600
-_FILE = re.compile(r"(?://|<!--) ([\w./-]+\.\w+)(?: -->)?\n")
+_FILE = re.compile(r"// ([\w./-]+\.\w+)\n")
 _RELEASE_WITHOUT_KITS = "echo \"pykbroker: no command 'kits'\" >&2; exit 2"
 
 
@@ -76,21 +75,19 @@ class Project:
         assert done.returncode == expect
         return done.stdout
 
-    def follow(self, page: str, fragments: Mapping[str, Callable[[str], None]] | None = None) -> str:
-        """Follows every block of a page of the manual, and returns the output of all commands.
+    def follow(self, steps: Iterable[Block]) -> str:
+        """Follows blocks of the manual, and returns the output of all commands.
 
         | Block | What happens |
         |---|---|
-        | one whose kind is in `fragments` | that function gets it, for example to insert it into a pom.xml |
-        | one that begins with `// FILE` or `<!-- FILE -->` | is written to that file, without this line |
+        | one that begins with `// FILE` or `# FILE` | is written to that file |
         | `sh` | runs as one script, and each command must succeed |
         | `text` | its lines must appear in the output of the previous `sh` block; a number matches any number |
         """
         outputs: list[str] = []
-        for kind, shown, _ in blocks(MANUAL / f"{page}.md"):
-            content = shown.replace(CLONE, str(self.clone))
-            if fragments and kind in fragments:
-                fragments[kind](content)
+        for kind, content, name in steps:
+            if kind == "file":
+                self.write(name, content)
             elif file := _FILE.match(content):
                 self.write(file[1], content[file.end() :])
             elif kind == "sh":
@@ -98,7 +95,7 @@ class Project:
             else:
                 assert kind == "text", f"a block of kind {kind!r} must begin with its file's name:\n{content}"
                 assert expected(content, {}).search(outputs[-1]), f"the page shows:\n{content}"
-        assert outputs, f"the page {page} has no command"
+        assert outputs, "the blocks have no command"
         return "".join(outputs)
 
     def check_losses(self, *command: str, held: int) -> list[str]:

@@ -1,4 +1,4 @@
-"""The Go package: its own tests and linters, its page of the manual, its process, and a suite with planted bugs."""
+"""The Go package: its own tests and linters, its process, and a suite with planted bugs."""
 
 import json
 import re
@@ -69,12 +69,6 @@ def test_the_linters_find_nothing(project: Project, package: Path) -> None:
 def test_the_package_has_our_version_and_no_dependency(project: Project, package: Path) -> None:
     assert f'const Version = "{__version__}"' in project.run("go", "doc", "Version", cwd=package)
     assert project.run("go", "list", "-m", "all", cwd=package).split() == ["pykbroker"]
-
-
-def test_the_page_works(module: Project) -> None:
-    module.follow("go")
-    module.clone.rename(module.clone.with_name("gone"))  # as on a colleague's machine
-    module.run("go", "list", "-deps", "-test", "./...")
 
 
 def test_a_failed_test_prints_the_diagnoses(lifecycle: Project, left_over: dict[str, str]) -> None:

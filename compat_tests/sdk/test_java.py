@@ -23,6 +23,8 @@ pytestmark = [pytest.mark.own_broker, pytest.mark.java, pytest.mark.timeout(TIME
 SOURCE = Path(__file__).resolve().parent / "java"
 FORMER_VERSION = "0.3.0"  # the manual of release 0.4 gave it
 PARALLEL = ("enabled=true", "config.strategy=fixed", "config.fixed.parallelism=2")
+SMALL_TEST = """@pykbroker.junit.Pykbroker
+class SmallTest { @org.junit.jupiter.api.Test void runs(pykbroker.junit.Kit kafka) { kafka.topics(); } }"""
 PLANTED_BUGS = {
     "shop.ShopTest#placesAnOrder[2]": "write-unconfirmed",
     "shop.ShopTest#mailsEachOrder": "evict-before-commit",
@@ -132,26 +134,39 @@ def test_the_package_passes_its_linters_and_keeps_its_version(build: Build) -> N
 
 
 @pytest.mark.full
-def test_the_page_works_on_a_new_machine_with_each_released_version(project: Project, tmp_path: Path) -> None:
-    def add_dependency(dependency: str) -> None:
-        assert f"<version>{PACKAGE_VERSION}</version>" in dependency
-        pom = (SOURCE / BOOT_3.pom).read_text("utf-8")
-        project.write("pom.xml", pom.replace("</dependencies>", f"{dependency}</dependencies>"))
-
+def test_the_installed_jar_works_with_each_released_version(project: Project, tmp_path: Path) -> None:
     # This repository shares the machine's downloads, but not what an earlier run has installed.
     (repository := tmp_path / "repository").mkdir()
     for group in Path.home().glob(".m2/repository/*"):
         if group.name != "pykbroker":
             (repository / group.name).symlink_to(group)
     project.environment["JAVA_TOOL_OPTIONS"] = " ".join([*SMALL, f"-Dmaven.repo.local={repository}"])
-    project.follow("java", {"xml": add_dependency})
-
-    pom = (project.folder / "pom.xml").read_text("utf-8")
-    project.write("pom.xml", pom.replace(f">{PACKAGE_VERSION}<", f">{FORMER_VERSION}<"))
-    assert "Tests run: 1, Failures: 0, Errors: 0" in project.run("mvn", "-B", "test", "-Dtest=OrdersTest")
-    for version in (FORMER_VERSION, PACKAGE_VERSION):  # Gradle rejects a pom that has another version than its folder
+    project.run("mvn", "-q", "-f", "pykbroker/sdk/java", "install", cwd=project.clone)
+    project.write("src/test/java/SmallTest.java", SMALL_TEST)
+    pom = (SOURCE / BOOT_3.pom).read_text("utf-8")
+    for version in (FORMER_VERSION, PACKAGE_VERSION):
+        name = f"<groupId>pykbroker</groupId><artifactId>pykbroker-junit</artifactId><version>{version}</version>"
+        project.write("pom.xml", pom.replace("</dependencies>", f"<dependency>{name}</dependency></dependencies>"))
+        assert "Tests run: 1, Failures: 0, Errors: 0" in project.run("mvn", "-B", "test")
+        # Gradle rejects a pom that has another version than its folder.
         installed = repository / "pykbroker" / "pykbroker-junit" / version / f"pykbroker-junit-{version}.pom"
         assert ElementTree.parse(installed).findtext("{*}version") == version
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [((), "Run `pykbroker sdk java --spring`"), (("--spring",), "Factory=pykbroker.junit.SpringKits")],
+    ids=["without the classes", "without spring.factories"],
+)
+def test_a_copy_names_what_it_lacks_for_spring(project: Project, options: tuple[str, ...], advice: str) -> None:
+    with_spring = "@org.springframework.test.context.junit.jupiter.SpringJUnitConfig"
+    project.write("src/test/java/SmallTest.java", f"{with_spring} {SMALL_TEST}")
+    project.run("pykbroker", "sdk", "java", *options)
+    path = f"classes{os.pathsep}{jars(BOOT_4.kafka_version, SOURCE / BOOT_4.pom)}/*"
+    sources = SOURCE / "RunTests.java", *project.folder.rglob("*.java")
+    project.run("javac", "-proc:none", "-Xlint:deprecation", "-Werror", "-cp", path, "-d", "classes", *sources)
+    assert advice in project.run("java", *SMALL, "-cp", path, "RunTests", "SmallTest", expect=1)
 
 
 @pytest.mark.program("ps")

@@ -142,21 +142,17 @@ def test_linter_and_type_checker_accept_the_package(linked: Project, package: Pa
     linked.run(tools / "node_modules/.bin/tsc", *options, "usage.mts")
 
 
-def test_manual_page_works(linked: Project, package: Path, tools: Path) -> None:
-    # npm would replace the links of `linked`, so the tools are in the parent folder, where Node finds them too.
-    (linked.folder / "node_modules" / "pykbroker").unlink()
-    (linked.folder / "node_modules").rename(linked.folder.parent / "node_modules")
-    (linked.folder.parent / "node_modules" / ".bin").symlink_to(tools / "node_modules" / ".bin")
-    linked.follow("javascript")
-    # An upgrade changes the files but not the version, so npm must not keep its copy.
-    (package / "lib" / "added.js").touch()
-    linked.follow("javascript")
-    assert (linked.folder / "node_modules" / "pykbroker" / "lib" / "added.js").exists()
-    linked.clone.rename(linked.clone.with_name("gone"))  # as on a colleague's machine
-    for command in ("ci", "install"):
-        linked.run("npm", command, "--offline", "--no-audit")
-        assert not (linked.folder / "node_modules" / "pykbroker").is_symlink()
-        assert (linked.folder / "node_modules" / "pykbroker" / "index.js").exists()
+def test_a_packed_package_works_and_the_copy_replaces_it(project: Project, package: Path) -> None:
+    """Earlier manuals installed the package with `npm pack`."""
+    install_package = "npm", "install", "--offline", "--no-audit", "--save-dev"
+    locate = "node", "-p", 'require("pykbroker").useKafka && require.resolve("pykbroker")'
+    project.write("package.json", "{}")
+    project.run("npm", "pack", package)
+    project.run(*install_package, f"./pykbroker-{PACKAGE_VERSION}.tgz")
+    assert "node_modules/pykbroker/index.js" in project.run(*locate)
+    project.run("pykbroker", "sdk", "node")
+    project.run(*install_package, "./third_party/pykbroker-node")
+    assert "third_party/pykbroker-node/index.js" in project.run(*locate)
 
 
 @pytest.mark.parametrize(

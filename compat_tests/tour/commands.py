@@ -29,6 +29,9 @@ FILES = {
     "returns-value.avsc": SCHEMA,
     "returns.csv": "item\ncoffee\n",
     "node.properties": "node.id=1\nlog.dirs=formatted\n",
+    "build.gradle": "",
+    "go.mod": "module tour\n",
+    "package.json": "{}",
     "watch.py": WATCH,
     "kit.py": KIT,
 }
@@ -64,6 +67,9 @@ pykbroker check-dir formatted => no records yet
 pykbroker wire show Produce => acks
 pykbroker completion bash => pykbroker
 pykbroker help start => pykbroker
+pykbroker sdk java --spring => spring.factories
+pykbroker sdk go => go mod edit
+pykbroker sdk node => npm install
 pykbroker kits => pykbroker http:
 pykbroker run --topic greetings -- pykbroker topics => greetings
 pykbroker demo --no-browser <<< quit => http://

@@ -12,6 +12,7 @@ run_broker, own_broker       runs one node in this process; a broker with its HT
 run_supervisor, run_spawned  the supervisor of --brokers N; a broker that it has spawned
 cluster                      `pykbroker cluster`, the client of that supervisor
 why                          why, watch and open
+sdk                          copies the package for Java, Go or Node into a project
 help, markdown               the manual in a terminal
 background/                  up, down, reset, status, logs and env, and a project's folder .pykbroker
 client/                      topics, groups, produce, consume, save, load and completion

@@ -10,12 +10,12 @@ from pykbroker.system.exit_codes import MISUSED
 USAGE = """\
 usage: pykbroker [serve] [options], pykbroker COMMAND, or pykbroker --version
 Brokers:
-  serve                      run a broker (the default)
+  serve, demo                run a broker (the default); run a shop to play with
   up, down, restart, reset   start in the background; stop; both; delete data
   status, apply, logs, env   its state; apply project edits; its log; variables
-  demo                       run an online shop to play with
   cluster                    show, stop and start brokers of serve --brokers N
   run, kits                  run tests on a temporary broker; serve test kits
+  sdk                        copy the Java, Go or Node package into a project
 Topics and records:
   topics, groups, schemas    show, change and delete them
   produce, consume           write records from lines, JSON or CSV; print them
@@ -44,6 +44,7 @@ COMMANDS = {
     "demo": "demo.main:main",
     "run": "cli.run.main:main",
     "kits": "cli.run.serve_kits:main",
+    "sdk": "cli.sdk:main",
     "open": "cli.why:open_main",
     "topics": "cli.client.arguments.admin:topics",
     "produce": "cli.client.arguments.records:produce",

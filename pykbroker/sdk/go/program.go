@@ -14,8 +14,8 @@ import (
 const (
 	urlPrefix     = "pykbroker http: "
 	startTimeout  = time.Minute
-	installAdvice = "Run `uv tool install .` in a clone of pykbroker " + Version +
-		" or later, or set PYKBROKER to the absolute path of the program."
+	installAdvice = "Install pykbroker " + Version + " or later with `uv tool install`, as its README describes," +
+		" or set PYKBROKER to the absolute path of the program."
 )
 
 // The program outlives the test that starts it, so it must not inherit that test's t.Setenv or t.Chdir.

@@ -9,7 +9,8 @@ const { text } = require("node:stream/consumers");
 const json = require("./json.js");
 
 const INSTALL =
-  "Run `uv tool install .` in a current clone of pykbroker, or set PYKBROKER to the path of the pykbroker program.";
+  "Install or upgrade pykbroker with `uv tool install`, as its README describes, " +
+  "or set PYKBROKER to the path of the pykbroker program.";
 const MAX_STDERR_CHARACTERS = 8000;
 // Jest gives each test file new modules and new globals. Only Node's own modules are shared by the whole process.
 const RUNNING = Symbol.for("pykbroker.running");

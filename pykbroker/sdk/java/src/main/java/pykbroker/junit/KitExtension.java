@@ -17,6 +17,7 @@ import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.extension.AfterAllCallback;
 import org.junit.jupiter.api.extension.AfterEachCallback;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.BeforeTestExecutionCallback;
 import org.junit.jupiter.api.extension.DynamicTestInvocationContext;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -36,7 +37,7 @@ import org.junit.jupiter.api.extension.TestWatcher;
  * result is reported by the TestWatcher methods, because another extension's AfterEachCallback can still fail a test.
  */
 final class KitExtension implements ParameterResolver, InvocationInterceptor, BeforeTestExecutionCallback,
-        AfterEachCallback, AfterAllCallback, TestWatcher {
+        BeforeAllCallback, AfterEachCallback, AfterAllCallback, TestWatcher {
     static final String EMBEDDED_BROKER = "org.springframework.kafka.test.EmbeddedKafkaBroker";
     private static final String SPRING_EXTENSION = "org.springframework.test.context.junit.jupiter.SpringExtension";
     private static final ExtensionContext.Namespace SHARED = ExtensionContext.Namespace.create(KitExtension.class);
@@ -45,6 +46,7 @@ final class KitExtension implements ParameterResolver, InvocationInterceptor, Be
     private final Map<String, RunningTest> running = new ConcurrentHashMap<>();
 
     /** The kit of a class. JUnit closes it through the first interface before 5.13, and then through the second. */
+    @SuppressWarnings("deprecation") // users compile this file, possibly with a new JUnit and -Werror
     private record SharedKit(Kit kit, String owner)
             implements ExtensionContext.Store.CloseableResource, AutoCloseable {
         @Override
@@ -55,20 +57,28 @@ final class KitExtension implements ParameterResolver, InvocationInterceptor, Be
     }
 
     @Override
+    public void beforeAll(ExtensionContext context) {
+        if (usesSpring(context)) { // without a kit, the application would connect to the broker in its own files
+            SpringSupport.load().checkRegistration();
+        }
+    }
+
+    @Override
     public boolean supportsParameter(ParameterContext parameter, ExtensionContext context) {
         Class<?> type = parameter.getParameter().getType();
         return (type == Kit.class || type.getName().equals(EMBEDDED_BROKER))
-            && !(usesSpring(context) && SpringKits.isAutowired(parameter, context));
+            && !(usesSpring(context) && SpringSupport.load().isAutowired(parameter, context));
     }
 
     @Override
     public Object resolveParameter(ParameterContext parameter, ExtensionContext context) {
         Class<?> type = parameter.getParameter().getType();
         if (usesSpring(context) && (type != Kit.class || context.getTestMethod().isEmpty())) {
-            return SpringKits.bean(context, type);
+            return SpringSupport.load().bean(context, type);
         }
         Kit kit = context.getTestMethod().isPresent() ? begin(context).kit : share(parameter, context);
-        return type == Kit.class ? kit : kit.embeddedBroker(() -> EmbeddedBroker.create(type, kit, options(context)));
+        return type == Kit.class ? kit
+            : kit.embeddedBroker(() -> SpringSupport.load().embeddedBroker(type, kit, options(context)));
     }
 
     @Override
@@ -133,7 +143,7 @@ final class KitExtension implements ParameterResolver, InvocationInterceptor, Be
     private RunningTest begin(ExtensionContext context) {
         RunningTest test = running.get(context.getUniqueId());
         if (test == null) {
-            Kit shared = usesSpring(context) ? SpringKits.kit(context) : shared(context);
+            Kit shared = usesSpring(context) ? SpringSupport.load().kit(context) : shared(context);
             Kit kit = shared == null ? options(context).start(RunningTest.name(context)) : shared;
             test = new RunningTest(context, kit);
             running.put(context.getUniqueId(), test);

@@ -2,6 +2,8 @@ package pykbroker.junit;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.net.URL;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -17,6 +19,7 @@ import org.springframework.core.env.MutablePropertySources;
 import org.springframework.core.env.PropertySource;
 import org.springframework.core.env.StandardEnvironment;
 import org.springframework.core.env.SystemEnvironmentPropertySource;
+import org.springframework.core.io.UrlResource;
 import org.springframework.core.io.support.PropertiesLoaderUtils;
 import org.springframework.test.context.ContextConfigurationAttributes;
 import org.springframework.test.context.ContextCustomizer;
@@ -27,8 +30,9 @@ import org.springframework.test.context.junit.jupiter.SpringExtension;
 import org.springframework.util.ClassUtils;
 
 /** Gives each application context of an annotated test a kit. Spring finds this class in spring.factories. */
-final class SpringKits implements ContextCustomizerFactory {
+final class SpringKits implements ContextCustomizerFactory, SpringSupport {
     private static final String NAME = "pykbroker";
+    private static final String FACTORIES = "META-INF/spring.factories";
     private static final int DEFAULT_PARTITIONS = 2; // as in @EmbeddedKafka
 
     @Override
@@ -41,16 +45,40 @@ final class SpringKits implements ContextCustomizerFactory {
         return new Customizer(annotation);
     }
 
-    static boolean isAutowired(ParameterContext parameter, ExtensionContext test) {
+    @Override
+    public void checkRegistration() {
+        String key = ContextCustomizerFactory.class.getName();
+        String name = getClass().getName();
+        try {
+            for (URL file : Collections.list(getClass().getClassLoader().getResources(FACTORIES))) {
+                if (PropertiesLoaderUtils.loadProperties(new UrlResource(file)).getProperty(key, "").contains(name)) {
+                    return;
+                }
+            }
+        } catch (IOException error) {
+            throw new UncheckedIOException("@Pykbroker: cannot read " + FACTORIES, error);
+        }
+        throw new IllegalStateException("@Pykbroker is not registered with Spring. Add this entry to"
+            + " src/test/resources/" + FACTORIES + ": " + key + "=" + name);
+    }
+
+    @Override
+    public Object embeddedBroker(Class<?> type, Kit kit, KitOptions options) {
+        return EmbeddedBroker.create(type, kit, options);
+    }
+
+    @Override
+    public boolean isAutowired(ParameterContext parameter, ExtensionContext test) {
         return new SpringExtension().supportsParameter(parameter, test);
     }
 
-    static Object bean(ExtensionContext test, Class<?> type) {
+    @Override
+    public Object bean(ExtensionContext test, Class<?> type) {
         return SpringExtension.getApplicationContext(test).getBean(type);
     }
 
-    /** Returns the kit of the test's context, and points the system properties to it. */
-    static Kit kit(ExtensionContext test) {
+    @Override
+    public Kit kit(ExtensionContext test) {
         ApplicationContext context = SpringExtension.getApplicationContext(test);
         Kit kit = context.getBean(NAME, Kit.class);
         PropertySource<?> source =

@@ -1,0 +1,153 @@
+"""`pykbroker sdk`: what it replaces, and what it leaves alone. compat_tests/sdk/test_no_clone.py uses the copies."""
+
+import hashlib
+import json
+import os
+import shutil
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from pykbroker.cli import sdk
+from tools.environment import ROOT
+
+GO, JAVA = Path("third_party/pykbroker"), Path("src/test/java/pykbroker/junit")
+Run = Callable[..., str]
+
+
+@pytest.fixture
+def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
+    """Runs the command in a project of all three languages. A run that fails must change no file."""
+    (tmp_path / "project").mkdir()
+    monkeypatch.chdir(tmp_path / "project")
+    for name in ("go.mod", "package.json", "build.gradle"):
+        Path(name).touch()
+
+    def run_command(arguments: str, code: int = 0) -> str:
+        before = files(tmp_path)
+        assert sdk.main(arguments.split()) == code
+        assert code == 0 or files(tmp_path) == before
+        return "".join(capsys.readouterr())
+
+    return run_command
+
+
+def files(folder: Path) -> dict[str, bytes]:
+    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def pretend_release(version: str, *names: str) -> None:
+    """Changes the Go copy into that of another release, which has shipped other content in these files."""
+    checksums = json.loads((GO / sdk.MANIFEST).read_bytes())["sha256"]
+    for name in names:
+        (GO / name).write_bytes(b"old\r\n")  # as git's autocrlf checks it out
+        checksums[name] = hashlib.sha256(b"old\n").hexdigest()
+    (GO / sdk.MANIFEST).write_text(json.dumps({"version": version, "sha256": checksums}), "utf-8")
+
+
+@pytest.mark.parametrize(("language", "page"), [("java", "java"), ("go", "go"), ("node", "javascript")])
+def test_a_copy_has_our_licence_and_none_of_our_tests(run: Run, language: str, page: str) -> None:
+    [printed] = [line.strip() for line in run(language).splitlines() if line.startswith("  ")]
+    assert printed in (ROOT / "pykbroker" / "manual" / f"{page}.md").read_text("utf-8")
+    folder = Path(sdk.PACKAGES[language].target)
+    for name in ("LICENSE", "NOTICE"):
+        assert (folder / name).read_text("utf-8") == (ROOT / name).read_text("utf-8"), "update it in pykbroker/sdk"
+    assert not [name for name in files(folder) if name.endswith(("_test.go", ".test.js"))]
+    assert "is up to date" in run(language)
+
+
+def test_an_upgrade_replaces_and_deletes_our_files_and_keeps_added_ones(run: Run) -> None:
+    run("go")
+    (GO / "mine.go").write_bytes(b"mine")
+    wanted = files(GO)
+    pretend_release("0.1.0", "kit.go", "dropped.go")
+    assert "Copied" in run("go")
+    assert files(GO) == wanted
+
+
+@pytest.mark.parametrize("name", ["kit.go", "dropped.go"])
+def test_a_changed_file_stops_the_upgrade(run: Run, name: str) -> None:
+    run("go")
+    pretend_release("0.1.0", "args.go", "kit.go", "dropped.go")
+    (GO / name).write_bytes(b"mine")
+    assert f"has changes in {name}. " in run("go", 1)
+
+
+@pytest.mark.parametrize("manifest", [None, b"<<<<<<<", b"\xff", b"[]", b'{"version": 1, "sha256": {}}'])
+def test_a_copy_without_a_valid_manifest_is_kept(run: Run, manifest: bytes | None) -> None:
+    shutil.copytree(sdk.SDK / "go", GO)
+    if manifest:
+        (GO / sdk.MANIFEST).write_bytes(manifest)
+    assert "has no valid pykbroker-sdk.json" in run("go", 1)
+
+
+def test_an_interrupted_copy_is_completed(run: Run) -> None:
+    run("go")
+    wanted = files(GO)
+    for name in ("kit.go", sdk.MANIFEST):
+        (GO / name).unlink()
+    run("go")
+    assert files(GO) == wanted
+
+
+def test_an_older_command_does_not_downgrade(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sdk, "__version__", "0.9.0")
+    run("go")
+    pretend_release("0.10.0", "kit.go")
+    assert "is from pykbroker 0.10.0, and this is 0.9.0" in run("go", 1)
+
+
+def test_the_manifest_cannot_name_files_outside_the_copy(run: Run, tmp_path: Path) -> None:
+    run("go")
+    names = "../sibling", str(tmp_path / "absolute")
+    pretend_release("0.1.0", *names)
+    run("go")
+    assert all((GO / name).exists() for name in names)
+
+
+@pytest.mark.linux  # Windows needs a privilege for links
+@pytest.mark.parametrize("link", [GO.parent, GO, GO / "kit.go"], ids=str)
+def test_links_are_not_followed(run: Run, tmp_path: Path, link: Path) -> None:
+    link.parent.mkdir(parents=True, exist_ok=True)
+    link.symlink_to(tmp_path / "elsewhere")
+    assert "Remove the link" in run("go", 1)
+
+
+def test_a_wrong_folder_is_rejected(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    Path("pom.xml").write_bytes(b'<project xmlns="urn:pom"><packaging>pom</packaging></project>')
+    assert "Maven compiles no tests here" in run("java", 1)
+    run("go")
+    monkeypatch.chdir(GO)
+    assert "is itself a copy" in run("go", 1)
+    monkeypatch.chdir("..")
+    assert "this folder has no go.mod" in run("go", 1)
+
+
+def test_upgrades_and_the_advice_after_a_change_keep_spring(run: Run, tmp_path: Path) -> None:
+    run("java --spring")
+    wanted = files(Path())
+    assert "spring.factories" not in run("java")
+    (JAVA / "Kit.java").write_bytes(b"mine")
+    advice = run("java", 1).split("`")[1]
+    JAVA.rename(tmp_path / "moved")
+    run(advice.removeprefix("pykbroker sdk "))
+    assert files(Path()) == wanted
+
+
+def test_the_users_spring_factories_is_not_changed(run: Run) -> None:
+    sdk.SPRING_FACTORIES.parent.mkdir(parents=True)
+    sdk.SPRING_FACTORIES.write_bytes(b"a=b")
+    assert "ContextCustomizerFactory=pykbroker.junit.SpringKits" in run("java --spring")
+    assert sdk.SPRING_FACTORIES.read_bytes() == b"a=b"
+
+
+@pytest.mark.program("git")
+def test_ignored_files_are_reported_until_the_advice_is_followed(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in [name for name in os.environ if name.startswith("GIT_")]:
+        monkeypatch.delenv(name)
+    subprocess.run(["git", "init", "-q"], check=True)
+    Path(".gitignore").write_bytes(b"third_party/\n")
+    subprocess.run(run("node").partition("To commit them, run: ")[2].split(), check=True)
+    assert "git ignores" not in run("node")

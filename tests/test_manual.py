@@ -11,6 +11,11 @@ from tests.support.pasting import commands_of, mistakes
 ROOT = Path(__file__).resolve().parent.parent
 MANUAL = ROOT / "pykbroker" / "manual"
 PAGES = (ROOT / "README.md", *sorted(MANUAL.glob("*.md")))
+CONTRIBUTOR_PAGES = (
+    ROOT / ".github" / "CONTRIBUTING.md",
+    ROOT / "tools" / "README.md",
+    *sorted((ROOT / "tools" / "docs").glob("*.md")),
+)
 # The files that pin the versions of the tested clients.
 VERSIONS = (
     "tools/requirements.txt",
@@ -21,7 +26,7 @@ VERSIONS = (
 
 pages = pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
 documents = pytest.mark.parametrize(
-    "page", [*PAGES, ROOT / "tools" / "README.md"], ids=lambda page: page.relative_to(ROOT).as_posix()
+    "page", [*PAGES, *CONTRIBUTOR_PAGES], ids=lambda page: page.relative_to(ROOT).as_posix()
 )
 
 
@@ -43,8 +48,9 @@ def test_anchors_name_a_heading(page: Path) -> None:
         assert anchor in [re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings]
 
 
-def test_the_readme_links_to_every_page() -> None:
-    assert set(re.findall(r"pykbroker/manual/([\w-]+)\.md", PAGES[0].read_text())) == {page.stem for page in PAGES[1:]}
+def test_the_contents_link_to_every_page() -> None:
+    linked = re.findall(r"\]\(([\w-]+)\.md\)", (MANUAL / "contents.md").read_text("utf-8"))
+    assert {"contents", *linked} == {page.stem for page in PAGES[1:]}
 
 
 @pages

@@ -19,16 +19,10 @@ class NotRun(NamedTuple):
 
 NOT_RUN = (
     NotRun(
-        "README",
-        "$ docker build",
-        "needs Docker and a registry",
-        "compat_tests/image/test_entry.py::test_without_settings_the_container_runs_kafkas_default_node",
-    ),
-    NotRun(
-        "README",
-        "# pykbroker.toml",
-        "no later command reads it",
-        "compat_tests/manual/test_pages.py::test_the_project_file_of_the_readme_creates_its_topic",
+        "ci",
+        "name: Test",
+        "needs GitHub",
+        "compat_tests/manual/test_ci.py::test_the_commands_of_the_workflow_run_a_projects_tests",
     ),
     NotRun(
         "testing",

@@ -23,14 +23,16 @@ from typing import NamedTuple
 from tests.support.brokers import ROOT
 
 MANUAL = ROOT / "pykbroker" / "manual"
-# The references have nothing to run. tests/tools/generate compares the generated ones with the code.
+# The references and the contents have nothing to run. tests/tools/generate compares the generated ones with the code.
 _WRITTEN = [page for page in sorted(MANUAL.glob("*.md")) if not page.name.startswith("reference-")]
 # compat_tests/sdk follows these pages, each in a project of its language.
 SDK_PAGES = ("java", "go", "javascript")
 # test_moving.py follows this page while clients run.
 MOVING = MANUAL / "moving.md"
+# test_ci.py runs the workflow of this page.
+CI = MANUAL / "ci.md"
 README = ROOT / "README.md"
-PAGES = (README, *(page for page in _WRITTEN if page.stem not in (*SDK_PAGES, MOVING.stem)))
+PAGES = (README, *(page for page in _WRITTEN if page.stem not in (*SDK_PAGES, MOVING.stem, "contents")))
 _BLOCK = re.compile(r"^( *)```(.*?)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 _FENCE = re.compile(r"^[\s>]*(?:```|~~~)", re.MULTILINE)
 _FILE = re.compile(r"# ([\w.-]+\.(?:properties|py|json|env|toml|yaml))\n")

@@ -106,18 +106,25 @@ def a_stopped_broker(person: Person) -> Iterator[None]:
 
 @contextmanager
 def a_record_to_back_up(person: Person) -> Iterator[None]:
-    person.type("pykbroker up")
-    person.type("echo saved | pykbroker produce payments")
+    _with_default_broker(person, "echo saved | pykbroker produce payments")
     yield
 
 
 @contextmanager
 def a_record_after_the_backup(person: Person) -> Iterator[None]:
-    person.type("pykbroker up")
-    person.type("echo later | pykbroker produce payments")
+    _with_default_broker(person, "echo later | pykbroker produce payments")
     yield
-    person.type("pykbroker consume payments -e")
-    assert ("saved" in person.printed, "later" in person.printed) == (True, False)
+    restored = _with_default_broker(person, "pykbroker consume payments -e")
+    assert ("saved" in restored, "later" in restored) == (True, False)
+
+
+def _with_default_broker(person: Person, command: str) -> str:
+    """Runs a broker on the default data directory for one command, and returns the command's output."""
+    person.type("pykbroker")
+    person.type(command)
+    printed = person.printed
+    person.end_all()
+    return printed
 
 
 @contextmanager
@@ -213,18 +220,17 @@ def _until_closed(connection: socket.socket) -> None:
 
 # By page and by how the block begins. A scene lasts until the end of that block; its broker until the end of the page.
 SCENES: dict[tuple[str, str], Callable[[Person], AbstractContextManager[None]]] = {
-    ("README", "uv tool install"): uv_instead_of_pykbroker,
     ("README", "pytest "): another_project,
     ("commands", "$ pykbroker topics\n"): a_shop,
     ("commands", "$ pykbroker groups\n"): running_groups,
     ("commands", "$ pykbroker save orders - "): a_staging_cluster,
     ("project", "pykbroker clone "): a_cluster_to_clone,
     ("running", "$ curl "): a_lag_of_three,
-    ("running", "cp -a "): a_stopped_broker,
+    ("running", "cp -a "): a_record_to_back_up,
+    ("running", "mv ~/.local/share/pykbroker ~/kafka-before"): a_record_after_the_backup,
     ("running", "rm -r "): a_stopped_broker,
+    ("start", "uv tool install"): uv_instead_of_pykbroker,
     ("start", "rm -r "): a_stopped_broker,
     ("security", "Refused connection "): the_log_of_two_failed_connections,
-    ("up", "pykbroker down\ncp "): a_record_to_back_up,
-    ("up", "pykbroker down\nmv "): a_record_after_the_backup,
     ("why", "$ pykbroker why\n"): a_group_that_starts_at_the_end,
 }

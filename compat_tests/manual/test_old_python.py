@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from compat_tests import apple_python
-from compat_tests.manual.page import README
+from compat_tests.manual.page import MANUAL, README
 from tests.support.brokers import ROOT
 from tests.support.pasting import commands_of
 
@@ -52,7 +52,7 @@ def test_both_commands_give_advice_that_replaces_the_old_python(tmp_path: Path) 
         output = paste(command, code=1)
         assert f"pykbroker needs Python 3.11 or newer, and this is {apple_python.RELEASE}." in output
         assert "Traceback" not in output
-        assert re.search("`brew install .+?`", output)[0] in README.read_text("utf-8")
+        assert re.search("`brew install .+?`", output)[0] in (MANUAL / "start.md").read_text("utf-8")
         return re.search(r"^ +(python3\.\d+ .*)", output, re.MULTILINE)[1].split(" && ")
 
     install, test, *_ = commands_of(README.read_text("utf-8"))

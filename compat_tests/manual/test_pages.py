@@ -13,7 +13,7 @@ import pytest
 
 from compat_tests.manual.checks import CHECKS, contributing
 from compat_tests.manual.not_run import NOT_RUN, NotRun
-from compat_tests.manual.page import PAGES, README, Block, blocks, does_something, has_effect
+from compat_tests.manual.page import CI, PAGES, README, Block, blocks, does_something, has_effect
 from compat_tests.manual.person import KAFKA_TOOLS, Person
 from compat_tests.manual.scenes import SCENES
 from compat_tests.manual.varying import VARYING
@@ -83,7 +83,7 @@ def follow(page: Path, home: Path, *, uses_zsh: bool = False) -> None:
     with consecutive_ports(8) as port, Person(home, port, uses_zsh=uses_zsh) as person:
         if uses(page, *KAFKA_TOOLS):
             person.install_kafka()
-        if any("pip install ." in step.content for step in steps):
+        if any(" install ." in step.content for step in steps):
             clone(home)
         for step in steps:
             with ExitStack() as stack:
@@ -95,7 +95,7 @@ def follow(page: Path, home: Path, *, uses_zsh: bool = False) -> None:
             check(page.read_text("utf-8"), person)
 
 
-@pytest.mark.parametrize("page", [with_marks(page) for page in PAGES])
+@pytest.mark.parametrize("page", [with_marks(page) for page in PAGES if page != CI])
 def test_the_instructions_of_a_page_work(page: Path, tmp_path: Path) -> None:
     follow(page, tmp_path, uses_zsh=page == README)
 
@@ -131,16 +131,6 @@ def test_a_completion_line_registers_the_command(shell: str, script: str, tmp_pa
     with consecutive_ports(8) as port, Person(tmp_path, port) as person:
         person.run([shell, "-c", script.format(line)])
     assert re.fullmatch(r"(complete .*)?pykbroker( .*)?", person.printed.strip())
-
-
-def test_the_project_file_of_the_readme_creates_its_topic(tmp_path: Path) -> None:
-    [file] = [block for block in blocks_of("README") if block.name == "pykbroker.toml"]
-    with consecutive_ports(8) as port, Person(tmp_path, port) as person:
-        person.follow(file, {})
-        person.type("pykbroker run -- pykbroker topics stock-levels")
-    assert "stock-levels: 6 partitions" in person.printed
-    assert "cleanup.policy=compact" in person.printed
-    assert not [page.name for page in PAGES[1:] if "stock-levels" in page.read_text("utf-8")], "the project would apply"
 
 
 def test_the_compose_service_is_that_of_the_tested_example() -> None:

@@ -32,6 +32,7 @@ RELEASED = (
     "kafka-versions project reference-ignored-settings reference-mishaps reference-project reference-routes",
     "loss-check up",
     "reference-loading reference-shaking",
+    "ci contents reference-up reference-upgrading",
 )
 # Maps the name of a former page to the page that has its content.
 MOVED = {

@@ -252,7 +252,8 @@ def test_a_piped_table_may_differ_only_by_the_listed_text(released, dropped, tod
 
 
 def test_each_break_has_one_row_in_the_manual():
-    lines = (ROOT / "pykbroker/manual/upgrading.md").read_text("utf-8").splitlines()
+    pages = [ROOT / "pykbroker/manual" / name for name in ("upgrading.md", "reference-upgrading.md")]
+    lines = [line for page in pages for line in page.read_text("utf-8").splitlines()]
     texts = {entry.upgrading for release in read_releases() for entry in release.may_fail if entry.kind == "break"}
     assert texts
     assert [text for text in texts if sum(line.startswith("|") and text in line for line in lines) != 1] == []

@@ -1,0 +1,48 @@
+"""The commands of the manual's workflow for GitHub Actions work. After a change, also run actionlint on it."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+
+from compat_tests.manual.page import CI, README, blocks
+from compat_tests.manual.person import Person
+from compat_tests.manual.test_pages import clone, consecutive_ports
+
+pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(3600)]
+
+
+def workflow() -> str:
+    [block] = blocks(CI)
+    return block.content
+
+
+def git_source(folder: Path) -> str:
+    """Commits the working tree to a new repository, and returns its `git+URL@COMMIT`."""
+    clone(folder)
+    git = ["git", "-c", "user.name=Test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"]
+    for arguments in (["init", "-q"], ["add", "."], ["commit", "-qm", "Test"]):
+        subprocess.run([*git, *arguments], cwd=folder, check=True)
+    commit = subprocess.check_output([*git, "rev-parse", "HEAD"], cwd=folder, encoding="ascii").strip()
+    return f"git+{folder.as_uri()}@{commit}"
+
+
+@pytest.mark.full
+def test_the_commands_of_the_workflow_run_a_projects_tests(tmp_path: Path) -> None:
+    project, python = tmp_path / "project", tmp_path / "python"
+    source = git_source(tmp_path / "repository")
+    project.mkdir()
+    (project / "requirements.txt").write_text("pytest\nkafka-python\n", "utf-8")
+    [example] = [block for block in blocks(README) if block.kind == "file"]
+    with consecutive_ports(8) as port, Person(project, port) as person:
+        person.follow(example, {})
+        # Like setup-python, this puts a Python without pykbroker first on the PATH.
+        del person.environment["PYTHONPATH"]
+        person.run([sys.executable, "-m", "venv", str(python)])
+        person.environment["PATH"] = f"{python / 'bin'}:{person.environment['PATH']}"
+        for step in yaml.safe_load(workflow())["jobs"]["test"]["steps"]:
+            if "run" in step:
+                person.run(["bash", "-e", "-c", step["run"].replace("SOURCE", source)])
+    assert "1 passed" in person.printed

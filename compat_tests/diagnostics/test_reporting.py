@@ -193,6 +193,14 @@ def test_group_that_misses_the_records_of_a_recreated_topic_is_well_only_after_a
             assert why()[0] == 0
 
 
+def test_group_whose_topic_does_not_exist_is_not_well(serve, why):
+    settings = {"group.id": "billing", "group.protocol": "consumer"}
+    with serve() as (_, address), closing(Consumer({"bootstrap.servers": address, **settings})) as consumer:
+        consumer.subscribe(["ordres"])
+        _, text = eventually(lambda: why("billing"), lambda result: "1 member" in result[1])
+    assert ("is well" in text, "no topic named ordres" in text) == (False, True)
+
+
 def test_cluster_reports_each_problem_once(serve, why):
     with serve("--brokers=2", "--http-port=0") as (console, addresses):
         api = Client(last_word(console), None)

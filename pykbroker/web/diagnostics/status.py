@@ -97,7 +97,11 @@ def _things(
 ) -> Iterator[tuple[str, bool, list[str]]]:
     """Yields (kind, whether it is healthy, facts) for the group, the topic and the client with this name."""
     if group is not None:
-        yield "Group", group.state == "Stable" and _has_caught_up(group, topics), list(_about_group(group, topics))
+        missing = [topic for topic in group.subscribed if topic not in topics]
+        figures = list(_about_group(group, topics))
+        if missing:
+            figures.append(f"no topic named {words.names(missing)}")
+        yield "Group", group.state == "Stable" and not missing and _has_caught_up(group, topics), figures
     if (topic := topics.get(name)) is not None:
         spans = [offsets.end - offsets.start for offsets in topic.offsets.values()]
         leaderless = len(topic.partitions) - len(spans)

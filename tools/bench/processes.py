@@ -16,7 +16,11 @@ from tools.oracle import cluster
 ROOT = Path(__file__).resolve().parents[2]
 PROCESS_TIMEOUT = 300  # seconds that a broker may take to start or to stop
 # Settings for both brokers, replacing Kafka defaults that do not suit a small machine.
-SETTINGS = {"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "10"}
+SETTINGS = {
+    "group.initial.rebalance.delay.ms": "0",
+    "group.consumer.min.heartbeat.interval.ms": "100",  # affects only the row with a late topic in groups.py
+    "offsets.topic.num.partitions": "10",
+}
 
 
 def compile_pykbroker() -> None:

@@ -71,8 +71,13 @@ class GroupSettings:
         shortened = max(quiet_ms / 2, MIN_HEARTBEAT_INTERVAL_MS, len(group.members) * _MS_PER_MEMBER)
         if shortened >= configured or self.has_heartbeat_interval(group_id):
             return configured
-        minimum = f"group.{self.PROTOCOL}.min.heartbeat.interval.ms"
-        return max(int(shortened), self._config.get(minimum) if self._config.is_set(minimum) else 0)
+        return max(int(shortened), self.chosen_min_heartbeat_ms or 0)
+
+    @property
+    def chosen_min_heartbeat_ms(self) -> int | None:
+        """The minimum heartbeat interval, if the user has set one."""
+        name = f"group.{self.PROTOCOL}.min.heartbeat.interval.ms"
+        return self._config.get(name) if self._config.is_set(name) else None
 
     def has_heartbeat_interval(self, group_id: str) -> bool:
         """Returns whether the user has chosen Kafka's timing, or set the interval for the broker or the group."""

@@ -71,13 +71,14 @@ def test_an_offset_lookup_makes_an_idle_connections_wait_short_again(kafka, wire
     assert not ask_empty(wire).records
 
 
-def test_librdkafka_gets_kafkas_heartbeat_interval_while_a_fault_may_delay_its_heartbeats(kafka, wire):
+def test_librdkafka_gets_kafkas_heartbeat_interval_while_a_fault_may_delay_its_heartbeats():
     def interval_ms(member):
         join = {"rebalance_timeout_ms": 60_000, "subscribed_topic_names": ["missing"], "topic_partitions": []}
         return wire.ask(ConsumerGroupHeartbeatRequest(group_id="g", member_id=member, **join), 1).heartbeat_interval_ms
 
-    name_software(wire, "librdkafka")
-    wire.ask(FindCoordinatorRequest(key="g"), 3)
-    with kafka.delay("ConsumerGroupHeartbeat", 0):
-        assert interval_ms("first") == 5000
-    assert interval_ms("second") == 1000
+    with KafkaBroker(settings={"group.consumer.min.heartbeat.interval.ms": 100}) as kafka, Wire(kafka) as wire:
+        name_software(wire, "librdkafka")
+        wire.ask(FindCoordinatorRequest(key="g"), 3)
+        with kafka.delay("ConsumerGroupHeartbeat", 0):
+            assert interval_ms("first") == 5000
+        assert interval_ms("second") == 1000

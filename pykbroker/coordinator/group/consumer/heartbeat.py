@@ -128,7 +128,8 @@ class ConsumerGroups:
         if paced is not None:
             self._paced[group.group_id, updated.member_id] = paced
             kafka_ms = self.settings.heartbeat_interval_ms(group.group_id)
-            paced_ms = paced.interval_ms(updated, interval_ms, kafka_ms, awaits_topic=self._awaits_topic(updated))
+            may_be_short = self.settings.chosen_min_heartbeat_ms is not None and self._awaits_topic(updated)
+            paced_ms = paced.interval_ms(updated, interval_ms, kafka_ms, may_be_short=may_be_short)
             interval_ms = kafka_ms if has_fault else paced_ms
             with_assignment = with_assignment or paced.needs_assignment(updated)
         out.response = self._response(updated, interval_ms, with_assignment=with_assignment)

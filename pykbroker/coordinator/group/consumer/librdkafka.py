@@ -10,12 +10,12 @@ librdkafka 2.16 fails in two ways if the interval is short:
 So these consumers get Kafka's interval, and keep new partitions for almost that long. The response to a join must not
 wait for further members instead: a consumer that is closed meanwhile never leaves its group.
 
-Only a member that waits for its first topic to be created gets a short interval, because it has no offset to reset. The
-coordinator repeats a response that may have timed out. But while every response is too late, the member cannot learn a
-longer interval either. So a member that waits for the partitions of other members keeps Kafka's interval.
+A member that waits for its first topic to be created has no offset to reset, and the coordinator repeats a response
+that may have timed out. But while every response is too late, the member cannot learn a longer interval either. So it
+gets a short interval only if the user has lowered group.consumer.min.heartbeat.interval.ms.
 
 A group's first member gets its partitions immediately, and further members after about 5 s, as in Kafka. A user accepts
-the risk by setting group.consumer.heartbeat.interval.ms and group.consumer.min.heartbeat.interval.ms.
+all risks by also setting group.consumer.heartbeat.interval.ms.
 """
 
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -77,10 +77,10 @@ class PacedHeartbeat(NamedTuple):
         """Returns whether the response must repeat the assignment. librdkafka ignores one that it already has."""
         return self.has_reconnected or self.acknowledged != without_epochs(member.owned)
 
-    def interval_ms(self, member: ConsumerMember, adaptive_ms: int, kafka_ms: int, *, awaits_topic: bool) -> int:
+    def interval_ms(self, member: ConsumerMember, adaptive_ms: int, kafka_ms: int, *, may_be_short: bool) -> int:
         """Returns the heartbeat interval for the response. `adaptive_ms` is the interval that other clients get."""
         if self.has_reconnected:  # The last heartbeat may have timed out.
             return kafka_ms
         if self._acknowledges_partitions(member):
             return max(adaptive_ms, _KEEP_NEW_PARTITIONS_MS)
-        return max(adaptive_ms, _MIN_INTERVAL_MS) if awaits_topic else kafka_ms
+        return max(adaptive_ms, _MIN_INTERVAL_MS) if may_be_short else kafka_ms

@@ -23,8 +23,8 @@ beat = partial(plays.beat, introduction=introduction("librdkafka", "2.16.0"))
 joins = partial(plays.joins, introduction=introduction("librdkafka", "2.16.0"))
 
 
-def first_member_with_all_partitions() -> ConsumerPlay:
-    return ConsumerPlay() << joins("a") >> receives("a", 2, ALL)
+def first_member_with_all_partitions(**settings: Any) -> ConsumerPlay:
+    return ConsumerPlay(**settings) << joins("a") >> receives("a", 2, ALL)
 
 
 @pytest.mark.parametrize(
@@ -60,8 +60,11 @@ def test_with_an_interval_that_the_user_sets_the_group_behaves_as_in_kafka() -> 
     play << beat("a", 2, ALL) >> receives("a", 2, {"t": [0, 1]})
 
 
+SHORT_ALLOWED = {"group_consumer_min_heartbeat_interval_ms": 100}
+
+
 def member_without_topic() -> ConsumerPlay:
-    return ConsumerPlay({}) << joins("a") >> answered("a", member_epoch=2, heartbeat_interval_ms=1000)
+    return ConsumerPlay({}, **SHORT_ALLOWED) << joins("a") >> answered("a", member_epoch=2, heartbeat_interval_ms=1000)
 
 
 def second_member_that_missed_its_partitions() -> ConsumerPlay:
@@ -83,16 +86,16 @@ def test_an_idle_member_returns_to_kafkas_interval() -> None:
 
 
 def test_a_member_that_waits_for_a_revocation_gets_kafkas_interval() -> None:
-    first_member_with_all_partitions() << joins("b") >> answered("b", heartbeat_interval_ms=5000)
+    first_member_with_all_partitions(**SHORT_ALLOWED) << joins("b") >> answered("b", heartbeat_interval_ms=5000)
 
 
 def test_a_member_with_a_pattern_gets_kafkas_interval() -> None:
-    play = ConsumerPlay({}) << joins("a", subscribed_topic_names=[], subscribed_topic_regex="t.*")
+    play = ConsumerPlay({}, **SHORT_ALLOWED) << joins("a", subscribed_topic_names=[], subscribed_topic_regex="t.*")
     play >> answered("a", heartbeat_interval_ms=5000)
 
 
 def test_the_interval_is_long_until_the_last_partitions_are_revoked() -> None:
-    play = first_member_with_all_partitions() << beat("a", 2, ALL, subscribed_topic_names=["u"])
+    play = first_member_with_all_partitions(**SHORT_ALLOWED) << beat("a", 2, ALL, subscribed_topic_names=["u"])
     play >> answered("a", heartbeat_interval_ms=5000)
     play << beat("a", 2, {}) >> answered("a", heartbeat_interval_ms=1000)
 
@@ -104,7 +107,8 @@ def test_a_member_that_has_reconnected_gets_kafkas_interval() -> None:
 @pytest.mark.parametrize(
     ("settings", "interval_ms"),
     [
-        ({"has_kafka_timing": True}, 5000),
+        ({}, 5000),
+        ({"has_kafka_timing": True, **SHORT_ALLOWED}, 5000),
         ({"group_consumer_heartbeat_interval_ms": 5000}, 5000),
         ({"group_consumer_min_heartbeat_interval_ms": 3000}, 3000),
         ({"group_consumer_min_heartbeat_interval_ms": 50, "group_consumer_heartbeat_interval_ms": 50}, 50),

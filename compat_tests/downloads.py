@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -36,7 +36,7 @@ def run(*command: str | Path, cwd: Path | None = None) -> None:
     subprocess.run(command, cwd=cwd, env=variables, check=True)
 
 
-def once(stamp: Path, inputs: list[str | Path], download: Callable[[], None]) -> None:
+def once(stamp: Path, inputs: Sequence[str | Path], download: Callable[[], None]) -> None:
     """Calls `download`, unless it has succeeded with the same texts and file contents, and the same code in this file.
 
     `stamp` must be inside the folder that is filled, so that it is deleted with the downloads.
@@ -56,8 +56,9 @@ def python(_: Path) -> None:
         commits = [commit for commit in test_upgrade.COMMITS if not tree.why_unavailable(environment.ROOT, commit)]
         pins = {pin for commit in commits for pin in test_upgrade.oldest_packages(commit)}
         old = sorted(pins.union(environment.lowest_versions()))
-    other_pythons = [Path(apple_python.__file__), Path(free_threaded.__file__), str(shutil.which("micromamba"))]
-    inputs = [environment.PINS, *current, *old, RELEASE, *other_pythons]
+    other_pythons = [Path(apple_python.__file__), Path(free_threaded.__file__)]
+    micromamba = str(shutil.which("micromamba"))
+    inputs: list[str | Path] = [environment.PINS, *current, *old, RELEASE, *other_pythons, micromamba]
     once(WHEELS / ".complete", inputs, partial(download_wheels, current, old))
     dist.install_release_tools()
 

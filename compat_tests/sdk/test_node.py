@@ -132,7 +132,9 @@ def test_a_broker_that_is_down_is_replaced_only_after_pykbroker_env(
     script = "require('./lib/server.js').findServer().then((server) => console.log(server.url))"
     url = left_over["PYKBROKER_HTTP_URL"]
     assert project.run("node", "-e", script, cwd=package, PYKBROKER_HTTP_URL=url).strip() == url
-    assert re.fullmatch(rf"(?!{url}\n)http://\S+\n", project.run("node", "-e", script, cwd=package, **left_over))
+    assert re.fullmatch(
+        rf"(?!{url}\n)http://\S+\n", project.run("node", "-e", script, expect=0, cwd=package, **left_over)
+    )
 
 
 def test_linter_and_type_checker_accept_the_package(linked: Project, package: Path, tools: Path) -> None:

@@ -201,7 +201,7 @@ def test_a_maven_project_needs_no_clone(author: Project, colleague: Project) -> 
 def test_a_gradle_project_needs_no_clone(author: Project, colleague: Project) -> None:
     def run_tests(project: Project) -> None:
         use_empty_repositories(project)
-        for module, libraries in (("plain", test_java.JUNIT), ("boot", test_java.BOOT_4)):
+        for module, libraries in (("plain", test_java.JUNIT), ("boot", test_java.BOOT_3)):
             project.environment[f"JARS_{module}"] = str(jars(libraries.kafka_version, test_java.SOURCE / libraries.pom))
         project.run(install_gradle(), "--offline", "--no-daemon", "test")
         assert reported_tests(project) == JAVA_TESTS

@@ -29,7 +29,8 @@ class Merger:
     """Merges equal events of different brokers. A `reporter` is the broker incarnation that reported an event."""
 
     def __init__(self) -> None:
-        self._known: dict[tuple[Hashable, int], _Parts] = {}
+        # Each event keeps its first subject, because an update may name another client, group or topic.
+        self._known: dict[tuple[Hashable, int], tuple[Hashable, _Parts]] = {}
         self._alike: dict[Hashable, list[_Parts]] = defaultdict(list)
 
     def events(self) -> list[EventFields]:
@@ -39,9 +40,10 @@ class Merger:
 
     def take(self, reporter: Hashable, event: EventFields) -> EventFields | None:
         """Adds or updates an event. Returns the merged event if it is new or has just ended."""
-        parts = self._known.get((reporter, event["id"]))
-        if parts is None:
-            parts = self._known[reporter, event["id"]] = self._place(reporter, event)
+        key = reporter, event["id"]
+        if key not in self._known:
+            self._known[key] = _subject(event), self._place(reporter, event)
+        _, parts = self._known[key]
         before = _has_ended(parts) if parts else None
         parts[reporter] = event
         return None if _has_ended(parts) == before else _whole(parts)
@@ -56,10 +58,10 @@ class Merger:
 
     def forget(self, reporter: Hashable, number: int) -> EventFields | None:
         """Ends and removes one broker's event. Returns the merged event if that has now ended too."""
-        parts = self._known[reporter, number]
+        subject, parts = self._known[reporter, number]
         news = self.take(reporter, parts[reporter] | {"ended": True})
         del self._known[reporter, number]
-        subject = _subject(parts.pop(reporter))
+        del parts[reporter]
         if not parts:
             self._alike[subject].remove(parts)
             if not self._alike[subject]:

@@ -26,3 +26,11 @@ def test_the_events_of_a_stopped_broker_end_and_are_removed():
     assert merger.take_all([(2, event())]) == []
     assert merger.take_all([]) == [event(ended=True)]
     assert merger.events() == []
+
+
+def test_an_event_whose_update_names_another_client_still_ends_and_is_removed():
+    merger = Merger()
+    merger.take_all([(1, event())])
+    assert merger.take_all([(1, event(client="other"))]) == []
+    assert merger.take_all([]) == [event(client="other", ended=True)]
+    assert merger.events() == []

@@ -33,9 +33,12 @@ from pykbroker.protocol.sentinels import NO_PRODUCER_EPOCH, NO_PRODUCER_ID
 def check_producer(current: TransactionMetadata, producer: ProducerIdentity, client_version: int) -> None:
     """Checks that `producer` may end the transaction.
 
-    Raises KafkaError INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED.
+    Raises KafkaError CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED.
     """
     bumps = client_version >= EPOCH_BUMP
+    if bumps and current.state in ENDING and producer == current.next_identity:
+        # The producer aborts an empty transaction while the markers of its previous one are written (KAFKA-18464).
+        raise KafkaError(ErrorCode.CONCURRENT_TRANSACTIONS)
     is_renewed = bumps and _is_renewed(current, producer)
     if producer.producer_id != current.producer_id and not is_renewed:
         raise KafkaError(ErrorCode.INVALID_PRODUCER_ID_MAPPING)

@@ -42,8 +42,8 @@ def outcome(
 V2 = {
     EMPTY: (FENCED, BUMP, FENCED, INVALID),
     ONGOING: (FENCED, BUMP, FENCED, BUMP),
-    PREPARE_ABORT: (BUSY, FENCED, INVALID, FENCED),
-    PREPARE_COMMIT: (INVALID, FENCED, BUSY, FENCED),
+    PREPARE_ABORT: (BUSY, BUSY, INVALID, BUSY),
+    PREPARE_COMMIT: (INVALID, BUSY, BUSY, BUSY),
     COMPLETE_ABORT: (DONE, BUMP, INVALID, INVALID),
     COMPLETE_COMMIT: (INVALID, BUMP, DONE, INVALID),
 }
@@ -95,6 +95,7 @@ def test_the_last_epoch_ends_with_a_new_producer_id() -> None:
     found = outcome(current(ONGOING, epoch=LAST_EPOCH), ProducerIdentity(7, LAST_EPOCH), True, 2)
     assert isinstance(found, TransactionMetadata)
     assert (found.identity, found.next_identity) == ((7, LAST_EPOCH + 1), (8, 0))
+    assert outcome(found, found.next_identity, False, 2) == BUSY
     done = found.completed(2_000)
     assert outcome(done, ProducerIdentity(7, LAST_EPOCH), True, 2) == DONE
     assert outcome(done, ProducerIdentity(7, LAST_EPOCH), False, 2) == INVALID

@@ -206,14 +206,13 @@ def _pager() -> list[str]:
 
 
 def _link(text: str, target: str) -> str:
-    """Renders a Markdown link. A link to another page becomes `pykbroker help PAGE`."""
+    """Renders a Markdown link. A link to another page keeps its text, followed by `pykbroker help PAGE`."""
     page, _, _ = target.partition("#")
     if page.endswith(_SUFFIX) and "://" not in page:
         name = os.path.basename(page).removesuffix(_SUFFIX)
         if not os.path.exists(os.path.join(FOLDER, name + _SUFFIX)):
             return text
-        command = f"`pykbroker help {name}`"
-        return command if text.removesuffix(_SUFFIX).strip("`").lower() == name else f"{text} ({command})"
+        return f"{text} (`pykbroker help {name}`)"
     if not page or "://" not in page or text == target:
         return text
     return f"{text} ({target})"

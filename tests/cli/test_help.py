@@ -144,7 +144,7 @@ def test_an_unknown_page_is_a_usage_error(capsys: pytest.CaptureFixture[str]) ->
 
 
 def test_a_link_to_another_page_becomes_a_help_command() -> None:
-    assert module._link("speed", "speed.md#commands") == "`pykbroker help speed`"
+    assert module._link("speed", "speed.md#commands") == "speed (`pykbroker help speed`)"
     assert module._link("the figures", "speed.md") == "the figures (`pykbroker help speed`)"
     assert module._link("the map", "../README.md") == "the map"
     assert module._link("the protocol", "https://kafka.apache.org/protocol") == (

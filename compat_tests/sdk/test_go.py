@@ -71,6 +71,23 @@ def test_the_package_has_our_version_and_no_dependency(project: Project, package
     assert project.run("go", "list", "-m", "all", cwd=package).split() == ["pykbroker"]
 
 
+def test_a_replaced_module_works_and_the_copy_takes_its_place(project: Project, package: Path) -> None:
+    """Earlier manuals installed the package with `cp -R` and a `replace`."""
+    test = 'package shop\nimport ("testing"; "%s")\nfunc TestStarts(t *testing.T) { pykbroker.Start(t) }\n'
+    project.write("go.mod", "module example.com/shop\n\ngo 1.16\n")  # older than the package's language version
+    old_copy = shutil.copytree(package, project.folder / "third_party" / "pykbroker")
+    project.run("go", "mod", "edit", "-require", "pykbroker@v0.0.0", "-replace", "pykbroker=./third_party/pykbroker")
+    project.write("shop_test.go", test % "pykbroker")
+    [path] = re.findall(r'import "(.+)"', project.run("pykbroker", "sdk", "go"))
+    assert "--- PASS: TestStarts" in project.run("go", "test", "-v", "./...")
+
+    project.write("shop_test.go", test % path)
+    project.run("go", "mod", "edit", "-droprequire", "pykbroker", "-dropreplace", "pykbroker")
+    shutil.rmtree(old_copy)
+    assert "--- PASS: TestStarts" in project.run("go", "test", "-v", "./...")
+    project.run("go", "mod", "verify")
+
+
 def test_a_failed_test_prints_the_diagnoses(lifecycle: Project, left_over: dict[str, str]) -> None:
     output = lifecycle.run("go", "test", "-run", "TestFails", expect=1, cwd=None, **left_over)
     assert re.search(r"lifecycle_test.go:\d+: pykbroker: .*ordres has 0 of 1 records", output)

@@ -122,7 +122,7 @@ def test_a_go_project_needs_no_clone(author: Project, colleague: Project) -> Non
     author.run("go", "mod", "edit", "-module", "example.com/shop")
     author.follow(page("go"))
     hand_over(author, colleague)
-    output = colleague.run("go", "test", "-v", "-count=1", "./...", "pykbroker")
+    output = colleague.run("go", "test", "-v", "-count=1", "./...")
     assert re.findall(r"--- PASS: (\w+)", output) == ["TestRetriesAFailedWrite", "TestStoresJSON"]
     assert "is up to date" in colleague.run("pykbroker", "sdk", "go")
 

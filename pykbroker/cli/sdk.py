@@ -26,6 +26,8 @@ MANIFEST = "pykbroker-sdk.json"
 SPRING_FACTORIES = Path("src/test/resources/META-INF/spring.factories")
 _SPRING_FILES = {"SpringKits.java", "EmbeddedBroker.java"}  # they do not compile without Spring
 _NODE_GITIGNORE = b"# Many projects ignore these names as build output.\n!lib/\n!*.js\n!*.d.ts\n"
+_GO_HEADER = b"//go:build go1.18\n\n"  # sets the file's language version, which the user's go.mod would otherwise do
+_EXCLUDE = "Exclude the folder from your formatters and linters"
 _MAX_SHOWN_NAMES = 5
 _ABOUT = """\
 Copies the test package for Java, Go or Node into the project in this folder.
@@ -53,18 +55,20 @@ PACKAGES = {
     ),
     "go": Package(
         source="go",
-        patterns=("*.go", "go.mod"),
-        target="third_party/pykbroker",
+        patterns=("*.go",),
+        target="internal/pykbroker",  # a module of its own would need a `replace`, which breaks `go mod verify`
         markers=("go.mod",),
-        next_step="If go.mod does not name it yet, run:\n"
-        "  go mod edit -require pykbroker@v0.0.0 -replace pykbroker=./third_party/pykbroker",
+        next_step='Add this line to a test:\n  import "{module}/internal/pykbroker"',
     ),
     "node": Package(
         source="node",
         patterns=("package.json", "index.js", "index.d.ts", "lib/**/*.js"),
         target="third_party/pykbroker-node",
         markers=("package.json",),
-        next_step="If package.json does not name it yet, run:\n  npm install --save-dev ./third_party/pykbroker-node",
+        next_step="If package.json does not name it yet, run the line for your package manager:\n"
+        "  npm install --save-dev ./third_party/pykbroker-node\n"
+        "  pnpm add -D ./third_party/pykbroker-node\n"
+        "  yarn add -D link:./third_party/pykbroker-node",  # without link:, Yarn 1 keeps the old files after an upgrade
     ),
 }
 
@@ -96,8 +100,10 @@ def _copy(language: str, *, with_spring: bool) -> int:
     package = PACKAGES[language]
     folder = Path(package.target)
     _check_project(language)
+    next_step = package.next_step.format(module=_go_module()) if language == "go" else package.next_step
     present = _read_copy(folder)
-    with_spring = with_spring or not _SPRING_FILES.isdisjoint(present)
+    if language == "java":
+        with_spring = with_spring or not _SPRING_FILES.isdisjoint(present) or _is_registered_with_spring()
     shipped = _shipped_files(language, with_spring=with_spring)
     manifest = _parse_manifest(present.get(MANIFEST, b""))
     if obstacle := _find_obstacle(present, shipped, manifest):
@@ -116,10 +122,12 @@ def _copy(language: str, *, with_spring: bool) -> int:
         (folder / name).write_bytes(shipped[name])
 
     if dropped or outdated:
-        print(f"Copied the package of pykbroker {__version__} to {package.target}. Commit that folder.")
+        replaced = f", replacing that of {escape_text(manifest.version)}" if manifest else ""
+        print(f"Copied the package of pykbroker {__version__} to {package.target}{replaced}.")
+        print(f"{_EXCLUDE}, and commit it.")
     else:
         print(f"{package.target} is up to date.")
-    print(package.next_step)
+    print(next_step)
     paths = [folder / name for name in shipped]
     if with_spring:
         _register_with_spring()
@@ -148,6 +156,15 @@ def _is_maven_parent() -> bool:
         return False  # Gradle has no pom, and Maven accepts more entities and encodings than this parser
 
 
+def _go_module() -> str:
+    """Returns the module's path from go.mod, where it may be in quotes or in parentheses."""
+    text = re.sub(r"//.*", "", Path("go.mod").read_text("utf-8-sig", errors="replace"))
+    directive = re.search(r'^[ \t]*module(?:[ \t]*\(\s*|[ \t]+)"?([\w.~+/-]+)"?[ \t]*$', text, re.MULTILINE)
+    if directive is None:
+        raise CopyError("go.mod names no module. Add a line such as `module example.com/shop`, and try again.")
+    return directive[1]
+
+
 def _read(path: Path) -> bytes:
     """Returns the content with Unix line endings, because git's autocrlf is not a change by the user."""
     return path.read_bytes().replace(b"\r\n", b"\n")
@@ -174,10 +191,11 @@ def _shipped_files(language: str, *, with_spring: bool) -> dict[str, bytes]:
     package = PACKAGES[language]
     source = SDK / package.source
     files = {name: _read(SDK / name) for name in ("LICENSE", "NOTICE")}
+    header = _GO_HEADER if language == "go" else b""
     for pattern in package.patterns:
         for path in source.glob(pattern):
             if not path.name.endswith("_test.go") and (with_spring or path.name not in _SPRING_FILES):
-                files[path.relative_to(source).as_posix()] = _read(path)
+                files[path.relative_to(source).as_posix()] = header + _read(path)
     if language == "node":
         files[".gitignore"] = _NODE_GITIGNORE
     manifest = {"version": __version__, "sha256": {name: _checksum(files[name]) for name in sorted(files)}}
@@ -208,23 +226,28 @@ def _find_obstacle(present: Mapping[str, bytes], shipped: Mapping[str, bytes], m
     if not changed:
         return None
     more = " and more" if len(changed) > _MAX_SHOWN_NAMES else ""
-    return f"has changes in {', '.join(changed[:_MAX_SHOWN_NAMES])}{more}"
+    return f"has changes in {', '.join(changed[:_MAX_SHOWN_NAMES])}{more}. {_EXCLUDE}"
 
 
 def _release(version: str) -> list[int]:
     return [int(number) for number in re.findall(r"\d{1,9}", version)[:3]]
 
 
+def _is_registered_with_spring() -> bool:
+    """Returns whether spring.factories names our class outside a comment."""
+    lines = SPRING_FACTORIES.read_bytes().splitlines() if SPRING_FACTORIES.exists() else []
+    return any(b"pykbroker.junit.SpringKits" in line for line in lines if not line.lstrip().startswith((b"#", b"!")))
+
+
 def _register_with_spring() -> None:
     """Creates spring.factories. An existing file belongs to the user, who gets the line to add instead."""
     line = _read(SDK / "java/src/main/resources/META-INF/spring.factories")
-    factory = line.strip().partition(b"=")[2]
     if not SPRING_FACTORIES.exists():
         SPRING_FACTORIES.parent.mkdir(parents=True, exist_ok=True)
         with SPRING_FACTORIES.open("xb") as file:  # "x" does not follow a dangling link
             file.write(line)
         print(f"Created {SPRING_FACTORIES.as_posix()}. Commit it too.")
-    elif factory not in SPRING_FACTORIES.read_bytes():
+    elif not _is_registered_with_spring():
         print(f"Add this line to {SPRING_FACTORIES.as_posix()}:\n  {line.decode().strip()}")
         print("If the file has that key already, add a comma and the class to its value instead.")
 

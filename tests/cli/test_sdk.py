@@ -13,7 +13,7 @@ import pytest
 from pykbroker.cli import sdk
 from tools.environment import ROOT
 
-GO, JAVA = Path("third_party/pykbroker"), Path("src/test/java/pykbroker/junit")
+GO, JAVA = Path("internal/pykbroker"), Path("src/test/java/pykbroker/junit")
 Run = Callable[..., str]
 
 
@@ -22,7 +22,8 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
     """Runs the command in a project of all three languages. A run that fails must change no file."""
     (tmp_path / "project").mkdir()
     monkeypatch.chdir(tmp_path / "project")
-    for name in ("go.mod", "package.json", "build.gradle"):
+    Path("go.mod").write_bytes(b"module example.com/shop\n")
+    for name in ("package.json", "build.gradle"):
         Path(name).touch()
 
     def run_command(arguments: str, code: int = 0) -> str:
@@ -49,8 +50,10 @@ def pretend_release(version: str, *names: str) -> None:
 
 @pytest.mark.parametrize(("language", "page"), [("java", "java"), ("go", "go"), ("node", "javascript")])
 def test_a_copy_has_our_licence_and_none_of_our_tests(run: Run, language: str, page: str) -> None:
-    [printed] = [line.strip() for line in run(language).splitlines() if line.startswith("  ")]
-    assert printed in (ROOT / "pykbroker" / "manual" / f"{page}.md").read_text("utf-8")
+    printed = [line.strip() for line in run(language).splitlines() if line.startswith("  ")]
+    text = (ROOT / "pykbroker" / "manual" / f"{page}.md").read_text("utf-8")
+    assert printed
+    assert [line for line in printed if line not in text] == []
     folder = Path(sdk.PACKAGES[language].target)
     for name in ("LICENSE", "NOTICE"):
         assert (folder / name).read_text("utf-8") == (ROOT / name).read_text("utf-8"), "update it in pykbroker/sdk"
@@ -58,12 +61,38 @@ def test_a_copy_has_our_licence_and_none_of_our_tests(run: Run, language: str, p
     assert "is up to date" in run(language)
 
 
+@pytest.mark.parametrize(
+    "content",
+    [
+        b'module "example.com/my-shop/v2"',
+        b"\xef\xbb\xbfmodule example.com/my-shop/v2\r\n\r\ngo 1.24\r\n",
+        b"// module caf\xe9\ngo 1.24\n\tmodule\texample.com/my-shop/v2// comment\n",
+        b"module ( // comment\n\texample.com/my-shop/v2\n)\n",
+    ],
+)
+def test_the_import_line_has_the_path_of_the_go_module(run: Run, content: bytes) -> None:
+    Path("go.mod").write_bytes(content)
+    assert 'import "example.com/my-shop/v2/internal/pykbroker"' in run("go")
+
+
+@pytest.mark.parametrize("content", [b"", b"// module shop\n", b"module\ngo 1.24\n"])
+def test_a_go_mod_without_a_module_is_rejected(run: Run, content: bytes) -> None:
+    Path("go.mod").write_bytes(content)
+    assert "go.mod names no module" in run("go", 1)
+
+
+def test_an_unknown_language_shows_the_choices(run: Run, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit):
+        run("javascript")
+    assert "java, go, node" in capsys.readouterr().err.replace("'", "")  # Python's releases differ in the quotes
+
+
 def test_an_upgrade_replaces_and_deletes_our_files_and_keeps_added_ones(run: Run) -> None:
     run("go")
     (GO / "mine.go").write_bytes(b"mine")
     wanted = files(GO)
     pretend_release("0.1.0", "kit.go", "dropped.go")
-    assert "Copied" in run("go")
+    assert "replacing that of 0.1.0" in run("go")
     assert files(GO) == wanted
 
 
@@ -72,7 +101,7 @@ def test_a_changed_file_stops_the_upgrade(run: Run, name: str) -> None:
     run("go")
     pretend_release("0.1.0", "args.go", "kit.go", "dropped.go")
     (GO / name).write_bytes(b"mine")
-    assert f"has changes in {name}. " in run("go", 1)
+    assert f"has changes in {name}. Exclude the folder from your formatters" in run("go", 1)
 
 
 @pytest.mark.parametrize("manifest", [None, b"<<<<<<<", b"\xff", b"[]", b'{"version": 1, "sha256": {}}'])
@@ -136,11 +165,22 @@ def test_upgrades_and_the_advice_after_a_change_keep_spring(run: Run, tmp_path: 
     assert files(Path()) == wanted
 
 
-def test_the_users_spring_factories_is_not_changed(run: Run) -> None:
+def test_a_new_copy_has_spring_if_spring_factories_names_it(run: Run) -> None:
+    run("java --spring")
+    wanted = files(Path())
+    shutil.rmtree(JAVA)
+    run("java")
+    assert files(Path()) == wanted
+
+
+@pytest.mark.parametrize("content", [b"a=b", b"# a=pykbroker.junit.SpringKits"])
+def test_the_users_spring_factories_is_not_changed(run: Run, content: bytes) -> None:
     sdk.SPRING_FACTORIES.parent.mkdir(parents=True)
-    sdk.SPRING_FACTORIES.write_bytes(b"a=b")
+    sdk.SPRING_FACTORIES.write_bytes(content)
+    run("java")
+    assert not (JAVA / "SpringKits.java").exists()
     assert "ContextCustomizerFactory=pykbroker.junit.SpringKits" in run("java --spring")
-    assert sdk.SPRING_FACTORIES.read_bytes() == b"a=b"
+    assert sdk.SPRING_FACTORIES.read_bytes() == content
 
 
 @pytest.mark.program("git")

@@ -8,7 +8,6 @@ import hashlib
 import json
 import re
 import shutil
-import subprocess
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -253,6 +252,8 @@ def _register_with_spring() -> None:
 
 
 def _warn_if_ignored(paths: list[Path], target: str) -> None:
+    import subprocess  # imported here, because it would slow down --help
+
     git = shutil.which("git")
     if git is None:
         return

@@ -167,6 +167,7 @@ class FakeServices:
         self.clock = SystemClock()
         self.groups = groups
         self.authorizer = None
+        self.has_fault = lambda _: False
         unused: Any = None  # no dialogue has a share group
         self.share_groups = ShareGroupService(groups, unused, lambda: self.image, unused, soon=unused)
         self.streams_topics = NoTopics()

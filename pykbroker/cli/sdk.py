@@ -12,7 +12,6 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
-from xml.etree import ElementTree
 
 from pykbroker import __version__
 from pykbroker.cli.output import run_quietly
@@ -149,10 +148,11 @@ def _check_project(language: str) -> None:
 
 
 def _is_maven_parent() -> bool:
-    try:
-        return ElementTree.parse("pom.xml").findtext("{*}packaging", "").strip() == "pom"
-    except (FileNotFoundError, ElementTree.ParseError, ValueError, LookupError):
-        return False  # Gradle has no pom, and Maven accepts more entities and encodings than this parser
+    """Returns whether pom.xml has the packaging `pom`. A plugin's option or a property of that name does not count."""
+    pom = Path("pom.xml")
+    content = re.sub(rb"(?s)<!--.*?-->", b"", pom.read_bytes() if pom.exists() else b"")
+    content = re.sub(rb"(?s)<(plugins|properties)>.*?</\1>", b"", content)
+    return re.search(rb"<packaging>\s*pom\s*</packaging>", content) is not None
 
 
 def _go_module() -> str:

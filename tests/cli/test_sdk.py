@@ -147,6 +147,8 @@ def test_links_are_not_followed(run: Run, tmp_path: Path, link: Path) -> None:
 def test_a_wrong_folder_is_rejected(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     Path("pom.xml").write_bytes(b'<project xmlns="urn:pom"><packaging>pom</packaging></project>')
     assert "Maven compiles no tests here" in run("java", 1)
+    Path("pom.xml").write_bytes(b"<!-- <packaging>pom</packaging> --><plugins><packaging>pom</packaging></plugins>")
+    assert "Copied" in run("java")
     run("go")
     monkeypatch.chdir(GO)
     assert "is itself a copy" in run("go", 1)

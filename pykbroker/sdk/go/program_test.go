@@ -36,5 +36,5 @@ func TestAProgramThatPrintsNoURLIsStopped(t *testing.T) {
 
 func TestTheExitCodeAndOutputOfAFailedProgramAreShown(t *testing.T) {
 	_, _, err := startProgram(writeScript(t, "printf 'no command' >&2; exit 2"), startTimeout)
-	assertMatches(t, fmt.Sprint(err), `\(exit status 2\).*\nno command\nRun`)
+	assertMatches(t, fmt.Sprint(err), `\(exit status 2\).*\nno command\nInstall`)
 }

@@ -301,7 +301,7 @@ def newest(arguments: argparse.Namespace) -> int:
     """Test with the newest dependencies and test runners, and check the wheels. The result can change daily."""
     run = Run()
     if not arguments.runners:
-        run_with_newest(run, "dependencies", ["."], DEPENDENCY_TESTS, "-k", "not memory")
+        run_with_newest(run, "dependencies", [".[gzip]"], DEPENDENCY_TESTS, "-k", "not memory")
         wheels = pytest_step("compat_tests", "--live-index", paths=["compat_tests/install/test_wheels.py"])
         run.stage("wheels on the package index", wheels)
     run_with_newest(run, "pytest and pytest-xdist", ["pytest", "pytest-xdist"], {"tests": PLUGIN_TESTS})

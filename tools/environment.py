@@ -90,7 +90,7 @@ def install() -> None:
     if install_aiokafka_without_extensions() or pip_install("--no-deps", "-r", PINS):
         sys.exit("installing failed: see pip's message above; a package index must be reachable")
     # --no-index turns a dependency that is missing from the pins into an error instead of a download.
-    if pip_install("--no-index", "--no-build-isolation", "-e", ".[test]"):
+    if pip_install("--no-index", "--no-build-isolation", "-e", ".[gzip,test]"):
         sys.exit("pyproject.toml and tools/requirements.txt differ: python tools/dev.py pin")
     stamp.write_text(wanted, encoding="utf-8")
 
@@ -115,9 +115,9 @@ def install_aiokafka_without_extensions() -> int:
 
 
 def dependencies() -> list[str]:
-    """Returns pykbroker's dependencies with their markers, which pip evaluates."""
-    requirements: list[str] = tomllib.loads(SETTINGS.read_text(encoding="utf-8"))["project"]["dependencies"]
-    return requirements
+    """Returns the dependencies of pykbroker and of its extra `gzip`, with their markers, which pip evaluates."""
+    project = tomllib.loads(SETTINGS.read_text(encoding="utf-8"))["project"]
+    return [*project["dependencies"], *project["optional-dependencies"]["gzip"]]
 
 
 def is_oldest_python() -> bool:
@@ -149,5 +149,5 @@ def pin() -> int:
         resolve: list[str | Path] = [folder / PROGRAMS / "uv", "pip", "compile", "--upgrade", "--quiet"]
         resolve += ["--universal", "--python-version", OLDEST_PYTHON, "--only-binary", ":all:"]
         resolve += ["--no-annotate", "--custom-compile-command", "python tools/dev.py pin"]
-        failed = run(*resolve, "--output-file", PINS, "--extra", "test", "pyproject.toml", build_tools)
+        failed = run(*resolve, "--output-file", PINS, "--all-extras", "pyproject.toml", build_tools)
         return failed or run(*resolve, "--output-file", RELEASE_PINS, release_tools)

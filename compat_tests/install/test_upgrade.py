@@ -57,7 +57,9 @@ def test_an_upgrade_leaves_no_old_file_and_serves_a_record(
     variables = environment.child_variables(root=tmp_path)
     subprocess.run([tmp_path / "venv" / PROGRAMS / "pykbroker", "--version"], env=variables, check=True)
 
-    install(tmp_path, pure_wheel, *(pin for pin in pins if pin.startswith("regex=")))
+    # An offline upgrade has only the packages of the last release.
+    options = ["--no-deps"] if commit == COMMITS[-1] else []
+    install(tmp_path, *options, pure_wheel, *(pin for pin in pins if pin.startswith("regex=")))
     pip(tmp_path, "check")
     packages = site_packages(tmp_path)
     assert len(list(metadata.distributions(name="pykbroker", path=[str(packages)]))) == 1

@@ -2,7 +2,6 @@
 
 import subprocess
 import sys
-import tomllib
 from pathlib import Path
 
 import pytest
@@ -13,7 +12,7 @@ from tools import environment
 
 pytestmark = [pytest.mark.live_index, pytest.mark.own_broker, pytest.mark.timeout(600)]
 
-DEPENDENCIES = tomllib.loads(environment.SETTINGS.read_text(encoding="utf-8"))["project"]["dependencies"]
+DEPENDENCIES = environment.dependencies()
 PINS = [line for line in environment.PINS.read_text(encoding="utf-8").splitlines() if not line.startswith("#")]
 # tools/environment.py installs the wheel for 3.14 instead.
 NO_WHEEL_FOR_3_15 = {"aiokafka 0.14.0"}

@@ -8,6 +8,7 @@ oversized code tables after the first block, and the unassigned code of a table 
 must still match, so this takes a faulty or malicious compressor. tests/record/test_fast_gzip.py has such streams.
 """
 
+import re
 import zlib
 from functools import cache
 from types import ModuleType
@@ -15,6 +16,7 @@ from typing import Final
 
 # libdeflate allocates the size that the trailer claims. zlib takes larger streams, and allocates only as it proceeds.
 MAX_OUTPUT_BYTES: Final = 4 << 20
+_OLDEST_VERSION: Final = (0, 9)  # as in pyproject.toml
 _PLAIN_START: Final = b"\x1f\x8b\x08\0"  # the magic, the method and no flags
 _HEADER_BYTES: Final = 10
 _BLOCK_TYPE_BITS, _DYNAMIC_CODES = 0b110, 0b100
@@ -25,9 +27,11 @@ _MAX_TABLE_BYTES: Final = 300  # a block's header has at most 74 bits, and 7 mor
 def _library() -> ModuleType | None:
     try:
         import deflate
-    except ImportError:  # It is a dependency only on the platforms for which it has a wheel.
+    except ImportError:  # Only the extra `gzip` installs it.
         return None
-    return deflate if hasattr(deflate, "gzip_decompress") else None  # a user's own deflate.py may hide it
+    # Without the extra, a project may have an older release, or a deflate.py of its own.
+    version = tuple(map(int, re.findall(r"\d+", str(getattr(deflate, "__version__", "")))))
+    return deflate if version >= _OLDEST_VERSION and hasattr(deflate, "gzip_decompress") else None
 
 
 def gunzip(data: bytes, limit: int) -> bytes | None:

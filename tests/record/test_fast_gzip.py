@@ -6,7 +6,7 @@ import struct
 import sys
 import tracemalloc
 import zlib
-from types import ModuleType
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import given, settings
@@ -73,8 +73,16 @@ def test_libdeflate_takes_the_usual_stream(monkeypatch: pytest.MonkeyPatch) -> N
     assert decompress(Codec.GZIP, memoryview(STREAM), len(DATA)) == DATA
 
 
-@pytest.mark.parametrize("module", [None, ModuleType("deflate")], ids=["missing", "hidden"])
-def test_zlib_takes_over_without_the_library(module: ModuleType | None, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    "module",
+    [
+        pytest.param(None, id="missing"),
+        pytest.param(SimpleNamespace(__version__="1.0"), id="hidden"),
+        pytest.param(SimpleNamespace(__version__="0.8.1", gzip_decompress=deflate.gzip_decompress), id="old"),
+        pytest.param(SimpleNamespace(gzip_decompress=deflate.gzip_decompress), id="without a version"),
+    ],
+)
+def test_zlib_takes_over_without_the_library(module: object, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "deflate", module)
     monkeypatch.setattr(fast_gzip, "_library", fast_gzip._library.__wrapped__)
     assert fast_gzip.gunzip(STREAM, DEFAULT_LIMIT) is None

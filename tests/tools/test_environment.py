@@ -18,7 +18,7 @@ PINS = dict(re.findall(r"^([\w-]+)==([^ \n]+)", environment.PINS.read_text(), re
 def test_the_pins_cover_the_projects_dependencies() -> None:
     named = dict(re.sub(r"\[.*\]|;.*", "", line).split("==") for line in PROJECT["optional-dependencies"]["test"])
     assert named.items() <= PINS.items()
-    own = {re.split("[<>=~!]", line)[0] for line in PROJECT["dependencies"]}
+    own = {re.split("[<>=~!]", line)[0] for line in environment.dependencies()}
     assert own | set(environment.BUILD_TOOLS) <= PINS.keys()
 
 
@@ -51,7 +51,7 @@ def test_windows_gets_its_conditional_dependencies() -> None:
         ("PyPy", "linux", "x86_64", False),
     ],
 )
-def test_deflate_is_required_only_with_a_wheel(implementation: str, system: str, machine: str, has_wheel: bool) -> None:
+def test_the_gzip_extra_needs_no_compiler(implementation: str, system: str, machine: str, has_wheel: bool) -> None:
     (marker,) = [each.marker for each in map(Requirement, environment.dependencies()) if each.name == "deflate"]
     platform = {"platform_python_implementation": implementation, "sys_platform": system, "platform_machine": machine}
     assert marker.evaluate(platform) == has_wheel

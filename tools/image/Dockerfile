@@ -10,9 +10,10 @@ RUN headers=$(python3 -c "import sysconfig; print(sysconfig.get_path('include'))
 # requirements.txt pins the dependencies and the build tools. No later step of this stage downloads anything.
 COPY pyproject.toml tools/requirements.txt /src/
 RUN cd /src \
- && list() { python3 -c "import tomllib; print(*tomllib.load(open('pyproject.toml', 'rb'))['$1']['$2'], sep='\n')"; } \
- && list project dependencies > dependencies.txt \
- && list build-system requires > backend.txt \
+ && list() { python3 -c "import tomllib; print(*tomllib.load(open('pyproject.toml', 'rb'))$1, sep='\n')"; } \
+ && list "['project']['dependencies']" > dependencies.txt \
+ && list "['project']['optional-dependencies']['gzip']" >> dependencies.txt \
+ && list "['build-system']['requires']" > backend.txt \
  && python3 -m venv /opt/pykbroker \
  && /opt/pykbroker/bin/pip download --no-cache-dir --constraint requirements.txt --dest wheels \
     --requirement dependencies.txt --requirement backend.txt
@@ -20,7 +21,7 @@ RUN cd /src \
 COPY README.md LICENSE NOTICE /src/
 COPY tools/build_hook.py /src/tools/
 COPY pykbroker /src/pykbroker
-RUN PYKBROKER_COMPILE=records /opt/pykbroker/bin/pip install --no-cache-dir --no-index --find-links /src/wheels /src
+RUN PYKBROKER_COMPILE=records /opt/pykbroker/bin/pip install --no-cache-dir --no-index --find-links /src/wheels '/src[gzip]'
 
 COPY tools/image/tmp-link.c /src/
 RUN gcc -O2 -Wall -Wextra -o /src/tmp-link /src/tmp-link.c

@@ -40,6 +40,7 @@ class Project:
             f'exec {shlex.quote(sys.executable)} -m pykbroker "$@"',
         )
         self.old_program = self.write_program("pykbroker-0.3.0", _RELEASE_WITHOUT_KITS)
+        self.wrapper: tuple[str | Path, ...] = ()  # run() puts these words before each command
         inherited = {name: value for name, value in os.environ.items() if not name.startswith(("PYKBROKER", "KAFKA_"))}
         self.environment = inherited | {"PATH": f"{self._programs}:{os.environ['PATH']}", "PYTHONPATH": str(ROOT)}
 
@@ -61,7 +62,7 @@ class Project:
     def run(self, *command: str | Path, expect: int = 0, cwd: Path | None = None, **variables: str) -> str:
         """Runs the command with additional environment variables, and returns its stdout and stderr."""
         done = subprocess.run(
-            command,
+            (*self.wrapper, *command),
             cwd=cwd or self.folder,
             env=self.environment | variables,
             stdin=subprocess.DEVNULL,

@@ -20,8 +20,15 @@ from tools import dist
 from tools.environment import CACHE, ROOT
 from tools.oracle.jars import SMALL, jars
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.program("git"), pytest.mark.timeout(TIMEOUT_SECONDS)]
+pytestmark = [
+    pytest.mark.own_broker,
+    pytest.mark.root,
+    pytest.mark.program("git", "unshare"),
+    pytest.mark.timeout(TIMEOUT_SECONDS),
+]
 
+# Covers the repository with an empty folder, in a mount namespace that ends with the command.
+HIDE_CLONE = ("unshare", "--mount", "--propagation=private", "sh", "-ec", 'mount -t tmpfs none "$0"; exec "$@"', ROOT)
 GRADLE_VERSION = "9.3.1"
 PYTHON_PACKAGES = ("pytest", "kafka-python")
 POMS = {"plain": test_java.SOURCE / "plain.xml", "boot": test_java.SOURCE / test_java.BOOT_3.pom}
@@ -64,16 +71,17 @@ def venv(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def without_clone(home: Path, venv: Path) -> Project:
-    """Returns an empty project whose search paths lead to the installed wheel, and not to this repository."""
+    """Returns an empty project whose commands find the installed wheel, and cannot read this repository."""
     home.mkdir()
     project = Project(home)
     shutil.rmtree(project.clone)
-    path = [folder for folder in os.get_exec_path() if not Path(folder).is_relative_to(ROOT)]
+    project.wrapper = HIDE_CLONE
+    assert project.run("ls", "-A", ROOT) == ""
     inherited = project.environment.items()
     project.environment = {
         name: value for name, value in inherited if not name.startswith(("PYTHON", "PYTEST", "GIT_"))
     }
-    project.environment |= {"PATH": os.pathsep.join([str(venv / "bin"), *path]), "GIT_CONFIG_GLOBAL": os.devnull}
+    project.environment |= {"PATH": f"{venv / 'bin'}:{os.environ['PATH']}", "GIT_CONFIG_GLOBAL": os.devnull}
     location = project.run("python", "-c", "import pykbroker; print(pykbroker.__file__)")
     assert Path(location.strip()).is_relative_to(venv)
     return project

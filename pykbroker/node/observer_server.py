@@ -80,6 +80,7 @@ class ObserverServer:
             view=lambda: self._observer.view(shared.clock.monotonic()),
         )
         self._observer.on_leader = self.link.leader_changed
+        shared.on_postpone = self._observer.postpone
         opened.callback(self.link.close)
 
     async def start(self, system: trio.Nursery) -> None:

@@ -127,6 +127,7 @@ class SharedServer:
         self.is_new = False  # true if all directories were formatted during this startup
         # Called with a one-line reason when the node has to stop itself.
         self.fail: Callable[[str], None] = _fail
+        self.on_postpone: Callable[[float], None] = lambda _: None
         self._connect = connect
         self._channels: WeakSet[NodeChannel] = WeakSet()
         self._security: NodeSecurity | None = None
@@ -194,9 +195,10 @@ class SharedServer:
         return channel
 
     def postpone_requests(self, seconds: float) -> None:
-        """Extends the timeouts of this node's pending requests to other nodes."""
+        """Extends the timeouts of this node's pending requests to other nodes, and of its metadata fetches."""
         for channel in self._channels:
             channel.postpone(seconds)
+        self.on_postpone(seconds)
 
     def reconfigure_security(self, config: "BrokerConfig") -> None:
         """Reloads the TLS and SASL settings for connections to other nodes."""

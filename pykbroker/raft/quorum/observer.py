@@ -444,6 +444,11 @@ class Observer:
         if self._elections is not None:
             self._elections.on_fetched(now)
 
+    def postpone(self, seconds: float) -> None:
+        """Keeps an advance of the clock from counting as the leader's silence, unless requests already fail."""
+        if self._silent_since is None:
+            self.contact_at += seconds
+
     def note_contact(self, now: float) -> None:
         """Forgets all failures, because a leader has responded or this node has become the leader."""
         if self._has_warned:

@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from pykbroker.admin.timing.peers import postpone_peer_timeouts
 from pykbroker.clock import SystemClock
 from pykbroker.node.advanceable_clock import AdvanceableClock, ProcessClock
 from pykbroker.node.loop_clock import LoopClock
@@ -92,6 +93,19 @@ def test_an_advance_changes_no_leader_or_isr_in_a_cluster(kafka, caplog):
     assert kafka._call(partitions) == before
     assert [record.text for record in kafka.records(topic)] == ["new"]
     assert "no response" not in caplog.text
+
+
+@pytest.mark.slow
+@pytest.mark.kafka(brokers=3, settings={"controller.quorum.fetch.timeout.ms": 60_000})
+def test_an_advance_does_not_count_as_time_without_a_controller(kafka):
+    async def leaderless_seconds(kit):
+        """Does not yield, as on a busy machine, where no response arrives between two steps of an advance."""
+        postpone_peer_timeouts(kit.nodes, 3600)
+        kit.clock.advance(3600)
+        views = [node.broker.controller.quorum_view() for node in kit.nodes.serving()]
+        return {view.leaderless_seconds for view in views if view}
+
+    assert kafka._call(leaderless_seconds) == {0}
 
 
 def test_the_process_clock_advances_both_loop_time_and_wall_time(monkeypatch):

@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
-from compat_tests import apple_python, free_threaded
+from compat_tests import apple_python, conda_forge, free_threaded
 from compat_tests.franz_go import programs as go_programs
 from compat_tests.install import test_upgrade
 from compat_tests.java.suites.build import ALL_JARS
@@ -61,6 +61,8 @@ def python(_: Path) -> None:
     inputs: list[str | Path] = [environment.PINS, *current, *old, RELEASE, *other_pythons, micromamba]
     once(WHEELS / ".complete", inputs, partial(download_wheels, current, old))
     dist.install_release_tools()
+    if shutil.which("micromamba"):  # without it, the test is skipped
+        conda_forge.actionlint()
 
 
 def download_wheels(current: list[str], old: list[str]) -> None:
@@ -86,7 +88,7 @@ def java(scratch: Path) -> None:
     poms = [JAVA_PACKAGE / "pom.xml", *test_no_clone.POMS.values()]
     once(MAVEN_REPOSITORY / ".pykbroker-plugins", poms, partial(download_maven_plugins, scratch))
     if shutil.which("micromamba"):  # without it, the test is skipped
-        test_no_clone.install_gradle()
+        conda_forge.gradle()
 
 
 def download_maven_plugins(scratch: Path) -> None:

@@ -1,4 +1,4 @@
-"""The commands of the manual's workflow for GitHub Actions work. After a change, also run actionlint on it."""
+"""The workflows for GitHub Actions pass actionlint, and the commands of the manual's workflow work."""
 
 import subprocess
 import sys
@@ -7,9 +7,11 @@ from pathlib import Path
 import pytest
 import yaml
 
+from compat_tests import conda_forge
 from compat_tests.manual.page import CI, README, blocks
 from compat_tests.manual.person import Person
 from compat_tests.manual.test_pages import clone, consecutive_ports
+from tools.environment import ROOT
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(3600)]
 
@@ -27,6 +29,28 @@ def git_source(folder: Path) -> str:
         subprocess.run([*git, *arguments], cwd=folder, check=True)
     commit = subprocess.check_output([*git, "rev-parse", "HEAD"], cwd=folder, encoding="ascii").strip()
     return f"git+{folder.as_uri()}@{commit}"
+
+
+def lint(text: str) -> tuple[int, str]:
+    """Returns actionlint's exit code and findings."""
+    # By default the result would depend on whether the machine has shellcheck and pyflakes, and on their versions.
+    command = [conda_forge.actionlint(), "-shellcheck=", "-pyflakes=", "-"]
+    result = subprocess.run(command, input=text, stdout=subprocess.PIPE, encoding="utf-8")
+    return result.returncode, result.stdout
+
+
+@pytest.mark.program("micromamba")
+def test_the_manuals_workflow_passes_actionlint() -> None:
+    assert lint(workflow()) == (0, "")
+    code, findings = lint(workflow().replace("runs-on", "run-on"))
+    assert code == 1
+    assert 'unexpected key "run-on"' in findings
+
+
+@pytest.mark.program("micromamba")
+def test_our_own_workflows_pass_actionlint() -> None:
+    results = {path.name: lint(path.read_text("utf-8")) for path in (ROOT / ".github" / "workflows").iterdir()}
+    assert results == {"release.yml": (0, ""), "test.yml": (0, "")}
 
 
 @pytest.mark.full

@@ -3,12 +3,12 @@
 import os
 import re
 import shutil
-import subprocess
 from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
 
+from compat_tests import conda_forge
 from compat_tests.franz_go.programs import SOURCE as FRANZ_GO
 from compat_tests.install.installing import PINNED, install
 from compat_tests.manual.page import MANUAL, Block, blocks
@@ -17,7 +17,7 @@ from compat_tests.sdk import test_java, test_node
 from compat_tests.sdk.project import TIMEOUT_SECONDS, Project
 from pykbroker.cli.sdk import SPRING_FACTORIES
 from tools import dist
-from tools.environment import CACHE, ROOT
+from tools.environment import ROOT
 from tools.oracle.jars import SMALL, jars
 
 pytestmark = [
@@ -29,7 +29,6 @@ pytestmark = [
 
 # Covers the repository with an empty folder, in a mount namespace that ends with the command.
 HIDE_CLONE = ("unshare", "--mount", "--propagation=private", "sh", "-ec", 'mount -t tmpfs none "$0"; exec "$@"', ROOT)
-GRADLE_VERSION = "9.3.1"
 PYTHON_PACKAGES = ("pytest", "kafka-python")
 POMS = {"plain": test_java.SOURCE / "plain.xml", "boot": test_java.SOURCE / test_java.BOOT_3.pom}
 IGNORED = "lib/ vendor/ build/ target/ node_modules/ .gradle/ __pycache__/ *.tgz *.jar *.js *.d.ts"
@@ -49,16 +48,6 @@ test { useJUnitPlatform() }
 JEST_TEST = """const kafka = require("pykbroker").useKafka({ topics: ["orders"] });
 test("has a kit", async () => expect(JSON.stringify(await kafka.topics())).toContain("orders"), 120_000);
 """
-
-
-def install_gradle() -> Path:
-    """Returns conda-forge's Gradle, because Debian's is too old for JUnit 5. It runs on the machine's JDK."""
-    prefix = CACHE / f"pykbroker-gradle-{GRADLE_VERSION}"
-    program = prefix / "bin" / "gradle"
-    if not program.exists():
-        options = "--quiet", "--yes", "--no-deps", "-p", prefix, "-c", "conda-forge"
-        subprocess.run(["micromamba", "create", *options, f"gradle={GRADLE_VERSION}"], check=True)
-    return program
 
 
 @pytest.fixture(scope="module")
@@ -211,7 +200,7 @@ def test_a_gradle_project_needs_no_clone(author: Project, colleague: Project) ->
         use_empty_repositories(project)
         for module, libraries in (("plain", test_java.JUNIT), ("boot", test_java.BOOT_3)):
             project.environment[f"JARS_{module}"] = str(jars(libraries.kafka_version, test_java.SOURCE / libraries.pom))
-        project.run(install_gradle(), "--offline", "--no-daemon", "test")
+        project.run(conda_forge.gradle(), "--offline", "--no-daemon", "test")
         assert reported_tests(project) == JAVA_TESTS
 
     author.write("settings.gradle", "include 'plain', 'boot'")

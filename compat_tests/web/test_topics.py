@@ -180,6 +180,20 @@ def test_live_tail_pauses_for_an_open_record_and_paging_skips_nothing(page, quie
     expect(page.get_by_label("From")).to_be_empty()
 
 
+def test_a_click_on_a_row_opens_its_record_unless_it_selects_text(page, quiet, topic):
+    lines(quiet, topic, range(3))
+    page.goto(f"{quiet.url}/#topic?name={topic}")
+    values(page).last.drag_to(values(page).last, source_position={"x": 4, "y": 15})
+    assert page.evaluate("String(getSelection())").strip() == "n0"
+    expect(page.locator("dd")).to_have_count(0)
+    values(page).nth(1).click()
+    expect(page.locator("dd").last).to_have_text("n1")
+    expect(offsets(page).nth(1)).to_be_focused()
+    values(page).nth(1).click()
+    lines(quiet, topic, [3])
+    expect(values(page)).to_have_text(["n3", "n2", "n1", "n0"])
+
+
 def test_transactions_are_marked_and_only_committed_records_saved(page, quiet, topic):
     producer = Producer({"bootstrap.servers": quiet.bootstrap, "transactional.id": topic, "log_level": 0})
     producer.init_transactions(30)

@@ -98,7 +98,7 @@ function tokenForm(view) {
     h("button.main", "Open"));
 }
 
-const copy = () => copyText(servers, servers);
+const copy = () => copyText(Promise.resolve([servers, servers]));
 
 function find(event) {
   event.preventDefault();

@@ -21,17 +21,28 @@ export const field = (label, control, hint) => h("label.field", h("span", label)
 
 // columns: [title, row => cell, classes]; "n" is for numbers, "wide" wraps, "hide" is left out on a phone.
 // The optional `detail(row)` returns the content to show below an expanded row.
-export function table(label, columns, rows, { key, detail } = {}) {
+// With `isClickable`, a click anywhere in a row presses the row's button.
+export function table(label, columns, rows, { key, detail, isClickable } = {}) {
+  const clicks = isClickable && { class: "clickable", onclick: pressButton };
   const line = (row, at) => {
     const [id, more] = [key ? key(row) : at, detail?.(row)];
     return [
-      h("tr", { key: id }, columns.map(([, cell, classes]) => h("td", { class: classes }, cell(row)))),
+      h("tr", { key: id, ...clicks }, columns.map(([, cell, classes]) => h("td", { class: classes }, cell(row)))),
       more && h("tr.detail", { key: `detail ${id}` }, h("td.wide", { colspan: columns.length }, more)),
     ];
   };
   const head = h("tr", columns.map(([title, , classes]) => h("th", { scope: "col", class: classes }, title)));
   return h("div.table.sheet", { key: label, role: "group", "aria-label": label, tabindex: 0 },
     h("table", { "aria-label": label }, h("thead", head), h("tbody", rows.map(line))));
+}
+
+// CSS cannot stretch the button over its row, because WebKit ignores `position: relative` on a row.
+function pressButton({ target, currentTarget: row }) {
+  const [control, selection] = [row.querySelector("button"), getSelection()];
+  const selectsText = !selection.isCollapsed && selection.containsNode(row, true);
+  if (control.contains(target) || selectsText) return;
+  control.focus({ preventScroll: true });
+  control.click();
 }
 
 // An input whose text is stored in the view's URL.
@@ -121,13 +132,20 @@ export function report(done, warnings) {
   else toast(`${done}.`);
 }
 
+// `content` is a promise of the text and its description.
 // The clipboard API is missing over plain HTTP from another machine, and a browser may deny either way of copying.
-export async function copyText(text, what) {
-  const isCopied = await navigator.clipboard?.writeText(text).then(() => true, () => false);
+export async function copyText(content) {
+  const isCopied = await copyByApi(content).then(() => true, () => false);
+  const [text, what] = await content;
   if (isCopied || copyByCommand(text)) return toast(`Copied ${what}`);
   const box = area("text", 8, text);
   notice(`Copy ${what}`, field("The browser does not let this page copy. Press Ctrl+C or ⌘C.", box));
   box.select();
+}
+
+// WebKit allows the write only during the click, so it must begin before the text has loaded.
+async function copyByApi(content) {
+  await navigator.clipboard.write([new ClipboardItem({ "text/plain": content.then(([text]) => text) })]);
 }
 
 function copyByCommand(text) {

@@ -102,7 +102,7 @@ function list(view, topic, finder, subjects) {
     ["Format", (record) => formatOf(record.value), "dim hide"],
   ];
   const below = (record) => isOpen(record) && detail(view, topic, finder, record);
-  return table("Records", columns, finder.page.rows, { key: idOf, detail: below });
+  return table("Records", columns, finder.page.rows, { key: idOf, detail: below, isClickable: true });
 }
 
 function schemaLink(role, field) {
@@ -123,11 +123,11 @@ function detail(view, { name: topic, loss_warning }, finder, { transaction }) {
   };
   const stored = async () => (await request(`records/value${queryOf({ topic, partition, offset })}`)).blob();
   const saveValue = async () => download(`${topic}-${partition}-${offset}.bin`, await stored());
-  async function copyValue() {
+  async function wholeValue() {
     // The broker does not decode a value that is cut.
     const field = value.problem ? (await finder.reload(finder.opened, MAX_CUT)).value : value;
     const [text, form] = await wholeText(field, format, async () => new Uint8Array(await (await stored()).arrayBuffer()));
-    await copyText(text, `the value as ${form}`);
+    return [text, `the value as ${form}`];
   }
   const edit = () => resend(view, finder.opened, finder.schemas.schema, loss_warning);
   const problem = value?.problem ?? (format === "avro" && value && !value.avro && "This value names no schema.");
@@ -146,7 +146,7 @@ function detail(view, { name: topic, loss_warning }, finder, { transaction }) {
       button("Edit and send again", edit, { key: "resend" }),
       record.is_cut && h("span.amber", "This is only the beginning."),
       record.is_cut && record.cut < MAX_CUT && button("Show more", () => finder.open(finder.opened, MAX_CUT)),
-      value && button("Copy value", copyValue, { key: "copy" }),
+      value && button("Copy value", () => copyText(wholeValue()), { key: "copy" }),
       value && button("Download value", saveValue),
       problem && [button("Give an Avro schema", () => askForSchemas(finder)), h("span.dim", prose(problem))]),
     value?.warning && h("p.amber", prose(value.warning)),

@@ -20,7 +20,7 @@ from compat_tests.kafka_python.test_upstream import RELEASE, download_source
 from compat_tests.manual.scenes import UV
 from compat_tests.node import programs as node_programs
 from compat_tests.older_kafka.brokers import IN_CI, ORACLES
-from compat_tests.sdk import test_go, test_java, test_no_clone
+from compat_tests.sdk import test_go, test_java, test_java_builds, test_no_clone
 from compat_tests.testing import test_oldest_pytest
 from tools import dist, environment
 from tools.oracle.jars import SMALL, jars
@@ -84,9 +84,9 @@ def java(scratch: Path) -> None:
         test_jars.folder()
     jars(ORACLES[IN_CI].version)
     jars(pom=HERE / "image" / "modules" / "pom.xml")
-    for libraries in (test_java.JUNIT, test_java.BOOT_3, test_java.BOOT_4):
+    for libraries in (test_java.JUNIT, test_java.BOOT_3, test_java.BOOT_4, test_java_builds.GRADLE_PLUGINS):
         jars(libraries.kafka_version, test_java.SOURCE / libraries.pom)
-    poms = [JAVA_PACKAGE / "pom.xml", *test_no_clone.POMS.values()]
+    poms = [JAVA_PACKAGE / "pom.xml", *test_no_clone.POMS.values(), test_java_builds.CHECKED_POM]
     once(MAVEN_REPOSITORY / ".pykbroker-plugins", poms, partial(download_maven_plugins, scratch))
     if shutil.which("micromamba"):  # without it, the test is skipped
         conda_forge.gradle()
@@ -101,6 +101,8 @@ def download_maven_plugins(scratch: Path) -> None:
     for pom in test_no_clone.POMS.values():
         shutil.copy(pom, scratch / "pom.xml")
         run("mvn", "-q", "-B", "test", cwd=scratch)
+    checked = shutil.copytree(test_java_builds.CHECKED_POM.parent, scratch / "checked")
+    run("mvn", "-q", "-B", *test_java_builds.MAVEN_GOALS, cwd=checked)
 
 
 def go(scratch: Path) -> None:
@@ -108,6 +110,8 @@ def go(scratch: Path) -> None:
     run("go", "mod", "tidy", cwd=module)  # the manual's example runs this, which also needs the modules of tests
     go_programs.build(scratch)
     run("go", "run", test_go.STATICCHECK, "-version", cwd=scratch)
+    if shutil.which("micromamba"):  # without it, the test is skipped
+        conda_forge.golangci_lint()
 
 
 def node(scratch: Path) -> None:

@@ -4,12 +4,25 @@ from pathlib import Path
 
 import pytest
 
+from compat_tests.node.programs import install, upgrade
 from compat_tests.sdk.project import Project
+
+NODE = Path(__file__).resolve().parent / "node"
 
 
 @pytest.fixture
 def project(tmp_path: Path) -> Project:
     return Project(tmp_path)
+
+
+@pytest.fixture(scope="session")
+def tools(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Path:
+    """A folder in which Node's test runners, linters and coverage tools are installed, and KafkaJS."""
+    folder = tmp_path_factory.mktemp("node")
+    install(folder, NODE / "eslint.config.js", NODE)
+    if pytestconfig.getoption("--live-index"):
+        upgrade(folder, "jest", "vitest", "vite", "@vitest/coverage-v8")
+    return folder
 
 
 @pytest.fixture

@@ -59,6 +59,13 @@ class Project:
         """Copies the content of a folder into the project."""
         shutil.copytree(source, self.folder, dirs_exist_ok=True)
 
+    def link_node_modules(self, tools: Path, package: Path) -> None:
+        """Links the packages that are installed in `tools`, and our package, as `npm install FOLDER` does."""
+        (modules := self.folder / "node_modules").mkdir()
+        for target in (tools / "node_modules").glob("[!.]*"):
+            (modules / target.name).symlink_to(target)
+        (modules / "pykbroker").symlink_to(package)
+
     def run(self, *command: str | Path, expect: int = 0, cwd: Path | None = None, **variables: str) -> str:
         """Runs the command with additional environment variables, and returns its stdout and stderr."""
         done = subprocess.run(
@@ -115,6 +122,12 @@ class Project:
         assert self.started_pids()
         eventually(lambda: not any(map(_is_running, self.started_pids())))
         assert list(self.temporary.iterdir()) == []
+
+
+def printed_line(output: str, purpose: str) -> str:
+    """Returns the line that `pykbroker sdk` tells the user to add, from its row that begins with `purpose`."""
+    [line] = re.findall(rf"^  {re.escape(purpose)}.*?:  +(.+)", output, re.MULTILINE)
+    return str(line)
 
 
 def _is_running(pid: int) -> bool:

@@ -88,6 +88,11 @@ def test_a_replaced_module_works_and_the_copy_takes_its_place(project: Project, 
     project.run("go", "mod", "verify")
 
 
+def test_franz_go_authenticates_as_each_user(module: Project, package: Path) -> None:
+    add_suite(module, package, "users")
+    assert "--- PASS: TestUsers" in module.run("go", "test", "-v")
+
+
 def test_a_failed_test_prints_the_diagnoses(lifecycle: Project, left_over: dict[str, str]) -> None:
     output = lifecycle.run("go", "test", "-run", "TestFails", expect=1, cwd=None, **left_over)
     assert re.search(r"lifecycle_test.go:\d+: pykbroker: .*ordres has 0 of 1 records", output)

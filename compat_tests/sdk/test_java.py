@@ -176,7 +176,7 @@ def test_kits_work_without_spring_and_share_one_process(project: Project, junit:
     project.write("pykbroker.toml", '[settings]\n"message.max.bytes" = 50000')
     project.write("shop/pykbroker.toml", "[topics.declared]\npartitions = 6")
     output = project.run(*junit, *classes, JDK_JAVA_OPTIONS=parallel, PYKBROKER_HTTP_URL=" ")
-    assert count("SUCCESSFUL", output) == 17
+    assert count("SUCCESSFUL", output) == 18
     assert re.search(r"pykbroker notice: .*misspellsATopic: records.*Did you mean 'orders'", output)
     assert output.count(f"pykbroker project: {project.folder / 'pykbroker.toml'}") == 1
     assert len(project.started_pids()) == 1
@@ -232,6 +232,7 @@ def test_mistakes_are_named_and_a_failure_prints_the_diagnoses(
         "Write 0 instead of 2",
         'has the entry "PLAINTEXT://kafka.invalid:0"',
         "Each test has its own kit",
+        "Write each user as name=password",
     ):
         assert message in output
     assert re.search(r"report for OutcomesTest#failsInAWait:\n(.+\n)*.*NOT_ENOUGH_REPLICAS", output)
@@ -259,9 +260,9 @@ def test_a_missing_or_old_program_fails_the_test_with_the_install_command(
 @pytest.mark.parametrize("libraries", [BOOT_3, BOOT_4], ids=lambda libraries: libraries.pom)
 def test_each_spring_context_has_a_kit(project: Project, build: Build, libraries: Libraries) -> None:
     classes = "Spring", "Cached", "Unannotated", "DirtiedAfter", "DirtiedBefore", "Hierarchy", "NoContext", "Failing"
-    command = *build.compile(libraries, "spring"), *(f"{name}Test" for name in classes)
+    command = *build.compile(libraries, "spring"), "UsersTest", *(f"{name}Test" for name in classes)
     output = project.run("pykbroker", "run", "--", *command, expect=1, FREE_PORT=str(free_ports(1)[0]))
-    assert (count("SUCCESSFUL", output), count("FAILED", output)) == (10, 1)
+    assert (count("SUCCESSFUL", output), count("FAILED", output)) == (11, 1)
     assert "report for FailingTest#fails:" in output
     assert output.count("The kit outlived the beans") >= 5
     assert output.count("PykbrokerException") == 1  # so no kit has failed to close

@@ -11,7 +11,6 @@ from typing import Any
 
 import pytest
 
-from compat_tests.node.programs import install, upgrade
 from compat_tests.sdk.project import INSTALL_COMMAND, PACKAGE_VERSION, Project
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.node, pytest.mark.timeout(600)]
@@ -23,16 +22,6 @@ NODE_TEST = ("node", "--test", "--test-reporter=spec")
 START = 'require("pykbroker").startKafka()'
 
 
-@pytest.fixture(scope="module")
-def tools(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Path:
-    """A folder in which the test runners, the linter, the type checker and KafkaJS are installed."""
-    folder = tmp_path_factory.mktemp("node")
-    install(folder, SOURCE / "eslint.config.js", SOURCE)
-    if pytestconfig.getoption("--live-index"):
-        upgrade(folder, "jest", "vitest", "vite")
-    return folder
-
-
 @pytest.fixture
 def package(project: Project) -> Path:
     return project.clone / "pykbroker" / "sdk" / "node"
@@ -42,10 +31,7 @@ def package(project: Project) -> Path:
 def linked(project: Project, package: Path, tools: Path) -> Project:
     """A project in which the package is a symbolic link, as after `npm install FOLDER`."""
     project.write("package.json", "{}")
-    (modules := project.folder / "node_modules").mkdir()
-    for target in (tools / "node_modules").glob("[!.]*"):
-        (modules / target.name).symlink_to(target)
-    (modules / "pykbroker").symlink_to(package)
+    project.link_node_modules(tools, package)
     return project
 
 
@@ -142,6 +128,11 @@ def test_linter_and_type_checker_accept_the_package(linked: Project, package: Pa
     linked.write("usage.mts", (SOURCE / "usage.mts").read_text())
     options = "--strict", "--noEmit", "--module", "nodenext", "--lib", "es2022", "--types", "node"
     linked.run(tools / "node_modules/.bin/tsc", *options, "usage.mts")
+
+
+def test_kafkajs_authenticates_as_a_user(linked: Project) -> None:
+    linked.write("users.mjs", (SOURCE / "users.mjs").read_text())
+    assert linked.run("node", "users.mjs").split() == ["orders", "KafkaJSSASLAuthenticationError"]
 
 
 def test_a_packed_package_works_and_the_copy_replaces_it(project: Project, package: Path) -> None:

@@ -44,7 +44,7 @@ MOVED = {
     "inspect": "commands",
     "java-go-node": "run",
     "metrics": "running",
-    "node": "cluster",
+    "node": "javascript",  # as in `pykbroker sdk node`. That page links to `cluster`, which has the former content
     "platforms": "works-with",
     "quotas": "security",
     "registry-api": "registry",

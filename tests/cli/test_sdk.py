@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import re
 import shutil
 import subprocess
 from collections.abc import Callable
@@ -10,10 +11,12 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.cli import help as help_command
 from pykbroker.cli import sdk
 from tools.environment import ROOT
 
 GO, JAVA = Path("internal/pykbroker"), Path("src/test/java/pykbroker/junit")
+TESTDATA = "internal/testdata/pykbroker"
 Run = Callable[..., str]
 
 
@@ -50,7 +53,7 @@ def pretend_release(version: str, *names: str) -> None:
 
 @pytest.mark.parametrize(("language", "page"), [("java", "java"), ("go", "go"), ("node", "javascript")])
 def test_a_copy_has_our_licence_and_none_of_our_tests(run: Run, language: str, page: str) -> None:
-    printed = [line.strip() for line in run(language).splitlines() if line.startswith("  ")]
+    printed = re.findall(r"^  ((?:import|npm|pnpm|yarn|pykbroker) .*)", run(language), re.MULTILINE)
     text = (ROOT / "pykbroker" / "manual" / f"{page}.md").read_text("utf-8")
     assert printed
     assert [line for line in printed if line not in text] == []
@@ -79,6 +82,76 @@ def test_the_import_line_has_the_path_of_the_go_module(run: Run, content: bytes)
 def test_a_go_mod_without_a_module_is_rejected(run: Run, content: bytes) -> None:
     Path("go.mod").write_bytes(content)
     assert "go.mod names no module" in run("go", 1)
+
+
+@pytest.mark.parametrize("spelling", ["{}", "./{}/", "../project/{}"])
+def test_a_go_copy_is_upgraded_in_the_folder_that_was_given(run: Run, spelling: str) -> None:
+    output = run(f"go {spelling.format(TESTDATA)}")
+    assert f'import "example.com/shop/{TESTDATA}"' in output
+    assert "coverage" not in output
+    wanted = files(Path())
+    Path(TESTDATA, "kit.go").unlink()
+    assert run("go").splitlines()[1:] == output.splitlines()[1:]
+    assert files(Path()) == wanted
+    Path(TESTDATA, "kit.go").write_bytes(b"mine")
+    assert f"run `pykbroker sdk go {TESTDATA}` again" in run("go", 1)
+
+
+def test_a_second_go_copy_is_named_and_left_alone(run: Run) -> None:
+    assert f"  pykbroker sdk go {TESTDATA}" in run("go")
+    assert "Not upgraded: internal/pykbroker." in run("go a/pykbroker")
+    output = run("go")
+    assert "internal/pykbroker is up to date" in output
+    assert "Not upgraded: a/pykbroker." in output
+
+
+@pytest.mark.parametrize("folder", ["tools", "vendor", ".cache", "my tests"])
+def test_a_go_copy_is_neither_written_nor_found_outside_the_modules_packages(run: Run, folder: str) -> None:
+    run("go")
+    GO.parent.rename(folder)
+    if folder == "tools":
+        Path("tools/go.mod").touch()
+    wanted = files(Path(folder))
+    assert sdk.main(["go", f"{folder}/new/pykbroker"]) == 1
+    output = run("go")
+    assert f"{folder} cannot hold a package of this module" in output
+    assert "to internal/pykbroker. " in output
+    assert "Not upgraded" not in output
+    assert files(Path(folder)) == wanted
+
+
+@pytest.mark.parametrize(
+    ("folder", "problem"),
+    [("../pykbroker", "is outside this module"), (".", "name of the package"), ("testdata", "name of the package")],
+)
+def test_an_unsuitable_go_folder_is_rejected(run: Run, folder: str, problem: str) -> None:
+    assert problem in run(f"go {folder}", 1)
+
+
+def test_only_go_takes_a_folder(run: Run, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit):
+        run("node pykbroker")
+    assert "DIR is only for go" in capsys.readouterr().err
+
+
+def test_java_gets_its_requirements_and_the_lines_for_its_build_tools(run: Run) -> None:
+    def named_tools() -> list[str]:
+        output = run("java")
+        assert all(need in output for need in ("JUnit 5.8", "Java 17", "requires java.net.http", "Kotlin"))
+        return re.findall(r"^In (pom.xml|Gradle)", output, re.MULTILINE)
+
+    assert named_tools() == ["Gradle"]
+    Path("pom.xml").touch()
+    assert named_tools() == ["pom.xml", "Gradle"]
+    Path("build.gradle").unlink()
+    assert named_tools() == ["pom.xml"]
+
+
+def test_help_for_the_language_node_opens_its_page_and_names_the_former_one(capsys: pytest.CaptureFixture[str]) -> None:
+    assert help_command.main(["node"]) == 0
+    page = " ".join(capsys.readouterr().out.split())
+    assert "pykbroker sdk node" in page
+    assert "pykbroker help cluster" in page
 
 
 def test_an_unknown_language_shows_the_choices(run: Run, capsys: pytest.CaptureFixture[str]) -> None:

@@ -12,6 +12,7 @@ await kafka.waitUntilConsumed("mailer", first.topic);
 const fault = await kafka.call<{ id: number }>("fail", { api: "Produce" });
 
 const started = await startKafka({ topics: await kafka.topics(), partitions: fault.id, brokers: 3 });
+useKafka({ users: { ann: "tea" } });
 console.log(started.bootstrapServers.split(","), new URL(started.schemaRegistryUrl));
 await started.close();
 

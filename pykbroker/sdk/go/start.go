@@ -8,6 +8,7 @@
 package pykbroker
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -60,6 +61,29 @@ func Setting(name, value string) Option {
 		}
 		args["settings"].(map[string]string)[name] = value
 	}
+}
+
+// User adds a SASL user, so that clients must authenticate. If an authorizer is set, the first user is a super user.
+func User(name, password string) Option {
+	return func(args Args) {
+		earlier, _ := args["users"].(users)
+		args["users"] = append(earlier, [2]string{name, password})
+	}
+}
+
+// users holds names and passwords. A map would lose their order, because encoding/json sorts it.
+type users [][2]string
+
+func (u users) MarshalJSON() ([]byte, error) {
+	fields := make([]string, len(u))
+	for i, user := range u {
+		field, err := json.Marshal(map[string]exactBytes{user[0]: exactBytes(user[1])})
+		if err != nil {
+			return nil, err
+		}
+		fields[i] = string(field[1 : len(field)-1])
+	}
+	return []byte("{" + strings.Join(fields, ",") + "}"), nil
 }
 
 // Start starts a kit for the test, and deletes the kit after the test and its subtests. If the test fails, its output

@@ -5,6 +5,8 @@ import java.math.BigDecimal;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.common.errors.SaslAuthenticationException;
 import org.junit.jupiter.api.*;
 import org.junit.jupiter.api.parallel.*;
 import pykbroker.junit.*;
@@ -112,6 +114,29 @@ class KitTest {
             try (Kit found = Kit.start("found", Map.of("directory", "shop"))) {
                 assertEquals(List.of("declared"), found.topics());
             }
+        }
+    }
+
+    /** The first user is the super user, although a sorted or hashed map would begin with the other. */
+    @Nested
+    @Pykbroker(topics = "orders", users = {"zoe=t=a", "ann = milk"},
+        settings = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+    class WithUsers {
+        Set<String> topicsOf(Kit kafka, String user, String password) throws Exception {
+            String login = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+                + " username=\"%s\" password=\"%s\";".formatted(user, password);
+            try (Admin admin = Admin.create(Map.of("bootstrap.servers", kafka.bootstrapServers(),
+                    "security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "PLAIN", "sasl.jaas.config", login))) {
+                return admin.listTopics().names().get();
+            }
+        }
+
+        @Test
+        void authenticatesClients(Kit kafka) throws Exception {
+            assertTrue(topicsOf(kafka, "zoe", "t=a").contains("orders"));
+            assertEquals(Set.of(), topicsOf(kafka, "ann", "milk"));
+            var error = assertThrows(ExecutionException.class, () -> topicsOf(kafka, "ann", "tea"));
+            assertInstanceOf(SaslAuthenticationException.class, error.getCause());
         }
     }
 

@@ -167,6 +167,11 @@ class MistakesTest {
     }
 
     @Nested
+    @Pykbroker(users = "ann:tea")
+    class Users extends Base {
+    }
+
+    @Nested
     @Pykbroker
     class PerTestConstructor extends Base {
         PerTestConstructor(Kit kafka) {

@@ -190,3 +190,14 @@ class HierarchyTest {
         }
     }
 }
+
+@SpringBootTest(classes = Application.class, properties = "password=t\"e\\\\a")
+@Pykbroker(users = "ann=${password}")
+class UsersTest {
+    @Test
+    void theEmbeddedBrokerAuthenticates(@Autowired EmbeddedKafkaBroker broker, Kit kafka) {
+        assertEquals("t\"e\\a", ((Map<?, ?>) kafka.call("client_config")).get("sasl.password"));
+        broker.addTopics("orders");
+        assertEquals(List.of("orders"), kafka.topics());
+    }
+}

@@ -108,7 +108,24 @@ final class EmbeddedBroker {
     }
 
     private AdminClient admin() {
-        return AdminClient.create(Map.<String, Object>of("bootstrap.servers", kit.bootstrapServers()));
+        return AdminClient.create(
+            options.users.isEmpty() ? Map.of("bootstrap.servers", kit.bootstrapServers()) : firstUserSettings());
+    }
+
+    /** Returns the settings that authenticate a Java client as the first user. The kit's own are for librdkafka. */
+    private Map<String, Object> firstUserSettings() {
+        var config = (Map<?, ?>) kit.call("client_config", Map.of("user", options.users.keySet().iterator().next()));
+        Map<String, Object> settings = new HashMap<>();
+        Stream.of("bootstrap.servers", "security.protocol", "sasl.mechanism")
+            .forEach(name -> settings.put(name, config.get(name)));
+        String module = config.get("sasl.mechanism").equals("PLAIN") ? "plain.Plain" : "scram.Scram";
+        settings.put("sasl.jaas.config", "org.apache.kafka.common.security." + module + "LoginModule required username="
+            + quoted(config.get("sasl.username")) + " password=" + quoted(config.get("sasl.password")) + ";");
+        return settings;
+    }
+
+    private static String quoted(Object text) {
+        return '"' + text.toString().replace("\\", "\\\\").replace("\"", "\\\"") + '"';
     }
 
     void addTopics(String... names) {

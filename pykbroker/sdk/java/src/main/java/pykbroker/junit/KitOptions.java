@@ -8,6 +8,7 @@ import java.io.UncheckedIOException;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
@@ -28,6 +29,8 @@ final class KitOptions {
     /** The partitions of the listed topics, or -1 for the broker's default. */
     final int partitions;
     final int adminTimeout;
+    /** The passwords by name. They keep their order, because the first user is the super user. */
+    final Map<String, String> users = new LinkedHashMap<>();
     private final Map<String, String> settings = new TreeMap<>();
     /** The attribute that has given each setting. */
     private final Map<String, String> attributes = new HashMap<>();
@@ -62,6 +65,7 @@ final class KitOptions {
             throw invalid("brokers, count and value mean the same, but differ. Give only one of them");
         }
         brokers = counts.length == 0 ? 1 : counts[0];
+        Stream.of(annotation.users()).map(resolve).forEach(this::readUser);
 
         defaults.forEach((name, value) -> put("brokerPropertiesLocation", name, resolve.apply((String) value)));
         Stream.of(annotation.brokerProperties()).map(resolve).forEach(line -> readSetting("brokerProperties", line));
@@ -85,6 +89,9 @@ final class KitOptions {
     Kit start(String test) {
         Map<String, Object> arguments = new HashMap<>(Map.of("brokers", brokers, "port", port, "settings", settings));
         arguments.put("topics", topics);
+        if (!users.isEmpty()) {
+            arguments.put("users", users);
+        }
         if (!version.isEmpty()) {
             arguments.put("version", version);
         }
@@ -160,6 +167,14 @@ final class KitOptions {
             throw new UncheckedIOException(error);
         }
         parsed.forEach((name, value) -> put(attribute, name, (String) value));
+    }
+
+    private void readUser(String entry) {
+        String[] parts = entry.split("=", 2);
+        if (parts.length < 2) { // the message leaves out the entry, because it may have a password
+            throw invalid("an entry of users has no \"=\". Write each user as name=password");
+        }
+        users.put(parts[0].strip(), parts[1].strip());
     }
 
     private void readPorts(int[] ports) {

@@ -32,6 +32,9 @@ public @interface Pykbroker {
     /** Broker settings, each as {@code name=value}. */
     String[] settings() default {};
 
+    /** SASL users, each as {@code name=password}. If an authorizer is set, the first one is a super user. */
+    String[] users() default {};
+
     /** The Kafka release to behave like, such as "3.9" or "3.9-zookeeper". */
     String version() default "";
 

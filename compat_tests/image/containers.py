@@ -40,6 +40,7 @@ class Container:
         subnet = ipaddress.ip_network(network.attrs["IPAM"]["Config"][0]["Subnet"])
         self.address = str(subnet[100 + HOSTS.index(host)])
         self.user = ""
+        self.is_read_only = False
         self.ports: dict[int, int] = {}  # the host's port for each published port
         self.docker = None
         self._engine, self._network, self._host = engine, network, host
@@ -114,6 +115,7 @@ class Container:
 
     def _create(self, command: Sequence[str], environment: dict[str, str], **options):
         options |= {"hostname": self._host, "user": self.user, "volumes": self._volumes, "network": self._network.name}
+        options["read_only"] = self.is_read_only
         made = self._engine.client.containers.create(
             self._engine.image, list(command), environment=environment, use_config_proxy=False, **options
         )

@@ -129,6 +129,8 @@ acls --list --principal User:NAME
 
 CLUSTER = """
 cluster cluster-id
+cluster list-endpoints
+cluster list-endpoints --include-fenced-brokers
 metadata-quorum describe --status
 metadata-quorum describe --replication
 broker-api-versions

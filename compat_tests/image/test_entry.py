@@ -22,6 +22,8 @@ def test_without_settings_the_container_runs_kafkas_default_node(container: Cont
     container.run("! command -v cc && ! command -v gcc")
     produce("localhost:9092", b"kept")
     container.run(f"touch {' '.join(f'{volume}/written' for volume in container.docker.attrs['Config']['Volumes'])}")
+    assert container.docker.attrs["Config"]["User"] == "1000"
+    assert container.run("id -un; id -G; echo $HOME") == "appuser\n1000\n/home/appuser\n"
     assert container.run("stat -c %u:%g /var/lib/kafka/data/orders-0") == "1000:1000\n"
     assert container.stop() == 0
     assert b"".join(container.docker.get_archive("/var/lib/kafka/data/.kafka_cleanshutdown")[0])
@@ -29,6 +31,32 @@ def test_without_settings_the_container_runs_kafkas_default_node(container: Cont
     container.docker.start()
     eventually(lambda: container.log.count(RUNNING) == 2)
     assert consume("localhost:9092") == b"kept"
+
+
+def test_a_read_only_root_and_a_folder_at_etc_kafka_do_no_harm(container: Container, tmp_path) -> None:
+    tmp_path.chmod(0o755)
+    container.mount(tmp_path, "/etc/kafka")
+    container.is_read_only = True
+    container.start()
+    container.wait_for()
+    container.run("test ! -e /etc/kafka/docker && test ! -w /tmp")
+    produce("localhost:9092", b"one")
+    assert "orders" in container.run("pykbroker topics")
+    assert "Nothing wrong" in container.run("pykbroker why")
+    assert container.stop() == 0
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("target", ["/etc/kafka", "/etc/kafka/docker", "/etc/kafka/docker/run"])
+def test_a_mounted_start_script_replaces_the_images(container: Container, tmp_path, target: str) -> None:
+    script = tmp_path / "etc/kafka/docker/run"
+    script.parent.mkdir(parents=True)
+    script.write_text("#!/bin/bash\necho mine; printenv odd.name-1\n")
+    for path in (script, *script.parents[:2]):
+        path.chmod(0o755)
+    container.mount(tmp_path / target[1:], target)
+    container.start(**{"odd.name-1": "kept"})
+    assert (container.wait(), container.log) == (0, "mine\nkept\n")
 
 
 def test_the_container_starts_from_a_mounted_project(container: Container) -> None:

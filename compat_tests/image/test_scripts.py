@@ -57,6 +57,9 @@ def test_a_formatted_directory_keeps_its_cluster_id(container: Container) -> Non
     assert container.run(f"kafka-cluster.sh cluster-id {SERVER}") == "Cluster ID: shop\n"
     status = container.run("kafka-metadata-quorum.sh --bootstrap-controller localhost:9093 describe --status")
     assert status.split()[:4] == ["ClusterId:", "shop", "LeaderId:", "1"]
+    titles, row = container.run("kafka-cluster.sh list-endpoints --bootstrap-controller localhost:9093").splitlines()
+    assert titles.split() == ["ID", "HOST", "PORT", "RACK", "ENDPOINT_TYPE"]
+    assert row.split()[2:] == ["9093", "null", "controller"]
 
 
 @pytest.mark.full

@@ -1,5 +1,6 @@
 """The image's scripts have the same output and exit codes as Kafka's. With --oracle, the broker is Apache Kafka."""
 
+import csv
 import re
 import sys
 from collections.abc import Callable, Iterator
@@ -123,6 +124,36 @@ def assert_same(ours: list[str], theirs: list[str]) -> None:
 def test_the_output_equals_kafkas(subject: str, ours: Run, theirs: Run, address: str) -> None:
     steps, suffix = getattr(script_steps, subject), subject.lower()
     assert_same(transcript(ours, address, steps, f"p-{suffix}"), transcript(theirs, address, steps, f"j-{suffix}"))
+
+
+def test_each_tool_reads_the_offsets_that_the_other_exports(ours: Run, theirs: Run, address: str, tmp_path) -> None:
+    steps = "topics --create --topic NAME\nconsole-producer --topic NAME --sync <<< 1\\n2\\n3"
+    transcript(ours, address, steps, "file")
+    offsets = {"plain": 0, 'a, "b"': 1, "=1+1": 2, "'=1+1": 3}
+    reset = ["--bootstrap-server", address, "--reset-offsets"]
+    for name, offset in offsets.items():
+        ours("consumer-groups", [*reset, f"--group={name}", "--topic=file", f"--to-offset={offset}", "--execute"], "")
+
+    def export(run: Run, *target: str) -> str:
+        groups = [f"--group={name}" for name in offsets]
+        code, output = run("consumer-groups", [*reset, *groups, *target, "--dry-run", "--export"], "")
+        assert code == 0, output
+        return output
+
+    def read(run: Run, text: str) -> list[str]:
+        (tmp_path / "offsets.csv").write_text(text, encoding="utf-8")
+        return sorted(filter(None, export(run, f"--from-file={tmp_path / 'offsets.csv'}").splitlines()))
+
+    our_file, their_file = (export(run, "--all-topics", "--to-current") for run in (ours, theirs))
+    assert set(our_file.splitlines()) - set(their_file.splitlines()) == {"''=1+1,file,0,2", "'=1+1,file,0,3"}
+    assert read(ours, their_file) == read(ours, our_file) == sorted(filter(None, our_file.splitlines()))
+    # Kafka's tool does not know the escape. It reports that group, and reads the others.
+    assert sorted(csv.reader(read(theirs, our_file))) == [
+        ["'=1+1", "file", "0", "3"],
+        ["Error: No reset plan for group =1+1 found."],
+        ['a, "b"', "file", "0", "1"],
+        ["plain", "file", "0", "0"],
+    ]
 
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])

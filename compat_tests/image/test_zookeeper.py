@@ -224,3 +224,16 @@ def test_a_recreated_broker_without_a_volume_continues_with_empty_topics(create:
     broker.wait_for("[KafkaServer id=1001] started")
     assert "orders" in metadata(bootstrap(broker)).topics
     produce(bootstrap(broker), b"the partition has a leader")
+
+
+@pytest.mark.full
+def test_a_read_only_zookeeper_needs_a_volume_and_says_so(create: Create, new_volume) -> None:
+    zookeeper, broker = create("zookeeper"), create("kafka")
+    zookeeper.is_read_only = broker.is_read_only = True
+    start_zookeeper(zookeeper)
+    start_broker(broker)
+    eventually(lambda: "/var/lib/zookeeper/data is not writable" in zookeeper.log)
+    zookeeper.mount(new_volume(), "/var/lib/zookeeper/data")
+    start_zookeeper(zookeeper)
+    broker.wait_for()
+    await_listing(zookeeper, "zookeeper-shell localhost:2181 ls /brokers/ids", "[1]\n")

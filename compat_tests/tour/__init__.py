@@ -3,6 +3,7 @@
 stages           the order of the tour
 nodes            runs brokers and commands from a virtual environment
 containers       does the same from the image
+roles            runs the image as ZooKeeper and as a schema registry
 state            creates ordinary data with a stock client
 routes, views    call every GET route, and open every view of the page
 commands         runs every command, and every script of the image

@@ -27,12 +27,12 @@ def main() -> None:
             from tools.image.trial import engine
 
             named = stack.enter_context(engine.named(os.environ["DOCKER_HOST"], arguments.image))
-            new_node = stack.enter_context(containers.of_image(named))
+            containers.tour(named, arguments.build)
         else:
             folder = stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
             ports = range(FIRST_PORT, FIRST_PORT + nodes.PORT_COUNT)
             new_node = nodes.of_package(Path(folder).resolve(), arguments.package.resolve(), ports)
-        stages.tour(new_node, arguments.build)
+            stages.tour(new_node, arguments.build)
     print("The tour has passed.")
 
 

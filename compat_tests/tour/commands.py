@@ -99,6 +99,7 @@ kafka-get-offsets --bootstrap-server {broker} --topic orders => orders:0:2
 kafka-run-class kafka.tools.GetOffsetShell --broker-list {broker} --topic orders => orders:0:2
 kafka-broker-api-versions --bootstrap-server {broker} => Produce
 kafka-cluster cluster-id --bootstrap-server {broker} => Cluster ID
+kafka-cluster list-endpoints --bootstrap-server {broker} => unfenced
 kafka-metadata-quorum --bootstrap-server {broker} describe --status => LeaderId
 kafka-storage info --config node.properties => {cluster_id}
 """

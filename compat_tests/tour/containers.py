@@ -1,11 +1,10 @@
 """Runs the brokers and commands of the image."""
 
-from collections.abc import Iterator
-from contextlib import contextmanager
 from functools import partial
 
 from compat_tests.image.containers import HOSTS, Container, own_network
-from compat_tests.tour.nodes import TOKEN, NewNode, Node
+from compat_tests.tour import roles, stages
+from compat_tests.tour.nodes import TOKEN, Node
 from tools.image.trial.engine import Engine
 
 
@@ -43,7 +42,7 @@ class ContainerNode(Node):
         return self._container.log
 
 
-@contextmanager
-def of_image(engine: Engine) -> Iterator[NewNode]:
+def tour(engine: Engine, build: str) -> None:
     with own_network(engine) as network:
-        yield partial(ContainerNode, engine, network)
+        roles.run_each(engine, network)
+        stages.tour(partial(ContainerNode, engine, network), build)

@@ -19,7 +19,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from pykbroker import system
 from pykbroker.system.processes import create_private
-from pykbroker.system.runtime import lasting_folder, runtime_folder
+from pykbroker.system.runtime import lasting_folder, read_only_folder, runtime_folder
 
 T = TypeVar("T")
 # Earlier releases skip a file of this kind if it has a field that they do not know. New fields need another kind.
@@ -136,9 +136,10 @@ def read_published(build: Callable[[str, dict[str, Any]], T], suffix: str) -> li
     Raises OSError.
     """
     results: dict[str, T] = {}
-    if lasting := lasting_folder():
+    for find in (lasting_folder, read_only_folder):
         with suppress(OSError):  # no broker has published there
-            _read_folder(lasting, build, suffix, results)
+            if folder := find():
+                _read_folder(folder, build, suffix, results)
     try:
         _read_folder(runtime_folder(), build, suffix, results)
     except OSError:

@@ -87,7 +87,7 @@ def main() -> None:
         _give_to_appuser(Path(folder, name), 0o664)
     _EMBEDDED_ZOOKEEPER.touch()
     _give_to_appuser(_EMBEDDED_ZOOKEEPER, 0o664)
-    for name in ("confluent-run", "entrypoint", "run", "sh", "tool"):
+    for name in ("confluent-run", "default-command", "entrypoint", "run", "sh", "tool"):
         (LIBS / name).chmod(0o755)
     for name, target in (_script_links() | _LINKS).items():
         link = Path(name)

@@ -4,12 +4,16 @@ import errno
 import os
 import stat
 import sys
+from contextlib import suppress
 from zlib import crc32
 
 from pykbroker.system.terminal import data_home
 
 VARIABLE = "PYKBROKER_RUNTIME_DIR"
 _MACHINE_ID = "/etc/machine-id"
+# TMPDIR and XDG_RUNTIME_DIR are not used, because they differ between a terminal, an IDE and a service.
+_TEMPORARY = "/tmp"
+_SHARED_MEMORY = "/dev/shm"  # writable in a container whose root is read-only
 
 
 def runtime_folder() -> str:
@@ -19,12 +23,40 @@ def runtime_folder() -> str:
         path = chosen or os.path.join(os.environ.get("LOCALAPPDATA") or os.path.expanduser("~"), "pykbroker-running")
         os.makedirs(path, exist_ok=True)
     else:
-        # TMPDIR and XDG_RUNTIME_DIR are not used, because they differ between a terminal, an IDE and a service.
-        path = chosen or f"/tmp/pykbroker.{os.getuid()}"
+        path = chosen or _own_folder(_SHARED_MEMORY if _needs_shared_memory() else _TEMPORARY)
         os.makedirs(path, 0o700, exist_ok=True)
-        if not stat.S_ISDIR(os.lstat(path).st_mode) or not is_private(path):
-            raise PermissionError(errno.EACCES, "not a folder that only this user may write to", path)
+        _check_private(path)
     return path
+
+
+def read_only_folder() -> str | None:
+    """Returns the usual runtime folder if this process can only read it, and so uses another. Raises OSError.
+
+    A command in a sandbox finds the brokers outside of the sandbox there.
+    """
+    if os.environ.get(VARIABLE) or not _needs_shared_memory():
+        return None
+    _check_private(path := _own_folder(_TEMPORARY))
+    return path
+
+
+def _own_folder(parent: str) -> str:
+    user = 0 if sys.platform == "win32" else os.getuid()  # the platform is named for the type checker
+    return f"{parent}/pykbroker.{user}"
+
+
+def _needs_shared_memory() -> bool:
+    if sys.platform == "linux":
+        usual = _own_folder(_TEMPORARY)
+        with suppress(OSError):  # the usual folder reports its own error
+            flags = os.statvfs(usual if os.path.exists(usual) else _TEMPORARY).f_flag
+            return bool(flags & os.ST_RDONLY) and os.access(_SHARED_MEMORY, os.W_OK)
+    return False
+
+
+def _check_private(path: str) -> None:
+    if not stat.S_ISDIR(os.lstat(path).st_mode) or not is_private(path):
+        raise PermissionError(errno.EACCES, "not a folder that only this user may write to", path)
 
 
 def is_private(path: str) -> bool:

@@ -1,6 +1,10 @@
-"""The files that the Dockerfile needs."""
+"""The files that the Dockerfile needs, and its user."""
 
 from tests.image.dockerfile import FOLDER, instructions
+
+
+def test_the_user_is_a_number_so_that_kubernetes_accepts_run_as_non_root() -> None:
+    assert dict(instructions())["USER"] == "1000"
 
 
 def test_the_build_context_has_all_that_is_copied() -> None:

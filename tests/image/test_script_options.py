@@ -76,7 +76,8 @@ def test_old_option_names(run: Run, topic: str) -> None:
         ("kafka-console-producer --topic a --line-reader Mine", "--line-reader is not supported"),
         ("kafka-console-consumer --topic a --formatter Mine", "--formatter: invalid choice"),
         ("kafka-console-consumer --bootstrap-server SERVER --topic a --key-deserializer Mine", "Mine is not supported"),
-        ("kafka-consumer-groups --group a --reset-offsets --from-file f", "--from-file is not supported"),
+        ("kafka-consumer-groups --group a --reset-offsets --from-file f --to-latest", "not allowed with"),
+        ("kafka-cluster list-endpoints -C SERVER --include-fenced-brokers", "can only be used with"),
         ("kafka-configs --alter --topic a --add-config cleanup.policy=compact,delete", "in [brackets]"),
         ("kafka-configs --alter --entity-type topics --add-config retention.ms=1", "needs --entity-name"),
         ("kafka-acls --bootstrap-server SERVER --remove --topic a", "add --force"),
@@ -94,6 +95,29 @@ def test_old_option_names(run: Run, topic: str) -> None:
 )
 def test_a_failure_names_its_cause(run: Run, line: str, message: str) -> None:
     assert message in run(line, 1)
+
+
+def test_a_health_check_lists_the_endpoints(run: Run, broker: KafkaBroker) -> None:
+    row = run("kafka-cluster.sh list-endpoints --bootstrap-server SERVER").splitlines()[1]
+    assert row.split() == ["1", *broker.bootstrap_servers.split(":"), "null", "unfenced", "broker"]
+
+
+def test_exported_offsets_are_restored(run: Run, topic: str, group: str) -> None:
+    run(f"kafka-console-producer --bootstrap-server SERVER --topic {topic}", stdin=b"1\n2\n3")
+    reset = "kafka-consumer-groups --bootstrap-server SERVER --reset-offsets --export"
+    run(f"{reset} --group '={group} --topic {topic} --to-offset 1 --execute")
+    both = f"{reset} --group {group} --group ={group}"
+    exported = run(f"{both} --topic {topic} --to-offset 2 --dry-run")
+    assert exported == f"''={group},{topic},0,2\n{group},{topic},0,2\n\n"
+
+    Path("plan").write_text(f"{exported}{group},absent,0,0")
+    assert "no topic absent" in run(f"{both} --from-file plan --execute", 1)
+    assert run(f"{both} --all-topics --to-current --dry-run") == "\n"
+    Path("plan").write_text(exported)
+    assert f"No reset plan for group '={group} found" in run(f"{both} --group '={group} --from-file plan --execute")
+    assert run(f"{both} --all-topics --to-current --dry-run") == exported
+    Path("plan").write_text(f"{topic},0,99")
+    assert run(f"{reset} --group {group} --from-file plan --dry-run") == f"{topic},0,3\n\n"
 
 
 def test_too_few_brokers_are_reported(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:

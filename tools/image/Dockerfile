@@ -37,8 +37,8 @@ RUN useradd --uid 1000 --user-group --create-home --shell /bin/bash appuser
 
 COPY --from=build /opt/pykbroker /opt/pykbroker
 COPY --from=build /src/tmp-link /opt/kafka/libs/
-COPY tools/image/confluent-run tools/image/entrypoint tools/image/every-shell tools/image/first-shell \
-     tools/image/run tools/image/sh tools/image/step tools/image/tool /opt/kafka/libs/
+COPY tools/image/confluent-run tools/image/default-command tools/image/entrypoint tools/image/every-shell \
+     tools/image/first-shell tools/image/run tools/image/sh tools/image/step tools/image/tool /opt/kafka/libs/
 RUN chmod -R a+rX /opt/kafka/libs \
  && /opt/pykbroker/bin/python -P -m pykbroker.image.layout
 
@@ -46,9 +46,10 @@ ENV PATH=/opt/pykbroker/bin:/opt/kafka/bin:$PATH BASH_ENV=/opt/kafka/libs/first-
 # Init steps read these variables of Confluent's, wurstmeister's and Bitnami's images.
 ENV LANG=C.UTF-8 COMPONENT=kafka KAFKA_HOME=/opt/kafka KAFKA_VERSION=4.4.0 SCALA_VERSION=2.13 \
     ZK_HOME=/opt/zookeeper-3.4.13 APP_VERSION=4.4.0 BITNAMI_APP_NAME=kafka
-USER appuser
+# This is appuser. Kubernetes can check runAsNonRoot only for a number.
+USER 1000
 # 8081 is the schema registry's port. The page's port is left out, because without a token it is not reachable.
 EXPOSE 8081 9092
 # Compose passes an anonymous volume on to a new container only if the new image declares the same path.
 VOLUME ["/etc/kafka/secrets", "/var/lib/kafka/data", "/mnt/shared/config"]
-CMD ["/etc/kafka/docker/run"]
+CMD ["/opt/kafka/libs/default-command"]

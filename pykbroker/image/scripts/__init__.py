@@ -3,6 +3,7 @@
 topics, configs, acls               kafka-topics, kafka-configs (quotas and SCRAM are in users), kafka-acls
 console_producer, console_consumer  kafka-console-producer, kafka-console-consumer
 consumer_groups, reset_offsets      kafka-consumer-groups
+offsets_file                        its file for --export and --from-file
 entity                              the entity that configs and users work on
 get_offsets                         kafka-get-offsets
 cluster                             kafka-cluster, kafka-broker-api-versions, kafka-metadata-quorum

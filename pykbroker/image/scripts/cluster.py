@@ -12,27 +12,49 @@ from pykbroker.image.scripts.command import Script, connect
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import describe_quorum as quorum
-from pykbroker.protocol.messages.describe_cluster import DescribeClusterRequest
+from pykbroker.protocol.messages.describe_cluster import DescribeClusterBroker, DescribeClusterRequest
 
 _BROKERS, _CONTROLLERS = 1, 2  # the endpoint types of DescribeCluster
 
 
 def cluster_main(script: Script) -> None:
-    script.add_argument("command", choices=["cluster-id"])
+    script.add_argument("command", choices=["cluster-id", "list-endpoints"])
     script.add_connection(servers=["-b"], files=["--config", "-c"])
     script.add_argument("--bootstrap-controller", "-C", metavar="HOST:PORT")
-    print(f"Cluster ID: {_describe_cluster(script.parse()).cluster_id}")
+    script.add_flags("--include-fenced-brokers")
+    options = script.parse()
+    if options.include_fenced_brokers and (options.command != "list-endpoints" or options.bootstrap_controller):
+        raise Failure("--include-fenced-brokers can only be used with list-endpoints and --bootstrap-server")
+    cluster = _describe_cluster(options, with_fenced=options.include_fenced_brokers)
+    if options.command == "cluster-id":
+        print(f"Cluster ID: {cluster.cluster_id}")
+    else:
+        _print_endpoints(cluster.brokers, are_controllers=bool(options.bootstrap_controller))
 
 
-def _describe_cluster(options: Namespace) -> Any:
+def _print_endpoints(nodes: list[DescribeClusterBroker], *, are_controllers: bool) -> None:
+    # As in Kafka, a title or "null" may be wider than its column.
+    host_width = max((len(node.host) for node in nodes), default=100)
+    rack_width = max((len(node.rack) for node in nodes if node.rack is not None), default=10)
+
+    def print_row(node_id: object, host: str, port: object, rack: str, state: str, kind: str) -> None:
+        state_cell = "" if are_controllers else f"{state:<10} "
+        print(f"{node_id:<10} {host:<{host_width}} {port:<10} {rack:<{rack_width}} {state_cell}{kind:<15}")
+
+    print_row("ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE")
+    for node in sorted(nodes, key=lambda node: node.broker_id):
+        rack, state = "null" if node.rack is None else node.rack, "fenced" if node.is_fenced else "unfenced"
+        print_row(node.broker_id, node.host, node.port, rack, state, "controller" if are_controllers else "broker")
+
+
+def _describe_cluster(options: Namespace, *, with_fenced: bool = False) -> Any:
     """Returns the brokers, or the controllers if --bootstrap-controller is given. That option replaces the other."""
     if options.bootstrap_controller and options.bootstrap_server:
         raise Failure("give only one of --bootstrap-server and --bootstrap-controller")
     options.bootstrap_server = options.bootstrap_controller or options.bootstrap_server
+    endpoint_type = _CONTROLLERS if options.bootstrap_controller else _BROKERS
     with connect(options) as client:
-        response = client.send(
-            DescribeClusterRequest(endpoint_type=_CONTROLLERS if options.bootstrap_controller else _BROKERS)
-        )
+        response = client.send(DescribeClusterRequest(endpoint_type=endpoint_type, include_fenced_brokers=with_fenced))
     check_all([response])
     return response
 

@@ -1,8 +1,6 @@
 """kafka-consumer-groups --reset-offsets."""
 
-import csv
 import re
-import sys
 import time
 from argparse import ArgumentTypeError, Namespace
 from datetime import UTC, datetime
@@ -11,10 +9,10 @@ from pykbroker.cli.client import group_facts, topic_facts
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.client import Client, offsets
 from pykbroker.ids import TopicPartition
+from pykbroker.image.scripts import offsets_file
 from pykbroker.image.scripts.command import Script, java_split, number, print_table
+from pykbroker.image.scripts.offsets_file import MAX_OFFSET
 from pykbroker.serde.position import Position, milliseconds
-
-_MAX_OFFSET = 2**63 - 1
 
 
 def add_options(script: Script) -> None:
@@ -26,11 +24,12 @@ def add_options(script: Script) -> None:
     targets.add_argument("--to-datetime", dest="position", type=_datetime, metavar="YYYY-MM-DDTHH:mm:SS.sss")
     targets.add_argument("--by-duration", dest="position", type=_duration, metavar="PnDTnHnMnS")
     targets.add_argument("--to-current", action="store_true")
-    targets.add_argument("--shift-by", type=number(-_MAX_OFFSET, _MAX_OFFSET), metavar="COUNT")
+    targets.add_argument("--shift-by", type=number(-MAX_OFFSET, MAX_OFFSET), metavar="COUNT")
+    targets.add_argument("--from-file", metavar="FILE", help="read the offsets from a file that --export has written")
 
 
 def _offset(text: str) -> Position:
-    return Position("offset", number(-_MAX_OFFSET, _MAX_OFFSET)(text))
+    return Position("offset", number(-MAX_OFFSET, MAX_OFFSET)(text))
 
 
 def _datetime(text: str) -> Position:
@@ -49,10 +48,10 @@ def _duration(text: str) -> Position:
 
 
 def check_options(options: Namespace) -> None:
-    has_target = options.position is not None or options.to_current or options.shift_by is not None
+    has_target = options.to_current or (options.position, options.shift_by, options.from_file) != (None, None, None)
     if options.reset_offsets != has_target:
         raise Failure("--reset-offsets and a target, such as --to-earliest or --shift-by, must be given together")
-    if options.reset_offsets and bool(options.topic) == options.all_topics:
+    if options.reset_offsets and options.from_file is None and bool(options.topic) == options.all_topics:
         raise Failure("--reset-offsets needs either --topic or --all-topics")
     if options.execute and options.dry_run:
         raise Failure("--reset-offsets accepts only one of --execute and --dry-run")
@@ -74,24 +73,48 @@ def partitions_of(client: Client, topics: list[str]) -> list[TopicPartition]:
 def run(client: Client, names: list[str], options: Namespace) -> None:
     if not (options.execute or options.dry_run):
         remark("WARN: No action will be performed as the --execute option is missing.")
+    plans = None if options.from_file is None else _read_plans(client, names, options)
     groups, rows = group_facts.find(client, names), []
     for name in names:
         if name in groups and group_facts.is_active(groups[name]):
             problem = f"the group '{name}' is inactive, but the current state is {groups[name].state}"
             print(f"\nError: Assignments can only be reset if {problem}.")
             continue
-        targets = _targets(client, offsets.committed(client, name), options)
+        if plans is not None and name not in plans:
+            print(f"\nError: No reset plan for group {name} found.")
+            continue
+        targets = _targets(client, offsets.committed(client, name), options) if plans is None else plans[name]
         if options.execute and targets:
             offsets.commit(client, name, targets)
         rows += [(name, *partition, offset) for partition, offset in sorted(targets.items())]
     if options.export:
-        csv.writer(sys.stdout, lineterminator="\n").writerows(
-            row[1:] if len(options.group) == 1 else row for row in rows
-        )
-        print()
+        with_group = len(options.group) != 1
+        offsets_file.write(rows, _existing_groups(client, names) if with_group else (), with_group=with_group)
     else:
         print()
         print_table([("GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"), *rows], (15, 15, 10, 0))
+
+
+def _existing_groups(client: Client, names: list[str]) -> set[str]:
+    """Returns the groups that an escaped name must differ from. Lists them only if one of `names` is escaped."""
+    return {*names, *(group_facts.listed(client) if any(map(offsets_file.is_formula, names)) else ())}
+
+
+def _read_plans(client: Client, names: list[str], options: Namespace) -> dict[str, offsets.Offsets]:
+    """Returns each group's offsets from the file. Raises Failure for a missing partition, before any group is reset."""
+    only_group = names[0] if len(options.group) == 1 else None
+    plans = offsets_file.read(options.from_file, names, _existing_groups(client, names), only_group=only_group)
+    indexes = offsets.by_topic({partition: None for plan in plans.values() for partition in plan})
+    partitions = [
+        partition
+        for topic, entries in indexes
+        for partition in topic_facts.chosen(topic_facts.require(client, [topic]), [index for index, _ in entries])
+    ]
+    starts, ends = (offsets.list_offsets(client, partitions, which) for which in (offsets.START, offsets.END))
+    return {
+        name: {key: Position("offset", offset).within(starts[key], ends[key]) for key, offset in plan.items()}
+        for name, plan in plans.items()
+    }
 
 
 def _targets(client: Client, committed: offsets.Offsets, options: Namespace) -> offsets.Offsets:

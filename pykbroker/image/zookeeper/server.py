@@ -105,6 +105,7 @@ class Server:
         self._lock = Lock()
         self._clusters: dict[str, Cluster] = {}
         self._has_warned_of_clients = False
+        self._has_reported_directory = False
 
     def start(self) -> None:
         """Opens the ports. Raises ConfigError."""
@@ -187,7 +188,13 @@ class Server:
             directory.mkdir(parents=True, exist_ok=True)
         if os.access(directory, os.W_OK):
             return directory
-        fallback = Path(tempfile.gettempdir(), f"pykbroker-zookeeper-{self._settings.client_ports[0]}")
-        fallback.mkdir(exist_ok=True)
+        try:
+            fallback = Path(tempfile.gettempdir(), f"pykbroker-zookeeper-{self._settings.client_ports[0]}")
+            fallback.mkdir(exist_ok=True)
+        except OSError:
+            if not self._has_reported_directory:  # brokers keep retrying
+                self._has_reported_directory = True
+                LOG.error("No broker can join, because %s is not writable. Mount a volume there", directory.parent)
+            raise
         LOG.warning("Cannot write to %s, so the metadata is stored in %s", self._settings.data_directory, fallback)
         return fallback

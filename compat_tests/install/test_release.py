@@ -94,6 +94,12 @@ def test_the_description_installs_by_name(description: str) -> None:
     assert re.findall(only_before_publication, " ".join(description.lower().split())) == []
 
 
+def test_the_description_needs_no_compiler_and_no_picture(description: str) -> None:
+    assert "compiler" not in description
+    assert "compiled wheels" in description
+    assert re.findall(r".*:\n\n(?!```|\||- )", description) == []  # a colon announces a block, a table or a list
+
+
 def test_the_description_has_no_relative_links(description: str) -> None:
     assert description.startswith("# pykbroker\n")
     assert "`pykbroker help speed`" in description

@@ -14,8 +14,8 @@ from collections.abc import Collection, Iterable, Iterator
 from itertools import chain, count, islice
 from json.encoder import encode_basestring
 
-from pykbroker.serde.csv_cells import NO_DELIMITER, Cells, split_rows
-from pykbroker.serde.csv_layout import Layout, describe, guess_layout, no_header_advice
+from pykbroker.serde.csv_cells import Cells, split_rows
+from pykbroker.serde.csv_layout import Layout, guess_layout, layout_advice, title_advice
 from pykbroker.serde.csv_layout.header import extent, is_record, is_spaced_comment
 from pykbroker.serde.json_file import Row
 from pykbroker.serde.options import ReadOptions
@@ -119,7 +119,6 @@ class _Table:
     def __init__(self, header: Cells, layout: Layout, options: ReadOptions, *, has_schema: bool) -> None:
         self._has_schema = has_schema
         self._options, self._delimiter, self._header = options, layout.delimiter, header
-        self._check_syntax(header)
         self._names = names = self._distinct(header.cells[: max(1, extent(header.cells))])
         self._has_full_row = layout.has_row_of(len(names))
         self._has_comments = any(title.is_comment for title in layout.titles)
@@ -148,7 +147,8 @@ class _Table:
         cells, names, options = row.cells, self._names, self._options
         if len(cells) == len(names) and not (row.problem or self._unnamed or cells == self._header.cells):
             return dict(zip(names, cells))  # noqa: B905 (the lengths are equal, and a keyword makes zip slow)
-        self._check_syntax(row)
+        if row.problem:
+            raise ValueError(f"{row.fault}. {self._advice()}")
         # Only the number of cells shows that given names belong to these columns.
         if options.has_given_names and (extent(cells) > len(names) or not self._has_full_row):
             problem = f"line {row.line} needs a cell for each of {', '.join(names):.200}, but has {len(cells)}"
@@ -156,7 +156,7 @@ class _Table:
         if (missing := len(names) - len(cells)) > 0:
             counts = f"{len(cells)} of the header's {len(names)} cells"
             problem = f"line {row.line} has only {counts}; missing cells are written as empty strings"
-            options.warn("short row", f"{problem}. {self._title_advice()}" if options.no_header else problem)
+            options.warn("short row", f"{problem}. {title_advice(options)}" if options.no_header else problem)
             if row.is_open:
                 options.warn("open row", f"the file may be truncated in line {row.line}, which lacks a line end too")
             cells = cells + [""] * missing
@@ -194,22 +194,5 @@ class _Table:
             options.warn("repeated column", f"{problem}, so the second is named {distinct[-1]!r}")
         return distinct
 
-    def _check_syntax(self, row: Cells) -> None:
-        if row.problem:
-            raise ValueError(f"line {row.line} is not valid CSV: {row.problem}. {self._advice()}")
-
     def _advice(self) -> str:
-        name = self._options.name
-        split = (
-            "It is read as one column"
-            if self._delimiter == NO_DELIMITER
-            else f"Cells are split at {describe(self._delimiter)}"
-        )
-        advice = f"{split}; correct the file, or set {name('delimiter')}"
-        if self._options.has_given_names:
-            return f"{advice} or {name('column_names')}. {self._title_advice()}"
-        return f"{advice} or {name('header_row')}. {no_header_advice(self._options)}"
-
-    def _title_advice(self) -> str:
-        name = self._options.name
-        return f"To skip a title, set {name('header_row')} to the line of the first record, with {name('no_header')}"
+        return layout_advice(self._delimiter, self._options)

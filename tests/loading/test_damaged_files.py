@@ -64,6 +64,8 @@ FILES = {
     "JSON lines, indented": ("a.jsonl", b'[\n{"a": 1}\n]\n', PLAIN, "the format is json, not jsonl"),
     "JSON, cut": ("a.json", b'[\n{"a": 1},\n{"a": tr', PLAIN, f"{CUT} 3"),
     "CSV, cut in a quote": ("a.csv", CSV[:-8], PLAIN, "a quote is not closed, so the file may be truncated"),
+    "CSV, cut in its header": ("a.csv", b'"id","na', PLAIN, "line 1 is not valid CSV: a quote is not closed"),
+    "CSV of R, with spaces": ("a.csv", b'"id" "n"\n"1" 1 5\n', PLAIN, "It is read as one column; correct the file"),
     "CSV, cut in a row": ("a.csv", CSV[:-3], PLAIN, "the file may be truncated in line 3"),
     "CSV, cut in a character": ("a.csv", "id,name\n1,é".encode()[:-1], PLAIN, "truncated inside a character"),
     "CSV with late zeros": ("a.csv", CSV + b"\n" * 5000 + bytes(500), PLAIN, f"{ZEROS} 5004"),

@@ -4,6 +4,7 @@ import csv
 import gzip
 import io
 import json
+from contextlib import suppress
 
 import pytest
 from hypothesis import given
@@ -432,6 +433,40 @@ def test_the_error_about_an_unnamed_column_says_how_to_name_it():
     with pytest.raises(ValueError, match="`header_row=1` and `column_names`"):
         rows(content)
     assert [row["sign"] for row in rows(content, header_row=1, column_names="text,amount,sign")[0]] == ["", "CR"]
+
+
+@pytest.mark.parametrize(
+    ("content", "line"),
+    [
+        ('"id" "name"\n"1" 1 "Berg, Anna"\n', 1),
+        ('"id,name\n1,Anna\n', 1),
+        ('id,"name\n1,Anna\n', 1),
+        ('id\t"name\n1\t\n', 1),
+        ('id,"name"x,city\n1,Anna,Rome\n', 1),
+        ('"id","name\n"1","Anna"\n"2","Tom"\n"3","Eva"\n', 1),
+        ('# by Berg, "Anna\nid,name\n1,Anna\n', 1),
+        ('id,name\n1,Anna\n# by Berg, "Anna\n2,Tom\n', 3),
+    ],
+)
+def test_a_stray_quote_in_the_header_or_a_comment_is_rejected(content, line):
+    with pytest.raises(ValueError, match=f"line {line} is not valid CSV: .*quote.*set `delimiter`"):
+        read(content)
+
+
+def test_a_stray_quote_is_allowed_in_a_title_a_comment_and_a_single_column():
+    assert rows('# a, "b\n# c" d\nid,name\n1,Anna')[0] == ANNA
+    assert rows('"Sales" report\n\nregion,1\nNorth,5')[0] == [{"region": "North", "1": "5"}]
+    assert rows('Size, "big" or not\nyes') == ([{'Size, "big" or not': "yes"}], "")
+    assert rows('Size, "big" or not\nyes, very', ".tsv") == ([{'Size, "big" or not': "yes, very"}], "")
+    table, warning = rows('"Sales" report, 2026\nid,name\n1,Anna')
+    assert table == ANNA
+    assert warning.startswith("line 1 is not valid CSV")
+
+
+@given(st.lists(st.sampled_from(['"', ",", ";", " ", "\n", "# ", "id", "1"])).map("".join), st.sampled_from([None, " "]))
+def test_any_text_gives_rows_or_a_message(content, delimiter):
+    with suppress(ValueError):
+        assert all(rows(content, delimiter=delimiter)[0])
 
 
 def test_a_label_row_above_a_record_is_the_header():

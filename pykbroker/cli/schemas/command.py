@@ -14,7 +14,7 @@ from pykbroker.cli.client.screen import Failure, UsageError, confirm, missing, r
 from pykbroker.cli.client.values import GivenSeconds
 from pykbroker.cli.output import as_json, is_coloured
 from pykbroker.cli.schemas import checking, location
-from pykbroker.cli.schemas.include_folders import with_include_folders
+from pykbroker.cli.schemas.include_folders import read_as_project
 from pykbroker.cli.schemas.rest import Client
 from pykbroker.cli.schemas.retries import MAX_WAIT_SECONDS
 from pykbroker.registry.errors import Code, RegistryError
@@ -148,7 +148,7 @@ def _entries(options: Namespace) -> list[files.Entry]:
     if len(others) == 1 and not Path(first).suffix and not os.path.lexists(first):
         raise UsageError(f"there is no file {first}; a subject is given with --subject {words.name(first)}")
     read = partial(files.read, list(map(Path, options.names)), _warn, options.subject)
-    return with_include_folders(options, options.names, read)
+    return read_as_project(options, options.names, read)
 
 
 def _warn(warning: str) -> None:
@@ -215,7 +215,7 @@ def _diff(client: Client, options: Namespace) -> None:
         if name != "latest" and not (name.isdecimal() and len(name) <= 10):
             if Path(name).is_dir():
                 raise UsageError(f"{name} is a folder: give a version number or a file")
-            entry = with_include_folders(options, [name], partial(files.read, [Path(name)], _warn, None))[-1]
+            entry = read_as_project(options, [name], partial(files.read, [Path(name)], _warn, None))[-1]
             text = (entry.schema or entry.content).text
             return name, lines_of(entry.content.type, text), _import_lines(entry.content.references)
         number = numbers[-1] if name == "latest" else _require(subject, int(name), numbers)

@@ -1,41 +1,77 @@
-"""Chooses the include folders for the schema files that a command reads."""
+"""Chooses the folders in which a command searches the imports of schema files. -I replaces those of a project."""
 
 import os
 from argparse import Namespace
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from pykbroker.cli.client.screen import warn
 from pykbroker.config.errors import ConfigError
 from pykbroker.project.location import find_project
 from pykbroker.registry.transfer.files import FileError
-from pykbroker.registry.transfer.proto_path import ProtoPath
+from pykbroker.registry.transfer.proto_path import ProtoPath, is_in
+
+if TYPE_CHECKING:
+    from pykbroker.project.model import Project
 
 T = TypeVar("T")
 
 
-def with_include_folders(options: Namespace, names: Iterable[str], read: Callable[[ProtoPath], T]) -> T:
-    """Reads with the folders of -I. Without -I, files that fail are read again with their project's `proto_path`.
+def read_as_project(options: Namespace, names: Iterable[str], read: Callable[[ProtoPath], T]) -> T:
+    """Finds the imports that `up` finds, so that both register the same version.
 
-    That path is not tried first, because it could change the imports of a file that an earlier release has registered.
+    Files that fail that way are read without their project, because earlier releases accepted them.
     """
+    if options.proto_path or not (search := _project_search(names)):
+        return read(ProtoPath(options.proto_path or ()))
+    try:
+        return read(search)
+    except FileError as error:
+        try:
+            result = read(ProtoPath())
+        except FileError:
+            raise error from None
+        warn(f"the imports are searched without the project's folders, which cause an error: {error}")
+        return result
+
+
+def with_include_folders(options: Namespace, names: Iterable[str], read: Callable[[ProtoPath], T]) -> T:
+    """Uses the project's `proto_path` only for files that fail without it, so that a type keeps its meaning."""
     try:
         return read(ProtoPath(options.proto_path or ()))
     except FileError:
-        if options.proto_path or not (folders := _project_folders(names)):
+        if options.proto_path or not (search := _project_search(names)):
             raise
-    return read(ProtoPath(folders))
+    return read(ProtoPath(search.folders))
 
 
-def _project_folders(names: Iterable[str]) -> list[Path]:
-    starts = dict.fromkeys(name if os.path.isdir(name) else os.path.dirname(name) for name in names)
-    folders: list[Path] = []
+def _project_search(names: Iterable[str]) -> ProtoPath | None:
     try:
-        for path in filter(None, dict.fromkeys(find_project(True, start, lambda _: None) for start in starts)):
-            from pykbroker.project.reader import read_project
-
-            folders += read_project(path).proto_path
+        projects = _projects_of(list(names))
     except ConfigError as error:
         warn(f"the project's proto_path is not used: {error}")
-    return folders
+        return None
+    folders = [folder for project in projects for folder in project.proto_path]
+    roots = [project.schemas for project in projects if project.schemas]
+    return ProtoPath(folders, roots) if folders or roots else None
+
+
+def _projects_of(names: list[str]) -> "list[Project]":
+    """Returns the project above each file, or else that of the working directory if it has the file."""
+    starts = dict.fromkeys(name if os.path.isdir(name) else os.path.dirname(name) for name in names)
+    found = {start: find_project(True, start, lambda _: None) for start in starts}
+    projects = [_read(path) for path in dict.fromkeys(found.values()) if path]
+    # Outside a repository, the search for a project does not go upwards.
+    others = [Path(start) for start, path in found.items() if path is None]
+    if others and (path := find_project(True, None, lambda _: None)) and path not in found.values():
+        here = _read(path)
+        if any(is_in(other, top) for other in others for top in (Path(path).parent, here.schemas) if top):
+            projects.append(here)
+    return projects
+
+
+def _read(path: str) -> "Project":
+    from pykbroker.project.reader import read_project
+
+    return read_project(path)

@@ -11,13 +11,13 @@ from collections.abc import Callable, Collection, Iterable
 from functools import cache
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 from pykbroker.registry import subjects
 from pykbroker.registry.transfer.folder import INDEX_NAME, read_index, stored_text, without_version
 from pykbroker.registry.transfer.imports import SUFFIXES, Folder, SourceFile, blaming, root_of
 from pykbroker.registry.transfer.imports import FileError as FileError
-from pykbroker.registry.transfer.proto_path import ProtoPath
+from pykbroker.registry.transfer.proto_path import ProtoPath, is_in
 from pykbroker.registry.transfer.references import in_order, parser_of
 from pykbroker.schemas.base import JSON, PROTOBUF, Schema
 from pykbroker.serde.data_types import DataType
@@ -26,6 +26,9 @@ from pykbroker.serde.schema_cache import Reference, SchemaTexts, StoredSchema
 from pykbroker.serde.schema_file import SchemaFile, read_schema_path, type_of_name
 from pykbroker.serde.text import whole_text
 from pykbroker.text import words
+
+if TYPE_CHECKING:
+    from pykbroker.schemas.json_schema.schema import JsonSchema
 
 
 class Entry(NamedTuple):
@@ -52,16 +55,18 @@ def read(
     """
     search = search or ProtoPath()
     folder_at = cache(lambda root: Folder(root, warn, search))  # files share the work of reading their neighbours
+    whole_at = cache(lambda root: Folder(root, warn, search, is_whole=True))
     entries: dict[tuple[str, str, str], Entry] = {}
     for path in paths:
         with blaming(path):
             is_folder = path.is_dir()
             path.stat()
+        root = _project_root(path, search)
         if not is_folder:
-            found = _entries_of(root_of(path, folder_at), path, subject)
+            found = _entries_of(whole_at(root) if root else root_of(path, folder_at), path, subject)
         elif subject is not None:
             raise FileError(path, "--subject is for one file, and this is a folder")
-        elif not (found := _all_entries(Folder(path, warn, search, is_whole=True))):
+        elif not (found := _all_entries(Folder(root or path, warn, search, is_whole=True), path)):
             raise FileError(path, f"it contains no schema file ({SUFFIXES})")
         for entry in found:
             origin = str(entry.saved or entry.references)
@@ -83,6 +88,14 @@ def read_type(
     return declared, paths
 
 
+def _project_root(path: Path, search: ProtoPath) -> Path | None:
+    """Returns the project's folder of schemas if it contains `path`, and neither is a cloned folder."""
+    for root in search.roots:
+        if is_in(path, root) and not any(os.path.exists(folder / INDEX_NAME) for folder in (root, path)):
+            return Path(os.path.abspath(root) if path.is_absolute() else os.path.relpath(root))
+    return None
+
+
 def _in_reference_order(entries: dict[str, Entry]) -> list[Entry]:
     """Moves each REST body after the entries of the subjects that it references."""
     bodies = {subject: entry for subject, entry in entries.items() if entry.schema is None}
@@ -101,10 +114,13 @@ def _stem(name: str) -> str:
     return posixpath.splitext(posixpath.basename(name))[0]
 
 
-def _all_entries(folder: Folder) -> list[Entry]:
-    """Skips some files with a warning, unless a schema imports them. See _reason_to_skip()."""
+def _all_entries(folder: Folder, part: Path) -> list[Entry]:
+    """Returns the schemas in `part`, which is the folder or a subfolder.
+
+    Skips some files with a warning, unless a schema imports them. See _reason_to_skip().
+    """
     indexed = _take_indexed(folder) if (folder.root / INDEX_NAME).exists() else []
-    reasons = {name: _reason_to_skip(folder, name) for name in list(folder.paths)}
+    reasons = {name: _reason_to_skip(folder, name) for name, path in list(folder.paths.items()) if is_in(path, part)}
     used = folder.with_imports(name for name, reason in reasons.items() if reason is None)
     for name, reason in reasons.items():
         if name not in used:
@@ -195,7 +211,10 @@ def _entries(folder: Folder, names: Collection[str], chosen_subjects: dict[str, 
     stems = Counter((folder.file(name).type, _stem(name)) for name in names if not own[name])
     for name in names:
         file, stem = folder.file(name), _stem(name)
-        if stem.endswith(("-key", "-value")):
+        is_for_topic = stem.endswith(("-key", "-value"))
+        if file.type == JSON and references[name] and (is_for_topic or not own[name]):
+            _report_unresolved_ref(folder, name)
+        if is_for_topic:
             own[name][chosen_subjects.get(name, stem)] = None
         elif not own[name] and stems[file.type, stem] > 1:
             folder.warn(f"{file.path} gets its path as its subject, because another file is named {stem} too")
@@ -209,6 +228,16 @@ def _entries(folder: Folder, names: Collection[str], chosen_subjects: dict[str, 
                 raise FileError(file.path, f"{entries[chosen].path} has the same subject, {chosen}. Rename one")
             entries[chosen] = Entry(file.path, chosen, file.content, folder.schemas[name], references[name])
     return _in_reference_order(entries)
+
+
+def _report_unresolved_ref(folder: Folder, name: str) -> None:
+    from pykbroker.schemas.json_schema.client import unresolved_ref
+
+    if ref := unresolved_ref(cast("JsonSchema", folder.schemas[name])):
+        folder.warn(
+            f"confluent-kafka for Python cannot resolve the $ref {ref[:200]!r} when it uses {folder.paths[name]}. "
+            "Give that file and all its imports an $id that is one base URL followed by the file's path"
+        )
 
 
 def _subject_of_import(imported: str, target: SourceFile, json_paths: dict[str, str]) -> str:

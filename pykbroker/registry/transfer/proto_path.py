@@ -15,12 +15,15 @@ _SKIPPED_FOLDERS = ("node_modules", "__pycache__")
 class ProtoPath:
     """`folders` are the include folders of all formats. They are searched in their order.
 
+    `roots` are folders that a project registers as a whole. A part of such a folder gets the same imports.
+
     The result of a search holds as long as the `read` files are unchanged, and none of the `absent` paths exists.
     `read` also has the folders that were listed.
     """
 
-    def __init__(self, folders: Iterable[str | os.PathLike[str]] = ()) -> None:
+    def __init__(self, folders: Iterable[str | os.PathLike[str]] = (), roots: Iterable[Path] = ()) -> None:
         self.folders = [Path(folder) for folder in folders]
+        self.roots = list(roots)
         self.read: dict[Path, None] = {}
         self.absent: dict[Path, None] = {}
         self._rules: dict[Path, BuildOutput] = {}  # by folder
@@ -125,6 +128,10 @@ def tracked_sources(folder: Path) -> list[Path]:
 def real(path: Path) -> Path:
     """Resolves links. Unlike Path.resolve() before Python 3.13, it does not raise for a loop."""
     return Path(os.path.realpath(path))
+
+
+def is_in(path: Path, folder: Path) -> bool:
+    return Path(os.path.abspath(path)).is_relative_to(os.path.abspath(folder))
 
 
 def related_folders(path: Path) -> list[Path]:

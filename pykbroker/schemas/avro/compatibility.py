@@ -142,8 +142,10 @@ def _explain(fault: ResolutionFault, place: _Place) -> tuple[str, str]:
         f"The {subject} is {describe(reader)} in {{reader}}, which cannot read the {describe(writer)} of {{writer}}."
     )
     if fault.code == "NAME_MISMATCH" and isinstance(writer, Named):
-        alias = writer.full_name if writer.namespace or not getattr(reader, "namespace", "") else f".{writer.name}"
-        return problem, f'Keep the name, or give the type "aliases": ["{shorten(alias)}"] in {{reader}}.'
+        if getattr(reader, "namespace", "") and not writer.namespace:
+            # The alias would have to be ".Name", which Java's Avro 1.12 does not match with Name.
+            return problem, "Keep the name. You may still add or remove the namespace."
+        return problem, f'Keep the name, or give the type "aliases": ["{shorten(writer.full_name)}"] in {{reader}}.'
     return problem, "Keep the type, use a union of both types in {reader}, or add a new field with a default."
 
 

@@ -15,6 +15,7 @@ compare    Confluent's compatibility rules
 limits     those of the rules that are for keywords without subschemas
 reasons    the sentences for each incompatibility
 hazards    changes that are compatible but change the meaning of data
+client     finds a `$ref` that confluent-kafka for Python does not resolve
 
 Values are not validated by a library, because the libraries do not limit the work that a schema can cause. Each level
 of an anyOf whose alternatives share a `$ref` doubles the time that jsonschema and jsonschema-rs need to explain a

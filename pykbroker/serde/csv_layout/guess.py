@@ -85,6 +85,8 @@ def guess_layout(
     layout = _choose(layouts, suffix, key, options) or layout_for(delimiter or NO_DELIMITER)
     if not layout.table:
         return None
+    first_lines = [head[row.line - first_line] for row in layout.table[:2]]
+    _check_header(layout, [other for other in layouts if _could_split(other, first_lines, suffix)], options)
     if layout.delimiter == NO_DELIMITER:
         _report_unused_delimiter(layouts, suffix, options)
     if not (options.header_row or options.no_header):
@@ -94,12 +96,47 @@ def guess_layout(
     return layout
 
 
-def describe(delimiter: str) -> str:
+def _describe(delimiter: str) -> str:
     return "tabs" if delimiter == "\t" else repr(delimiter)
 
 
 def no_header_advice(options: ReadOptions) -> str:
     return f"If the file has no header, set {options.name('no_header')}"
+
+
+def title_advice(options: ReadOptions) -> str:
+    name = options.name
+    return f"To skip a title, set {name('header_row')} to the line of the first record, with {name('no_header')}"
+
+
+def layout_advice(delimiter: str, options: ReadOptions) -> str:
+    """Returns the options that may help if a row does not fit the layout."""
+    name = options.name
+    split = "It is read as one column" if delimiter == NO_DELIMITER else f"Cells are split at {_describe(delimiter)}"
+    advice = f"{split}; correct the file, or set {name('delimiter')}"
+    if options.has_given_names:
+        return f"{advice} or {name('column_names')}. {title_advice(options)}"
+    return f"{advice} or {name('header_row')}. {no_header_advice(options)}"
+
+
+def _could_split(layout: Layout, lines: list[str], suffix: str) -> bool:
+    return all(layout.delimiter in line for line in lines) and not _is_text(layout.delimiter, suffix)
+
+
+def _check_header(layout: Layout, candidates: list[Layout], options: ReadOptions) -> None:
+    """Raises ValueError if the header is not valid CSV.
+
+    An invalid row lacks cells, so the guess may have taken it for a title, or for the header of one column."""
+    header = layout.table[0]
+    suspects = [(header, layout)]
+    if layout.titles and is_record(header.cells) and not header.follows_blank:
+        suspects.append((layout.titles[-1], layout))
+    if layout.delimiter == NO_DELIMITER and not options.has_given_names:
+        suspects += [(row, each) for each in candidates for row in each.titles + each.table if row.line <= header.line]
+    # The delimiter that splits off the most cells is the likeliest.
+    for row, its_layout in sorted(suspects, key=lambda suspect: -len(suspect[0].cells)):
+        if row.problem and (row is header or not row.is_comment):
+            raise ValueError(f"{row.fault}. {layout_advice(its_layout.delimiter, options)}")
 
 
 def _given_names(fields: Collection[str], options: ReadOptions) -> list[str]:
@@ -127,13 +164,13 @@ def _choose(layouts: list[Layout], suffix: str, key: str | None, options: ReadOp
     ]
     best = max(tables, key=lambda layout: (has_name(layout.names, key), _fit(layout)))
     if suffix == ".tsv" and best.delimiter != "\t":
-        problem = f"its header has no tabs, so cells are split at {describe(best.delimiter)}"
+        problem = f"its header has no tabs, so cells are split at {_describe(best.delimiter)}"
         options.warn("delimiter", f"{problem}. If that is wrong, set {options.name('delimiter')}")
     alternatives = [layout for layout in tables if layout is not best and _fit(layout) >= 0.75 * _fit(best)]
     if alternatives := [layout for layout in alternatives if layout.table[0].line <= best.table[0].line]:
         options.warn(
             "delimiter",
-            f"cells are split at {describe(best.delimiter)}, but {describe(alternatives[0].delimiter)} would fit too. "
+            f"cells are split at {_describe(best.delimiter)}, but {_describe(alternatives[0].delimiter)} would fit too. "
             f"If that is wrong, set {options.name('delimiter')}",
         )
     return best
@@ -161,12 +198,16 @@ def _fit(layout: Layout, first_line: int = 0) -> float:
     return sum(1 if len(cells) >= width else 0.9 for cells in rows if len(cells) > 1 and extent(cells) <= width)
 
 
+def _is_text(delimiter: str, suffix: str) -> bool:
+    """Returns whether the file's format makes the delimiter an ordinary character."""
+    return suffix == ".tsv" and delimiter != "\t"
+
+
 def _report_unused_delimiter(layouts: list[Layout], suffix: str, options: ReadOptions) -> None:
     for layout in layouts:
-        # In a .tsv file other delimiters are ordinary text, unless the first line has them too.
-        is_text = suffix == ".tsv" and layout.delimiter != "\t"
+        is_text = _is_text(layout.delimiter, suffix)  # then it is reported only in the first line
         if any(len(row.cells) > 1 for row in (layout.titles + layout.table)[: 1 if is_text else None]):
-            problem = f"it is read as one column, although it contains {describe(layout.delimiter)}"
+            problem = f"it is read as one column, although it contains {_describe(layout.delimiter)}"
             options.warn("delimiter", f"{problem}. If that is wrong, set {options.name('delimiter')}")
 
 
@@ -185,7 +226,10 @@ def _report_header(layout: Layout, options: ReadOptions) -> None:
     used, option = f"line {header.line} is used as the header", options.name("header_row")
     if layout.titles:
         title = " ".join(filter(None, layout.titles[0].cells))[:40]
-        options.warn("header", f"{used}, and the text above it is left out: {title!r}. If that is wrong, set {option}")
+        fault = next((row.fault for row in layout.titles if row.problem and not row.is_comment), None)
+        left_out = f"{used}, and the text above it is left out"
+        problem = f"{fault}; {left_out}" if fault else f"{left_out}: {title!r}"
+        options.warn("header", f"{problem}. If that is wrong, set {option}")
     kind = "header doubt" if _has_strong_doubt(header, rows) else "weak header doubt"
     if cell := data_cell(header.cells) or _date_or_amount(header.cells, options):
         advice = f"{no_header_advice(options)}; if another line is the header, set {option}"

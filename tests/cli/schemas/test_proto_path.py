@@ -154,8 +154,33 @@ def test_the_kit_registers_imports_only_if_the_file_needs_them(write, kafka):
     assert kafka.produce("t", VALUE, schema="c").decoded == VALUE
 
 
-def test_a_projects_include_path_does_not_change_a_file_that_a_command_can_read(write, kafka):
+def test_a_faulty_include_folder_of_a_project_does_not_stop_a_command(write, kafka, capfd):
     write({f"proto/{MONEY}": money(), f"vendor/{MONEY}": "invalid", "pykbroker.toml": 'proto_path = ["vendor"]'})
     command = ["schemas", "register", ORDER, "--registry", kafka.schema_registry_url]
     assert main([*command, "-Ivendor"]) == 1
     assert main(command) == 0
+    assert "searched without the project's folders" in capfd.readouterr().err
+
+
+@pytest.mark.parametrize("is_repository", [False, True])
+def test_register_finds_the_versions_that_a_project_has_registered(write, capfd, is_repository):
+    write({f"proto/{MONEY}": money("near"), f"vendor/{MONEY}": money(), f"vendor/{RULES}": proto("")})
+    write({"proto/shop/t-value.json": '{"$ref": "id.json"}', "proto/shop/id.json": '{"type": "string"}'})
+    write({"pykbroker.toml": 'schemas = "proto"\nproto_path = "vendor"'} | ({".git": ""} if is_repository else {}))
+    with KafkaBroker(project="pykbroker.toml") as kit:
+
+        def new_subjects(*arguments):
+            assert main(["schemas", "register", *arguments, "--json", "--registry", kit.schema_registry_url]) == 0
+            results = map(json.loads, capfd.readouterr().out.splitlines())
+            return [result["subject"] for result in results if result["new"]]
+
+        for path in (ORDER, "proto/shop/t-value.json", "proto/shop/order", "proto"):
+            assert new_subjects(path) == []
+        assert new_subjects(ORDER, "-Ivendor/shop") == [MONEY, "order"]
+
+
+def test_a_project_does_not_apply_to_a_file_outside_it(write, kafka, capfd):
+    write({"../other/a.proto": proto("message A {}", RULES), f"vendor/{RULES}": proto("")})
+    write({"pykbroker.toml": 'proto_path = "vendor"'})
+    assert main(["schemas", "register", "../other/a.proto", "--registry", kafka.schema_registry_url]) == 0
+    assert f"is read without {RULES}" in capfd.readouterr().err

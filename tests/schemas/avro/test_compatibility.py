@@ -25,7 +25,8 @@ def test_compatibility_result_matches_confluent(case):
     [
         ("long", "int", "TYPE_MISMATCH", "", "is int in v2, which cannot read the long of v1"),
         (record("a.A"), record("b.B"), "NAME_MISMATCH", "/name", '"aliases": ["a.A"] in v2'),
-        (record("A"), record("b.B"), "NAME_MISMATCH", "/name", '"aliases": [".A"] in v2'),
+        (record("A"), record("b.B"), "NAME_MISMATCH", "/name", "Keep the name. You may still add or remove"),
+        (record("A"), record("B"), "NAME_MISMATCH", "/name", '"aliases": ["A"] in v2'),
         (fixed("F", 1), fixed("F", 2), "FIXED_SIZE_MISMATCH", "/size", "2 bytes in v2 but 1 in v1"),
         (enum("E", "A", "B"), enum("E", "A"), "MISSING_ENUM_SYMBOLS", "/symbols", "can be B in v1"),
         (["null", "int"], ["null"], "MISSING_UNION_BRANCH", "/1", "needs a branch for int"),

@@ -156,7 +156,7 @@ class BeforeReady:
 
         def describe(cluster: "Cluster") -> None:
             from pykbroker.admin.project.served import ServedProject
-            from pykbroker.web.port import is_loopback
+            from pykbroker.config.sources.hosts import is_loopback
 
             served = cluster.part(ServedProject)
             served.path, served.at_start = None if project is None else str(project.path), project

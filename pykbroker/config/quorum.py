@@ -52,7 +52,7 @@ def own_listed_address(config: "BrokerConfig") -> tuple[str, int] | None:
 
 def _is_own(config: "BrokerConfig", host: str, port: int) -> bool:
     """Returns whether an address is evidently that of one of this node's controller listeners."""
-    from pykbroker.config.sources.hosts import is_local_host, is_loopback
+    from pykbroker.config.sources.hosts import is_local_host, is_localhost
 
     listeners = controller_listeners(config)
     if any((host, port) == (each.host, each.port) for each in (*listeners, *advertised_endpoints(config))):
@@ -60,7 +60,7 @@ def _is_own(config: "BrokerConfig", host: str, port: int) -> bool:
     if any(each.port == 0 for each in listeners):
         return True  # no setting can name such a listener, so the node cannot be one of several voters
     return any(
-        is_local_host(host) if each.host in WILDCARDS else is_loopback(each.host) and is_loopback(host)
+        is_local_host(host) if each.host in WILDCARDS else is_localhost(each.host) and is_localhost(host)
         for each in listeners
         if each.port == port
     )

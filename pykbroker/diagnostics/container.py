@@ -26,7 +26,7 @@ def unreachable_listeners(config: "BrokerConfig") -> "list[Endpoint]":
     if not hosts.has_clients_outside_container() or _SERVED_DIRECTORIES.isdisjoint(log_directories(config)):
         return []
     listeners = client_listeners(config)
-    local = [endpoint for endpoint in listeners if hosts.is_loopback(endpoint.host)]
+    local = [endpoint for endpoint in listeners if hosts.is_localhost(endpoint.host)]
     # A single broker may keep its inter-broker listener to itself, if its clients have another one.
     private = () if local == listeners else (inter_broker_listener(config), _ADDED_BY_IMAGE)
     return [endpoint for endpoint in local if endpoint.listener not in private]

@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Mapping
 
-from pykbroker.config.sources.hosts import is_loopback
+from pykbroker.config.sources.hosts import is_localhost
 from pykbroker.ids import Endpoint, TopicPartition
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.metadata.topics import NO_LEADER
@@ -46,9 +46,9 @@ def loopback_leader(
     follower: int, partitions: list[TopicPartition], image: MetadataImage, endpoints: Mapping[int, Endpoint]
 ) -> str:
     """Describes a leader that advertises localhost although its follower does not, or returns an empty text."""
-    if follower in endpoints and not is_loopback(endpoints[follower].host):
+    if follower in endpoints and not is_localhost(endpoints[follower].host):
         for number in leaders_of(partitions, image):
-            if (endpoint := endpoints.get(number)) and is_loopback(endpoint.host):
+            if (endpoint := endpoints.get(number)) and is_localhost(endpoint.host):
                 return (
                     f"Broker {number} advertises {host_and_port(endpoint.host, endpoint.port)}, "
                     f"which does not lead to it from another container or host. {_ADVICE}"

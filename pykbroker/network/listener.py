@@ -342,11 +342,6 @@ def plain_host(host: str) -> str:
     return host[7:] if host.startswith("::ffff:") and "." in host else host
 
 
-def is_loopback(host: str) -> bool:
-    """Returns whether an IP address is a loopback address."""
-    return host == "::1" or plain_host(host).startswith("127.")
-
-
 def _explained(host: str, port: int, error: OSError) -> BindError:
     where = host_and_port(host or "0.0.0.0", port)
     if isinstance(error, _PartlyInUse):

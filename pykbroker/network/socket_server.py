@@ -11,11 +11,12 @@ from pykbroker.config.definitions import BROKER
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.listener_config import ListenerConfig
 from pykbroker.config.listeners import SASL_PROTOCOLS, TLS_PROTOCOLS, WILDCARDS, inter_broker_listener
+from pykbroker.config.sources.hosts import is_loopback
 from pykbroker.isolation.kit import get_logger, is_in_kit
 from pykbroker.network.connection import Connection, Session, SharedState
 from pykbroker.network.connection_limits import UNLIMITED, ConnectionLimits
 from pykbroker.network.ip_overrides import by_address, has_names
-from pykbroker.network.listener import Address, BindError, Listener, bind, is_loopback
+from pykbroker.network.listener import Address, BindError, Listener, bind
 from pykbroker.network.memory_budget import DEFAULT_LIMIT, MemoryBudget
 from pykbroker.network.sweep import Sweep
 from pykbroker.network.transport import PlainTransport, Transport

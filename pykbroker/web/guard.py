@@ -2,13 +2,26 @@
 
 import re
 from hmac import compare_digest
+from ipaddress import ip_address
 
 from pykbroker.web.messages import JSON, HttpError, Request
-from pykbroker.web.port import is_loopback
 
 # These paths need no token. They reveal no data, and address bars and health checks cannot send one.
 _PUBLIC = re.compile(r"/+(|page/[\w/.-]+|health|ready)")
 _SCRIPT = re.compile(r"/+page/[\w/-]+\.js")
+# Docker and Podman give the host these names. No website can own them, because public DNS lacks their domains.
+_OWN_NAMES = re.compile(
+    r"localhost|(host|gateway)\.docker\.internal|host\.containers\.internal"
+    r"|docker\.for\.(mac|win)\.(localhost|host\.internal)"
+)
+
+
+class UnknownHost(HttpError):
+    """Prevents DNS rebinding: a foreign page could resolve its own host name to this machine."""
+
+    def __init__(self, host: str) -> None:
+        advice = "Call localhost, an IP address or host.docker.internal, or else set --http-token and send the token"
+        super().__init__(403, f"Host {host[:300]!r} is not accepted, because a website could own that name. {advice}")
 
 
 def check(
@@ -44,10 +57,18 @@ def check(
             advice += ". In a container, the token is the value of PYKBROKER_HTTP_TOKEN"
             advice += ". The packages for Java, Go and Node send PYKBROKER_HTTP_TOKEN, so set it for your tests"
             raise HttpError(401, advice, (("WWW-Authenticate", "Bearer"),))
-    # Prevents DNS rebinding: a foreign page could resolve its own host name to this machine.
-    elif not is_loopback(re.sub(r":[0-9]+$", "", host).strip("[]")):
-        raise HttpError(403, f"Host {host!r}: without --http-token, call localhost, 127.0.0.1 or [::1]")
+    elif not _is_safe_host(re.sub(r":[0-9]+$", "", host).strip("[]")):
+        raise UnknownHost(host)
     check_content_type(request, types)
+
+
+def _is_safe_host(host: str) -> bool:
+    """Returns whether no foreign DNS server decides where `host` leads."""
+    try:
+        ip_address(host)
+    except ValueError:
+        return _OWN_NAMES.fullmatch(host) is not None
+    return True
 
 
 def check_content_type(request: Request, types: tuple[str, ...]) -> None:

@@ -1,6 +1,5 @@
 """The socket of the HTTP port. The HTTP server's modules are imported when the first client connects."""
 
-import ipaddress
 import os
 import socket
 import sys
@@ -12,6 +11,7 @@ import trio
 
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.listeners import listeners, security_protocols
+from pykbroker.config.sources.hosts import is_loopback
 from pykbroker.isolation.kit import get_logger
 from pykbroker.network.listener import BindError, bind
 from pykbroker.node.shared_server import StartError, start_error
@@ -27,13 +27,6 @@ MAX_CONNECTIONS = 384  # further clients wait in the backlog
 MAX_STREAMS = 128  # event streams never end, so they may take only a part of the connections
 REGISTRY_SITE = "pykbroker.web.registry.own_site"
 _RETRY_DELAY = 5.0  # seconds after a failure
-
-
-def is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host.lower() == "localhost"
 
 
 def port_error(error: BindError, options: str) -> StartError:

@@ -33,6 +33,7 @@ def server(
 ) -> Serve:
     """Returns the function that serves one client."""
     streams = trio.CapacityLimiter(MAX_STREAMS)
+    has_logged_host = False
 
     def check(request: Request) -> NowOrLater[None]:
         if service and service.serves(request):
@@ -41,6 +42,10 @@ def server(
         return None
 
     def rejection(request: Request, error: HttpError) -> Response:
+        nonlocal has_logged_host
+        if isinstance(error, guard.UnknownHost) and not has_logged_host:  # many clients show only the status
+            has_logged_host = True
+            LOG.warning("Rejected an HTTP request: %s", error)
         return service.rejection(error) if service and service.serves(request) else error.response
 
     async def answer(request: Request) -> Response:

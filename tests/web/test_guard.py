@@ -36,3 +36,23 @@ def test_an_origin_that_differs_from_host_needs_the_token(token, sent, request_l
     with pytest.raises(HttpError) as raised:
         guard.check(token, request)
     assert raised.value.response.status == status
+
+
+def request_for(host):
+    return Request("GET", "/api/about", "", {"host": host})
+
+
+@pytest.mark.parametrize("port", ["", ":8081"])
+@pytest.mark.parametrize(
+    "host", ["LocalHost", "0.0.0.0", "192.0.2.1", "[::]", "[::1]", "host.docker.internal", "host.containers.internal"]
+)
+def test_a_host_that_no_website_can_own_needs_no_token(host, port):
+    assert guard.check(None, request_for(host + port)) is None
+
+
+@pytest.mark.parametrize(
+    "host", ["", "kafka", "127.0.0.1.example", "host.docker.internal.example", "my-host.docker.internal", "localhost.x"]
+)
+def test_any_other_host_is_rejected_with_the_remedy(host):
+    with pytest.raises(guard.UnknownHost, match="--http-token"):
+        guard.check(None, request_for(f"{host}:8081"))

@@ -149,6 +149,26 @@ def test_origin_host_type_and_size_checks_apply_to_the_registry(url):
     assert send(url, "GET /nothing") == (404, {"error_code": 404, "message": "HTTP 404 Not Found"})
 
 
+def test_an_unknown_host_is_logged_once(tmp_path):
+    with (tmp_path / "log").open("w") as log, served(stderr=log) as api:
+        hosts = ["host.docker.internal:9080", "0.0.0.0:9080", "kafka:9080", "kafka:9080", "other"]
+        statuses = [send(f"{api.url}/registry", "GET /subjects", Host=host)[0] for host in hosts]
+    assert statuses == [200, 200, 403, 403, 403]
+    [line] = [line for line in (tmp_path / "log").read_text(encoding="utf-8").splitlines() if "Host" in line]
+    assert ("'kafka:9080'" in line, "--http-token" in line) == (True, True)
+
+
+def test_a_client_with_another_url_is_told_the_registrys(api, url):
+    path = api.call("kits")["path"]
+    with kit() as (_, own):
+        for given, right in (api.url, url), (api.url + path, f"{api.url}{path}/registry"), (f"{own}/registry", own):
+            for request in "POST /subjects/s/versions", "GET /schemas/ids/1":
+                status, body = send(given, request)
+                assert (status, body["error_code"], body["message"].split()[-1]) == (404, 404, right)
+            assert register(right, "s", '"int"') == 1
+    assert api.ask(path, method="DELETE")[0] < 300
+
+
 def test_deleting_a_context_returns_no_content(api, url):
     with api.connect() as connection:
         connection.request("DELETE", "/registry/contexts/.unused")

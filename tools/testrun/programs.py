@@ -16,6 +16,9 @@ MARKERS = (*TOOLCHAINS, "browser", "docker", "root", "windows", "program")
 # CI installs the package if the program is missing.
 DEBIAN_PACKAGES = {
     "chromium-headless-shell": "chromium-headless-shell",
+    "WebKitWebDriver": "webkit2gtk-driver",
+    "Xvfb": "xvfb",
+    "firefox-esr": "firefox-esr",
     "clang": "clang",
     "zsh": "zsh",
     "fish": "fish",

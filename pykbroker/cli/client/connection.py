@@ -134,13 +134,13 @@ def _connection_problem(kafka: Client, error: errors.ClientError) -> str:
 def _local_advice(address: str) -> str | None:
     """Names the client settings of the pykbroker at `address`, if this user has started it with --tls or --user."""
     from pykbroker.cli.directories import client_file_in, shown
-    from pykbroker.config.sources.hosts import is_loopback
+    from pykbroker.config.sources.hosts import is_localhost
     from pykbroker.discovery.projects import broker_processes
 
     host, _, port = address.rpartition(":")
     for broker in broker_processes():
         has_port = any(own.endswith(f":{port}") for own in broker.addresses)
-        is_there = address in broker.addresses or (has_port and is_loopback(host.strip("[]")))
+        is_there = address in broker.addresses or (has_port and is_localhost(host.strip("[]")))
         if is_there and (path := client_file_in(broker.directories)):
             return f"it was started with --tls or --user, so give the command `-F {shown(path)}`"
     return None

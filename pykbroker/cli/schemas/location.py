@@ -138,7 +138,7 @@ def _without_configured_cluster(options: Namespace, settings: dict[str, str], wr
 
 def _on_loopback(url: str) -> tuple[str, int] | None:
     """Returns the host and the port of a URL on loopback, or else None."""
-    from pykbroker.web.port import is_loopback
+    from pykbroker.config.sources.hosts import is_loopback
 
     if (location := _parse_if_valid(url)) is None:
         return None

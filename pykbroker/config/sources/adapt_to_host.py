@@ -84,7 +84,7 @@ def _listener_for(name: str, host: str, port: str) -> str:
     The listener binds all interfaces, as in Kafka's images. If the host is a loopback address or does not resolve, the
     listener binds only localhost. That exception does not apply in a container, whose ports are forwarded.
     """
-    is_private = hosts.is_loopback(host) or not (host == _COMMAND or hosts.is_known(host))
+    is_private = hosts.is_localhost(host) or not (host == _COMMAND or hosts.is_known(host))
     return f"{name}://{'localhost' if is_private and not hosts.is_container() else ''}:{port}"
 
 

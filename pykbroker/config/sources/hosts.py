@@ -12,12 +12,24 @@ DNS_TIMEOUT = 2.0
 OWN_NETWORK_VARIABLE = "PYKBROKER_OWN_NETWORK"
 # The image passes its warning about an unused volume to `pykbroker why` in this variable.
 VOLUME_NOTE_VARIABLE = "PYKBROKER_VOLUME_NOTE"
-_LOOPBACK = ("localhost", "127.0.0.1", "::1")
+_LOCALHOST = ("localhost", "127.0.0.1", "::1")
 _EVERYWHERE = ("", "0.0.0.0", "::")
 
 
 def is_loopback(host: str) -> bool:
-    return host.lower() in _LOOPBACK
+    """Returns whether only this machine can reach `host`, which is a name or an IP address without brackets."""
+    from ipaddress import ip_address
+
+    try:
+        address = ip_address(host)
+    except ValueError:
+        return is_localhost(host)
+    return (getattr(address, "ipv4_mapped", None) or address).is_loopback
+
+
+def is_localhost(host: str) -> bool:
+    """Returns whether `host` is localhost or one of its two addresses. Another node may listen on 127.0.0.2."""
+    return host.lower() in _LOCALHOST
 
 
 def is_number(host: str) -> bool:
@@ -40,7 +52,7 @@ def is_known(host: str) -> bool:
 
     A name without a dot counts only if it resolves to this machine, because some DNS servers resolve any name.
     """
-    if host in _EVERYWHERE or is_loopback(host):
+    if host in _EVERYWHERE or is_localhost(host):
         return True
     return bool(_addresses(host)) and ("." in host or is_number(host) or is_local_host(host))
 
@@ -52,7 +64,7 @@ def resolves(host: str) -> bool:
 @cache
 def is_local_host(host: str) -> bool:
     """Returns whether `host` is, or resolves to, an address of this machine."""
-    return host in _EVERYWHERE or is_loopback(host) or any(_is_own(*address) for address in _addresses(host))
+    return host in _EVERYWHERE or is_localhost(host) or any(_is_own(*address) for address in _addresses(host))
 
 
 @cache
@@ -86,6 +98,6 @@ def _is_own(family: int, address: tuple[str, int]) -> bool:
 
 def is_unreachable_for_local_client(client_host: str, local_port: int, host: str, port: int) -> bool:
     """Returns whether a local client would be sent to an IP address that this machine lacks, such as a router's."""
-    if port != local_port or not is_loopback(client_host) or is_loopback(host):
+    if port != local_port or not is_localhost(client_host) or is_localhost(host):
         return False
     return is_number(host) and not is_local_host(host)

@@ -25,6 +25,11 @@ CONTENT_TYPE: Final = "application/vnd.schemaregistry.v1+json"
 ACCEPTED_TYPES: Final = (CONTENT_TYPE, "application/vnd.schemaregistry+json", JSON, "application/octet-stream")
 _BELOW_PREFIX: Final = re.compile(r"(?:/+api/+kits/+(?P<kit>\w+))?/+registry(?P<path>/.*|)")
 _AT_ROOT: Final = re.compile(r"(?P<kit>)(?P<path>.*)")
+# Matches the requests of a client whose URL lacks /registry. The path of a kit's operation has no further slash.
+_WITHOUT_PREFIX: Final = re.compile(
+    r"(?:/+api/+kits/+(?P<kit>\w+)(?=/+\w+/+[^/]))?"
+    r"(?P<path>/+(?:subjects|schemas|config|mode|compatibility|contexts)(?:/.*)?)"
+)
 _CHALLENGE: Final = (("WWW-Authenticate", 'Basic realm="pykbroker", charset="UTF-8"'),)
 _REGISTRY_MODULE: Final = "pykbroker.admin.registry"
 
@@ -41,9 +46,10 @@ class RegistryService:
         self._token = token
         self._call_kit = call_kit
         self._paths = _AT_ROOT if call_kit is None else _BELOW_PREFIX
+        self._wrong_paths = _BELOW_PREFIX if call_kit is None else _WITHOUT_PREFIX
 
     def serves(self, request: Request) -> bool:
-        return self._paths.fullmatch(request.path) is not None
+        return self._match(request) is not None
 
     async def check(self, request: Request) -> None:
         try:
@@ -67,6 +73,10 @@ class RegistryService:
             raise HttpError(401, "Unauthorized: the user name or the password is wrong", _CHALLENGE)
 
     async def answer(self, request: Request) -> Response:
+        if self._wrong_paths.fullmatch(request.path):
+            message = f"This is not the schema registry's URL. Set schema.registry.url to {self._url(request)}"
+            await self._note(request, 404, message)
+            raise HttpError(404, message)
         principal = await self._principal(request)
 
         async def call(**arguments: Any) -> Any:
@@ -102,8 +112,18 @@ class RegistryService:
     def rejection(self, error: HttpError) -> Response:
         return error_response(error)
 
+    def _url(self, request: Request) -> str:
+        """Returns the registry's URL, with the host and the port by which the client has reached this one."""
+        origin, kit = f"http://{request.headers.get('host', 'HOST:PORT')[:300]}", self._part(request, "kit")
+        if self._call_kit is None:
+            return origin
+        return f"{origin}/api/kits/{kit}/registry" if kit else f"{origin}/registry"
+
+    def _match(self, request: Request) -> re.Match[str] | None:
+        return self._paths.fullmatch(request.path) or self._wrong_paths.fullmatch(request.path)
+
     def _part(self, request: Request, name: str) -> str:
-        match = self._paths.fullmatch(request.path)
+        match = self._match(request)
         return match[name] or "" if match else ""
 
     async def _run(self, request: Request, function: Callable[..., Awaitable[Any]], /, **arguments: Any) -> Any:

@@ -5,7 +5,7 @@ from threading import Event
 import pytest
 
 from pykbroker.config.sources import hosts
-from pykbroker.config.sources.hosts import is_known, is_local_host, is_loopback
+from pykbroker.config.sources.hosts import is_known, is_local_host, is_localhost, is_loopback
 
 
 @pytest.mark.parametrize("host", ["", "0.0.0.0", "::", "localhost", "127.0.0.1", "127.0.0.2"])
@@ -23,8 +23,8 @@ def test_unresolvable_or_invalid_host_is_unknown(host: str) -> None:
 def test_address_of_another_machine_is_known_but_not_local() -> None:
     assert is_known("192.0.2.1")  # reserved for documentation, so no machine has it
     assert not is_local_host("192.0.2.1")
-    assert not is_loopback("192.0.2.1")
-    assert is_loopback("LOCALHOST")
+    assert not is_localhost("192.0.2.1")
+    assert is_localhost("LOCALHOST")
 
 
 def test_dns_that_resolves_every_name_does_not_make_container_names_known(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -49,3 +49,9 @@ def test_the_name_of_another_container_resolves(monkeypatch: pytest.MonkeyPatch)
     found = [(hosts.socket.AF_INET, hosts.socket.SOCK_STREAM, 6, "", ("192.0.2.1", 0))]
     monkeypatch.setattr(hosts.socket, "getaddrinfo", lambda host, *_, **__: found if host == b"running-voter" else [])
     assert (hosts.resolves("running-voter"), hosts.resolves("absent-voter")) == (True, False)
+
+
+def test_every_loopback_address_counts_as_loopback_but_not_as_localhost() -> None:
+    assert all(map(is_loopback, ["LocalHost", "127.0.0.2", "::1", "::ffff:127.0.0.1"]))
+    assert not any(map(is_loopback, ["", "0.0.0.0", "::", "192.0.2.1", "127.example", "localhost.example"]))
+    assert not is_localhost("127.0.0.2")

@@ -13,6 +13,7 @@ class HttpToKafkaPort(Rule):
         caller = event.caller
         text = (
             f"A program at {caller.host} speaks HTTP to port {caller.port}, which takes only Kafka's protocol. "
-            "Use a Kafka client, or send HTTP to the port that --http-port opens."
+            "Use a Kafka client, or send HTTP to the port that --http-port opens (default: 9080). "
+            "The schema registry is at the path /registry of that port."
         )
         yield Finding(caller, text)

@@ -3,7 +3,7 @@
 With port mapping the advertised and the local address differ too, so the rule relies on the client's behaviour.
 """
 
-from pykbroker.config.sources.hosts import is_loopback
+from pykbroker.config.sources.hosts import is_localhost
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
@@ -53,7 +53,7 @@ class _Visits:
 
         A remote client does not count, because an idle one behind a port mapping looks the same.
         """
-        is_redirected = is_loopback(self.peer.host) and self.advertised[1] != self.peer.local_port
+        is_redirected = is_localhost(self.peer.host) and self.advertised[1] != self.peer.local_port
         return is_redirected and self.closed == 1 and not self.open and not self.names_topics
 
 
@@ -87,7 +87,7 @@ class UnreachableAddress(Rule):
         if response is None or len(response.brokers) != 1:
             return ()
         host, port = response.brokers[0].host, response.brokers[0].port
-        if port == peer.local_port and (host == peer.local_host or (is_loopback(host) and is_loopback(peer.host))):
+        if port == peer.local_port and (host == peer.local_host or (is_localhost(host) and is_localhost(peer.host))):
             return ()
         visits = self._visits.get(_subject(peer))
         if visits is None or (view.now - visits.latest > _MAX_PAUSE_SECONDS and not visits.open):

@@ -60,6 +60,12 @@ def test_eslint_skips_the_copy(shop: Project, rules: dict[str, list[str]]) -> No
     assert shop.run("node", "node_modules/eslint/bin/eslint.js", "--max-warnings=0", COPY) == ""
 
 
+def test_eslint_that_forbids_directives_skips_the_copy_with_the_printed_line(shop: Project) -> None:
+    line = printed_line(add_copy(shop), "for ESLint")
+    shop.write("eslint.config.js", f"module.exports = [{line} {{ linterOptions: {{ noInlineConfig: true }} }}];")
+    assert shop.run("node", "node_modules/eslint/bin/eslint.js", "--max-warnings=0", ".") == ""
+
+
 def test_prettier_skips_the_copy(shop: Project) -> None:
     add_copy(shop)
     shop.write(".prettierrc", '{ "singleQuote": true }\n')

@@ -72,10 +72,13 @@ If package.json does not name it yet, run the line for your package manager:
   npm install --save-dev ./third_party/pykbroker-node
   pnpm add -D ./third_party/pykbroker-node
   yarn add -D pykbroker@link:./third_party/pykbroker-node
-Prettier, ESLint and Jest's default coverage skip the copy. Exclude it from other tools, with the lines that apply:
+By default, Prettier, ESLint and Jest's coverage skip the copy. If a tool reports it, add that tool's line:
   for c8:                               --include "**" --include "!**/third_party/pykbroker-node/**"
   for Vitest 3, in `coverage`:          include: ["**", "!**/third_party/pykbroker-node/**"],
-  for ESLint's rules that need types:   { ignores: ["**/third_party/pykbroker-node/**"] },
+  for ESLint:                           { ignores: ["**/third_party/pykbroker-node/**"] },
+  for Prettier, in .prettierignore:     **/third_party/pykbroker-node/
+  for Biome 2, in `files.includes`:     "**", "!**/third_party/pykbroker-node"
+  for oxlint, in `ignorePatterns`:      "**/third_party/pykbroker-node/**"
   for Jest's coverage with V8:          coveragePathIgnorePatterns: ["/node_modules/", "/third_party/pykbroker-node/"],
   for Jest above several copies:        modulePathIgnorePatterns: ["/third_party/pykbroker-node/"],"""
 

@@ -30,7 +30,7 @@ def read(tmp_path):
         ("a\r=1", '"a\r=1"'),
     ],
 )
-def test_a_group_is_written_as_text_and_read_back(group, start, read, capsys):
+def test_a_group_is_written_as_kafka_writes_it(group, start, read, capsys):
     offsets_file.write([(group, *ORDERS, 5)], {group}, with_group=True)
     text = capsys.readouterr().out
     assert text.startswith(f"{start},")
@@ -40,7 +40,7 @@ def test_a_group_is_written_as_text_and_read_back(group, start, read, capsys):
 def test_a_topic_is_written_as_text_and_read_back(read, capsys):
     offsets_file.write([("billing", "-a1", 0, 5)], (), with_group=False)
     text = capsys.readouterr().out
-    assert text == "'-a1,0,5\n\n"
+    assert text == "-a1,0,5\n\n"
     assert read(text, ["billing"], only_group="billing") == {"billing": {("-a1", 0): 5}}
 
 

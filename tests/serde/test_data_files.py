@@ -440,17 +440,31 @@ def test_the_error_about_an_unnamed_column_says_how_to_name_it():
     [
         ('"id" "name"\n"1" 1 "Berg, Anna"\n', 1),
         ('"id,name\n1,Anna\n', 1),
-        ('id,"name\n1,Anna\n', 1),
-        ('id\t"name\n1\t\n', 1),
-        ('id,"name"x,city\n1,Anna,Rome\n', 1),
-        ('"id","name\n"1","Anna"\n"2","Tom"\n"3","Eva"\n', 1),
-        ('# by Berg, "Anna\nid,name\n1,Anna\n', 1),
         ('id,name\n1,Anna\n# by Berg, "Anna\n2,Tom\n', 3),
     ],
 )
 def test_a_stray_quote_in_the_header_or_a_comment_is_rejected(content, line):
     with pytest.raises(ValueError, match=f"line {line} is not valid CSV: .*quote.*set `delimiter`"):
         read(content)
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        'id,"name\n1,Anna\n',
+        'id\t"name\n1\t\n',
+        'id,"name"x,city\n1,Anna,Rome\n',
+        '"id","name\n"1","Anna"\n"2","Tom"\n"3","Eva"\n',
+        '# by Berg, "Anna\nid,name\n1,Anna\n',
+    ],
+)
+def test_a_stray_quote_that_another_reading_avoids_gets_a_warning(content):
+    assert "line 1 is not valid CSV: " in rows(content)[1]
+
+
+def test_a_title_with_quotes_above_a_header_of_months_is_left_out():
+    table, warning = rows('"Acme" sales report\nproduct,2026-01\nTea,5\n')
+    assert (table, "line 1 is not valid CSV" in warning) == ([{"product": "Tea", "2026-01": "5"}], True)
 
 
 def test_a_stray_quote_is_allowed_in_a_title_a_comment_and_a_single_column():
@@ -463,7 +477,9 @@ def test_a_stray_quote_is_allowed_in_a_title_a_comment_and_a_single_column():
     assert warning.startswith("line 1 is not valid CSV")
 
 
-@given(st.lists(st.sampled_from(['"', ",", ";", " ", "\n", "# ", "id", "1"])).map("".join), st.sampled_from([None, " "]))
+@given(
+    st.lists(st.sampled_from(['"', ",", ";", " ", "\n", "# ", "id", "1"])).map("".join), st.sampled_from([None, " "])
+)
 def test_any_text_gives_rows_or_a_message(content, delimiter):
     with suppress(ValueError):
         assert all(rows(content, delimiter=delimiter)[0])

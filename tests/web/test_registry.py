@@ -161,7 +161,12 @@ def test_an_unknown_host_is_logged_once(tmp_path):
 def test_a_client_with_another_url_is_told_the_registrys(api, url):
     path = api.call("kits")["path"]
     with kit() as (_, own):
-        for given, right in (api.url, url), (api.url + path, f"{api.url}{path}/registry"), (f"{own}/registry", own):
+        for given, right in (
+            (api.url, url),
+            (f"{api.url}/api", url),
+            (api.url + path, f"{api.url}{path}/registry"),
+            (f"{own}/registry", own),
+        ):
             for request in "POST /subjects/s/versions", "GET /schemas/ids/1":
                 status, body = send(given, request)
                 assert (status, body["error_code"], body["message"].split()[-1]) == (404, 404, right)

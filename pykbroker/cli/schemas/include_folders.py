@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, TypeVar
 from pykbroker.cli.client.screen import warn
 from pykbroker.config.errors import ConfigError
 from pykbroker.project.location import find_project
-from pykbroker.registry.transfer.files import FileError
+from pykbroker.registry.transfer.files import FileError, project_root
 from pykbroker.registry.transfer.proto_path import ProtoPath, is_in
 
 if TYPE_CHECKING:
@@ -18,13 +18,15 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-def read_as_project(options: Namespace, names: Iterable[str], read: Callable[[ProtoPath], T]) -> T:
-    """Finds the imports that `up` finds, so that both register the same version.
+def read_as_project(options: Namespace, names: list[str], read: Callable[[ProtoPath], T]) -> T:
+    """Finds the imports that `up` finds if it registers these files too, so that both register the same version.
 
     Files that fail that way are read without their project, because earlier releases accepted them.
     """
     if options.proto_path or not (search := _project_search(names)):
         return read(ProtoPath(options.proto_path or ()))
+    if not all(project_root(Path(name), search) for name in names):
+        return with_include_folders(options, names, read)
     try:
         return read(search)
     except FileError as error:

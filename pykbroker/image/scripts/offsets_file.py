@@ -1,6 +1,6 @@
 """The CSV file that kafka-consumer-groups writes with --export and reads with --from-file.
 
-A name that a spreadsheet would evaluate is written after an apostrophe. Kafka does not do that, and a group's own name
+A group that a spreadsheet would evaluate is written after an apostrophe. Kafka does not do that, and a group's own name
 may start with an apostrophe. So a cell that is the name of an existing group always means that group.
 """
 
@@ -30,7 +30,7 @@ def is_formula(name: str) -> bool:
 def write(rows: Iterable[tuple[str, str, int, int]], existing: Collection[str], *, with_group: bool) -> None:
     """Prints rows of group, topic, partition and offset. `existing` has the names of the groups."""
     for group, topic, partition, offset in rows:
-        cells = [_as_text(group, existing), _as_text(topic, ()), partition, offset]
+        cells = [_as_text(group, existing), topic, partition, offset]
         needs_quotes = with_group and _FORMULA_AFTER_SEPARATOR.search(group)
         writer = csv.writer(
             sys.stdout, lineterminator="\n", quoting=csv.QUOTE_NONNUMERIC if needs_quotes else csv.QUOTE_MINIMAL
@@ -94,4 +94,4 @@ def _parse(cells: list[str], only_group: str | None) -> tuple[str, TopicPartitio
     if len(cells) != 4:
         raise csv.Error("expected GROUP,TOPIC,PARTITION,OFFSET with commas. With one --group, GROUP may be left out")
     group, topic, partition, offset = cells
-    return group, TopicPartition(_without_escape(topic.strip()), number(0)(partition)), number(0, MAX_OFFSET)(offset)
+    return group, TopicPartition(topic.strip(), number(0)(partition)), number(0, MAX_OFFSET)(offset)

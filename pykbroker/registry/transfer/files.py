@@ -61,7 +61,7 @@ def read(
         with blaming(path):
             is_folder = path.is_dir()
             path.stat()
-        root = _project_root(path, search)
+        root = project_root(path, search)
         if not is_folder:
             found = _entries_of(whole_at(root) if root else root_of(path, folder_at), path, subject)
         elif subject is not None:
@@ -88,11 +88,16 @@ def read_type(
     return declared, paths
 
 
-def _project_root(path: Path, search: ProtoPath) -> Path | None:
-    """Returns the project's folder of schemas if it contains `path`, and neither is a cloned folder."""
+def project_root(path: Path, search: ProtoPath) -> Path | None:
+    """Returns the folder of schemas with which a project registers `path`, unless one of them is a cloned folder."""
     for root in search.roots:
         if is_in(path, root) and not any(os.path.exists(folder / INDEX_NAME) for folder in (root, path)):
-            return Path(os.path.abspath(root) if path.is_absolute() else os.path.relpath(root))
+            below = Path(os.path.relpath(path, root))
+            is_linked = any(
+                os.path.islink(root / step) and os.path.isdir(root / step) for step in (below, *below.parents)[:-1]
+            )
+            if not is_linked and not any(name.startswith(".") for name in below.parts):
+                return Path(os.path.abspath(root) if path.is_absolute() else os.path.relpath(root))
     return None
 
 
@@ -119,6 +124,9 @@ def _all_entries(folder: Folder, part: Path) -> list[Entry]:
 
     Skips some files with a warning, unless a schema imports them. See _reason_to_skip().
     """
+    for link in folder.skipped_links:
+        if is_in(link, part):
+            folder.warn(f"{link} is skipped, because it is a link to a folder")
     indexed = _take_indexed(folder) if (folder.root / INDEX_NAME).exists() else []
     reasons = {name: _reason_to_skip(folder, name) for name, path in list(folder.paths.items()) if is_in(path, part)}
     used = folder.with_imports(name for name, reason in reasons.items() if reason is None)

@@ -148,14 +148,14 @@ class Folder:
         self.schemas: dict[str, Schema | None] = {}  # by file name
         self._unreadable: list[FileError] = []
         self._declared_below: dict[tuple[Path, _Listing, str, str], _Declarations] = {}
+        self.skipped_links: list[Path] = []  # to folders
         with blaming(root):
             self.paths = dict(sorted(self._walk()))
 
     def _walk(self) -> Iterator[tuple[str, Path]]:
         for parent, folders, names in os.walk(self.root, onerror=_raise):
             folders[:] = [name for name in folders if self._is_whole and not name.startswith(".")]
-            for link in (Path(parent, name) for name in folders if os.path.islink(os.path.join(parent, name))):
-                self.warn(f"{link} is skipped, because it is a link to a folder")
+            self.skipped_links += [Path(parent, name) for name in folders if os.path.islink(os.path.join(parent, name))]
             for path in (Path(parent, name) for name in names if type_of_name(name) and not name.startswith(".")):
                 yield _composed(path.relative_to(self.root).as_posix()), path
 

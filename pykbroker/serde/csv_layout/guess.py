@@ -124,19 +124,18 @@ def _could_split(layout: Layout, lines: list[str], suffix: str) -> bool:
 
 
 def _check_header(layout: Layout, candidates: list[Layout], options: ReadOptions) -> None:
-    """Raises ValueError if the header is not valid CSV.
-
-    An invalid row lacks cells, so the guess may have taken it for a title, or for the header of one column."""
+    """Raises ValueError if the header is not valid CSV. Warns if that may be why the file has only one column."""
     header = layout.table[0]
     suspects = [(header, layout)]
-    if layout.titles and is_record(header.cells) and not header.follows_blank:
-        suspects.append((layout.titles[-1], layout))
     if layout.delimiter == NO_DELIMITER and not options.has_given_names:
         suspects += [(row, each) for each in candidates for row in each.titles + each.table if row.line <= header.line]
-    # The delimiter that splits off the most cells is the likeliest.
-    for row, its_layout in sorted(suspects, key=lambda suspect: -len(suspect[0].cells)):
-        if row.problem and (row is header or not row.is_comment):
+    if faulty := [(row, each) for row, each in suspects if row.problem and (row is header or not row.is_comment)]:
+        # The delimiter that splits off the most cells is the likeliest.
+        row, its_layout = max(faulty, key=lambda suspect: len(suspect[0].cells))
+        if header.problem:
             raise ValueError(f"{row.fault}. {layout_advice(its_layout.delimiter, options)}")
+        problem = f"it is read as one column. If it is split at {_describe(its_layout.delimiter)}, {row.fault}"
+        options.warn("invalid header", f"{problem}. Correct the file if it has several columns")
 
 
 def _given_names(fields: Collection[str], options: ReadOptions) -> list[str]:
@@ -168,11 +167,9 @@ def _choose(layouts: list[Layout], suffix: str, key: str | None, options: ReadOp
         options.warn("delimiter", f"{problem}. If that is wrong, set {options.name('delimiter')}")
     alternatives = [layout for layout in tables if layout is not best and _fit(layout) >= 0.75 * _fit(best)]
     if alternatives := [layout for layout in alternatives if layout.table[0].line <= best.table[0].line]:
-        options.warn(
-            "delimiter",
-            f"cells are split at {_describe(best.delimiter)}, but {_describe(alternatives[0].delimiter)} would fit too. "
-            f"If that is wrong, set {options.name('delimiter')}",
-        )
+        other = _describe(alternatives[0].delimiter)
+        problem = f"cells are split at {_describe(best.delimiter)}, but {other} would fit too"
+        options.warn("delimiter", f"{problem}. If that is wrong, set {options.name('delimiter')}")
     return best
 
 

@@ -155,7 +155,13 @@ def test_the_kit_registers_imports_only_if_the_file_needs_them(write, kafka):
 
 
 def test_a_faulty_include_folder_of_a_project_does_not_stop_a_command(write, kafka, capfd):
-    write({f"proto/{MONEY}": money(), f"vendor/{MONEY}": "invalid", "pykbroker.toml": 'proto_path = ["vendor"]'})
+    write(
+        {
+            f"proto/{MONEY}": money(),
+            f"vendor/{MONEY}": "invalid",
+            "pykbroker.toml": 'schemas = "proto"\nproto_path = ["vendor"]',
+        }
+    )
     command = ["schemas", "register", ORDER, "--registry", kafka.schema_registry_url]
     assert main([*command, "-Ivendor"]) == 1
     assert main(command) == 0
@@ -184,3 +190,16 @@ def test_a_project_does_not_apply_to_a_file_outside_it(write, kafka, capfd):
     write({"pykbroker.toml": 'proto_path = "vendor"'})
     assert main(["schemas", "register", "../other/a.proto", "--registry", kafka.schema_registry_url]) == 0
     assert f"is read without {RULES}" in capfd.readouterr().err
+
+
+@pytest.mark.parametrize("folder", ["other", "schemas/.drafts", "schemas/link"])
+def test_a_file_that_up_does_not_register_keeps_its_own_imports(write, kafka, capfd, folder):
+    write({"pykbroker.toml": 'schemas = "schemas"\nproto_path = "vendor"'})
+    write({f"{top}/money.proto": proto("message Money { string far = 1; }") for top in ("schemas", "vendor")})
+    for top in ("other", "schemas/.drafts"):
+        write({f"{top}/money.proto": proto("message Money { string near = 1; }")})
+        write({f"{top}/t-value.proto": proto("message T { Money price = 1; }", "money.proto")})
+    Path("schemas/link").symlink_to("../other")
+    assert main(["schemas", "register", f"{folder}/t-value.proto", "--registry", kafka.schema_registry_url]) == 0
+    assert capfd.readouterr().err == ""
+    assert kafka.produce("t", {"price": {"near": "x"}}, schema="t-value").decoded == {"price": {"near": "x"}}

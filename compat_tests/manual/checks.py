@@ -11,6 +11,7 @@ from aiokafka import AIOKafkaProducer
 from confluent_kafka import Producer
 from kafka import KafkaProducer
 
+from compat_tests.manual.page import MANUAL
 from compat_tests.manual.person import SECONDS, Person
 from pykbroker.config.errors import ConfigError
 from pykbroker.image.schema_registry.variables import PREFIX, read_settings
@@ -110,7 +111,8 @@ def platforms(text: str, person: Person) -> None:
 
 
 def schema_container(text: str, person: Person) -> None:
-    """The registry has the defaults that the page gives, and rejects the variables that the page says it rejects."""
+    """The registry has the defaults that the reference gives, and rejects the variables that it calls rejected."""
+    text += (MANUAL / "reference-registry.md").read_text("utf-8")
     broker = {f"{PREFIX}KAFKASTORE_BOOTSTRAP_SERVERS": "kafka:9092"}
     settings = read_settings(broker)
     for default in (settings.topic, settings.group, settings.init_timeout_ms, settings.session_timeout_ms):

@@ -33,7 +33,7 @@ RELEASED = (
     "loss-check up",
     "reference-loading reference-shaking",
     "ci contents reference-up reference-upgrading",
-    "reference-client-commands",
+    "reference-client-commands reference-registry",
 )
 # Maps the name of a former page to the page that has its content.
 MOVED = {

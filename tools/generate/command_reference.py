@@ -21,10 +21,13 @@ _INTRODUCTION = """\
 Every command with its arguments and options, as its `--help` describes them.
 
 For a guide, see [commands](commands.md) and [running](running.md). Default directories are shown as on Linux."""
+# A table that would repeat at least this many rows of an earlier command links to that command instead.
+_MIN_SHARED_ROWS = 3
 
 
 def generate() -> dict[str, str]:
-    paragraphs = [_INTRODUCTION, *(paragraph for name in program.NAMES for paragraph in _command(name))]
+    printed: dict[str, set[str]] = {}
+    paragraphs = [_INTRODUCTION, *(paragraph for name in program.NAMES for paragraph in _command(name, printed))]
     text = "\n\n".join(filter(None, paragraphs)) + "\n"
     for name in ("pykbroker-cluster", "pykbroker"):
         text = text.replace(shown(default_directory(name)), f"~/.local/share/{name}")
@@ -43,8 +46,10 @@ def help_of(main: Callable[..., object], *arguments: object) -> ArgumentParser |
     return print_help.call_args.args[0] if print_help.called else printed.getvalue()
 
 
-def _command(name: str) -> Iterator[str]:
+def _command(name: str, printed: dict[str, set[str]]) -> Iterator[str]:
+    """Yields the command's paragraphs. `printed` has the table rows of each earlier command, and gets this one's."""
     yield f"## {name}"
+    printed[name] = set()
     parser = help_of(program.run, [name, "--help"])
     if isinstance(parser, str):
         yield _block(parser)
@@ -57,11 +62,28 @@ def _command(name: str) -> Iterator[str]:
             # The first two groups are argparse's own, and their titles may be translated.
             title = ("argument", "option")[number] if number < 2 else "option"
             yield f"**{group.title}**" if number >= 2 else ""
-            yield "\n".join([f"| {title} | description |", "|---|---|", *map(_row, actions)])
+            yield from _table(name, title, actions, printed)
     for exclusive in parser._mutually_exclusive_groups:
+        if printed[name].isdisjoint(map(_row, exclusive._group_actions)):
+            continue  # the command that describes these options has the sentence
         options = [f"`{action.option_strings[0]}`" for action in exclusive._group_actions]
         yield f"Only one of {', '.join(options[:-1])} and {options[-1]} may be given."
     yield _block(parser.epilog or "")
+
+
+def _table(name: str, title: str, actions: list[Action], printed: dict[str, set[str]]) -> Iterator[str]:
+    """Yields a table of the actions. Those that an earlier command describes in the same words are only named."""
+    rows = {_row(action): action for action in actions}
+    source = max(printed, key=lambda earlier: len(printed[earlier] & rows.keys()))
+    shared = [row for row in rows if row in printed[source]]
+    if len(shared) < _MIN_SHARED_ROWS:
+        shared = []
+    if own := [row for row in rows if row not in shared]:
+        printed[name].update(own)
+        yield "\n".join([f"| {title} | description |", "|---|---|", *own])
+    if shared:
+        options = ", ".join(f"`{'/'.join(rows[row].option_strings)}`" for row in shared)
+        yield f"These options are the same as for [`{source}`](#{source}): {options}."
 
 
 def _is_listed(action: Action) -> bool:

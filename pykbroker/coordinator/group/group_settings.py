@@ -64,6 +64,9 @@ class GroupSettings:
         Members learn of a new assignment only from a heartbeat. So unlike in Kafka, the default interval is short while
         a member converges. It then grows with the age of the assignment, because further members often follow soon.
         An interval that the user has set is never shortened.
+
+        The short interval is 100 ms, or longer above 50 members. It reaches Kafka's 5 s when the group's last
+        assignment is 10 s old.
         """
         group_id = group.group_id
         quiet_ms = 0 if is_converging else age_ms(group.epochs.assigned_at, now_ms)

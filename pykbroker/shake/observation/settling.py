@@ -32,7 +32,11 @@ _CHECK_SECONDS = 0.02
 
 
 async def wait_for_clients(recorder: Recorder, mishap: Mishap | None, baseline: Baseline | None) -> None:
-    """Waits at the end of a test until its clients have gone or settled, and notes which groups have no consumer."""
+    """Waits at the end of a test until its clients have gone or settled, and notes which groups have no consumer.
+
+    Connected clients must be quiet for 0.1 s, or for up to 2 s if output is missing. After an eviction, it also waits
+    for the group to catch up, until 8 s after the mishap.
+    """
     recorder.ended_at = ended_at = recorder.ended_at or MACHINE.monotonic()
     await _wait_for_pause(recorder, QUIET_SECONDS, since=ended_at)
     if mishap is not None and mishap.what is not None:

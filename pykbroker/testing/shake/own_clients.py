@@ -17,8 +17,12 @@ _TEST = "the test"  # no package has this name
 def own_clients(functions: Iterable[Any], root: Path) -> set[str]:
     """Returns "Consumer" if the test's code creates one, and "Producer" unless the producers must be the program's.
 
-    `functions` are the test and its fixtures, and `root` is the project's folder. If one package writes and another
-    reads, either could be a helper of the test.
+    `functions` are the test and its fixtures, and `root` is the project's folder. The test's code is the files of those
+    functions, and the project's files that they import with `test`, `tests`, `testing` or `conftest` in their path.
+
+    The producers count as the program's if the test's code creates none, at most one package creates them, and the
+    consumers are created only by that package or the test's code. If one package writes and another reads, either could
+    be a helper of the test. If the reader commits, shake/judge.py also requires a consumer in the test's code.
     """
     owners: dict[str, set[str]] = {"Producer": set(), "Consumer": set()}
     for file, owner in _files(functions, root):

@@ -7,12 +7,15 @@ librdkafka 2.16 fails in two ways if the interval is short:
 - If its assignment changes while it looks up the offset of a partition without a committed offset, it applies
   auto.offset.reset twice. It then repeats or skips records of a partition that it kept.
 
-So these consumers get Kafka's interval, and keep new partitions for almost that long. The response to a join must not
-wait for further members instead: a consumer that is closed meanwhile never leaves its group.
+So these consumers get Kafka's interval of 5 s, and 4.5 s after they acknowledge new partitions. The response to a join
+must not wait for further members instead: a consumer that is closed meanwhile never leaves its group. The broker
+recognizes these consumers by their software name or version.
 
 A member that waits for its first topic to be created has no offset to reset, and the coordinator repeats a response
 that may have timed out. But while every response is too late, the member cannot learn a longer interval either. So it
-gets a short interval only if the user has lowered group.consumer.min.heartbeat.interval.ms.
+gets a short interval, of at least 1 s, only if the user has lowered group.consumer.min.heartbeat.interval.ms.
+
+After a reconnect, and while an injected fault may delay heartbeats, a member always gets Kafka's interval.
 
 A group's first member gets its partitions immediately, and further members after about 5 s, as in Kafka. A user accepts
 all risks by also setting group.consumer.heartbeat.interval.ms.

@@ -2,6 +2,10 @@
 
 Each API of each client has its own buffer, called a lane. So a flood of requests evicts only its own entries, and
 heartbeats do not evict the JoinGroup before them. A flooding lane is sampled: it is muted, and later resumed.
+
+Once 300 requests have been kept in a second, a lane keeps at most 50 in that second. That drops to 20 under sustained
+load, and to as few as 3 with hundreds of busy clients. Full recording resumes within about ten seconds after the load
+drops, or later if there are many connections.
 """
 
 from collections import Counter

@@ -1,4 +1,4 @@
-"""Checks the layers of pykbroker/README.md, import cycles, the use of Trio, and the sizes of files and folders."""
+"""Checks the layers of pykbroker/README.md, import cycles, the use of Trio and loggers, and the sizes of files."""
 
 import ast
 import re
@@ -84,6 +84,24 @@ FILE_CYCLES = [
 ]
 TRIO_PLACES = ("network/", "node/", "web/", "kit_server/", "cli/", "testing/", "admin/", "shake/", "image/")
 TRIO_FILES = {"pending.py"}
+# Code that can run in a kit's thread uses isolation.kit.get_logger, so that a test's log handlers and mocks cannot
+# crash the broker. These front ends start the brokers and the kits, and use logging.getLogger.
+STANDARD_LOGGER_PLACES = ("cli/", "image/", "supervisor/", "kit_server/", "testing/")
+_SHARED_NAME = "Another module passes the same name to get_logger, which protects that logger"
+# The other modules that call logging.getLogger. Do not add one that writes log lines.
+STANDARD_LOGGER_FILES = {
+    "isolation/kit.py": "It defines get_logger",
+    "config/loggers.py": "It only reads and sets the levels of loggers",
+    "observability/log_setup.py": "It only configures the root logger",
+    "diagnostics/bugs_loop.py": "It only adds a handler, and inspects loggers",
+    "admin/project/state.py": _SHARED_NAME,
+    "diagnostics/diagnosis.py": _SHARED_NAME,
+    "diagnostics/remote/queries_loop.py": _SHARED_NAME,
+    "handlers/broker/sasl_handshake.py": _SHARED_NAME,
+    "project/location.py": _SHARED_NAME,
+    "serde/record.py": _SHARED_NAME,
+    "coordinator/batching.py": "It logs only after a bug. That line is not protected",
+}
 
 
 @cache
@@ -264,6 +282,20 @@ def test_only_loop_modules_and_io_packages_import_trio() -> None:
         if any(module.split(".")[0] == "trio" and not for_types for module, for_types in imports(path)):
             found.append(name)
     assert not found
+
+
+def modules_that_mention(word: str) -> set[str]:
+    return {name_of(path) for path in sources() if word in path.read_text("utf-8")}
+
+
+def test_code_that_can_run_in_a_kit_uses_get_logger() -> None:
+    standard = {name for name in modules_that_mention("getLogger") if not name.startswith(STANDARD_LOGGER_PLACES)}
+    assert standard == STANDARD_LOGGER_FILES.keys(), "use pykbroker.isolation.kit.get_logger"
+
+
+def test_code_outside_of_kits_uses_the_standard_logger() -> None:
+    patched = {name for name in modules_that_mention("get_logger") if name.startswith(STANDARD_LOGGER_PLACES)}
+    assert not patched, "use logging.getLogger"
 
 
 def test_handlers_never_import_handlers() -> None:

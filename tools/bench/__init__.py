@@ -7,10 +7,8 @@ stack       consumers that wait on many partitions, also with three brokers, and
 large_fetches  the suite `fetches`: 1 MB fetches from a warm broker
 restarts    startup, recovery and memory with many partitions
 partitions  a clean restart with 10,000 partitions
-compaction  log compaction throughput
 cluster     three brokers: replication, failover and rolling restarts
 failover    three combined nodes lose the node of the active controller
-secured     the cost of TLS, SASL, ACLs and quotas
 kit         the test kit: start, close, leaks, a broker per test
 whole_tests  the suite `tests`: a small test with each client, on the kit, Kafka, kfake and librdkafka's mock
 page        the cost of an open dashboard to a saturated broker

@@ -15,7 +15,6 @@ from tools.bench import (
     clusters,
     codecs,
     commands,
-    compaction,
     dumps,
     failover,
     filters,
@@ -29,7 +28,6 @@ from tools.bench import (
     registry,
     report,
     restarts,
-    secured,
     shake,
     stack,
     suites,
@@ -48,15 +46,13 @@ ALL = (
     *suites.NAMES,
     stack.GROWTH,
     stack.REPLICATED,
-    compaction.NAME,
     restarts.NAME,
     partitions.NAME,
     cluster.NAME,
     failover.NAME,
-    secured.NAME,
     *ALONE,
 )
-CHECKOUT_ONLY = (cluster.NAME, stack.REPLICATED, failover.NAME, secured.NAME, *ALONE)  # these start their own brokers
+CHECKOUT_ONLY = (cluster.NAME, stack.REPLICATED, failover.NAME, *ALONE)  # these start their own brokers
 CLUSTERS: dict[str, Callable[[Path], clusters.Brokers]] = {"pykbroker": clusters.Ours, "kafka": clusters.Real}
 
 
@@ -126,20 +122,6 @@ def start_many_partitions(noted: Rounds, starters: Starters, folder: Path, round
             noted.note(name, number, each.round())
 
 
-def compact_all(noted: Rounds, starters: Starters, folder: Path, rounds: int, megabytes: int) -> None:
-    print(f"{compaction.NAME}: {megabytes} MB", flush=True)
-    suite: dict[str, compaction.Compaction] = {}
-    try:
-        for name, start in starters.items():
-            suite[name] = compaction.Compaction(start, folder / f"compaction-{name}", megabytes)
-        for number in range(rounds + 1):
-            for name, each in suite.items():
-                noted.note(name, number, each.round())
-    finally:
-        for each in suite.values():
-            each.stop()
-
-
 def cluster_all(noted: Rounds, folders: Iterator[Path], rounds: int) -> None:
     """Runs the cluster suite with a new cluster for each round, one cluster at a time and without a warm-up."""
     print(cluster.NAME, flush=True)
@@ -167,20 +149,6 @@ def fail_over_all(noted: Rounds, folders: Iterator[Path], rounds: int) -> None:
     for number in range(1, rounds + 1):
         for name in noted.results:
             noted.note(name, number, failover.round_of(failover.CLUSTERS[name](next(folders))))
-
-
-def secure_all(noted: Rounds, folders: Iterator[Path], rounds: int) -> None:
-    print(secured.NAME, flush=True)
-    running: dict[str, secured.SecuredBroker] = {}
-    try:
-        for name in noted.results:
-            running[name] = secured.SecuredBroker(next(folders), secured.BROKERS[name])
-        for number in range(rounds + 1):
-            for name, broker in running.items():
-                noted.note(name, number, secured.round_of(broker))
-    finally:
-        for broker in running.values():
-            broker.stop()
 
 
 def registry_table(rounds: int) -> str:
@@ -301,10 +269,7 @@ def main() -> int:
         "--partitions", type=int, default=1000, help=f"set the partition count of {restarts.NAME} (default: 1000)"
     )
     parser.add_argument(
-        "--megabytes",
-        type=int,
-        default=200,
-        help=f"set the data size of {compaction.NAME} and {restarts.NAME} (default: 200)",
+        "--megabytes", type=int, default=200, help=f"set the data size of {restarts.NAME} (default: 200)"
     )
     parser.add_argument(
         "--connections", type=int, default=50, help=f"set the connection count of {page.NAME} (default: 50)"
@@ -342,21 +307,17 @@ def main() -> int:
         starters = choose_starters(arguments.only, arguments.builds)
         makers: Makers = {name: partial(on_fresh, start, fresh) for name, start in starters.items()}
         noted = alternate(makers, arguments.suites or list(suites.NAMES), arguments.rounds)
-        if compaction.NAME in arguments.suites:
-            compact_all(noted, starters, Path(folder), arguments.rounds, arguments.megabytes)
         if cluster.NAME in arguments.suites:
             cluster_all(noted, fresh, arguments.rounds)
         if stack.REPLICATED in arguments.suites:
             replicate_all(noted, fresh, arguments.rounds)
         if failover.NAME in arguments.suites:
             fail_over_all(noted, fresh, arguments.rounds)
-        if secured.NAME in arguments.suites:
-            secure_all(noted, fresh, arguments.rounds)
         if restarts.NAME in arguments.suites:
             restart_all(noted, starters, Path(folder), arguments.rounds, arguments.partitions, arguments.megabytes)
         if partitions.NAME in arguments.suites:
             start_many_partitions(noted, starters, Path(folder), arguments.rounds)
-    targets = [suite.TARGETS for suite in (suites, compaction, restarts, partitions, cluster, failover, secured)]
+    targets = [suite.TARGETS for suite in (suites, restarts, partitions, cluster, failover)]
     print("\n" + report.table(noted.results, dict(ChainMap(*targets))))
     return 0
 

@@ -1,11 +1,10 @@
 """Pre-encoded request frames and a minimal blocking connection, to keep the load generator cheap."""
 
 import socket
-import ssl
 import struct
 import time
 from collections.abc import Mapping
-from typing import NamedTuple, Self, TypeAlias
+from typing import Self, TypeAlias
 
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.headers import encode_request_header
@@ -158,23 +157,13 @@ def config_value(answer: bytes | memoryview) -> str | None:
     return response.results[0].configs[0].value
 
 
-class TlsAddress(NamedTuple):
-    """The address of a TLS listener, with the client's SSL context."""
-
-    host: str
-    port: int
-    context: ssl.SSLContext
-
-
-Address: TypeAlias = tuple[str, int] | TlsAddress
+Address: TypeAlias = tuple[str, int]
 
 
 def connect(address: Address) -> socket.socket:
-    """Opens a blocking connection, with TLS for a TlsAddress."""
-    connection = socket.create_connection((address[0], address[1]), timeout=60)
+    """Opens a blocking connection."""
+    connection = socket.create_connection(address, timeout=60)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    if isinstance(address, TlsAddress):
-        return address.context.wrap_socket(connection, server_hostname=address.host)
     return connection
 
 

@@ -6,8 +6,8 @@ import subprocess
 import pytest
 
 from tools.environment import ROOT
-from tools.released import gate, tables, tree
-from tools.released.plan import MayFail, Release, read_releases
+from tools.released import freeze, gate, tables, tree
+from tools.released.plan import MayFail, Release, frozen_fields, read_releases
 from tools.released.plugin import Results
 from tools.released.repeats import Sources
 from tools.released.verdict import judge
@@ -66,6 +66,7 @@ def repository(tmp_path, monkeypatch):
         git(folder, *command.split())
     for name in (FILE, "pykbroker/manual/page.md", "pykbroker/sdk/index.js"):
         (folder / name).write_text("today")
+    (folder / "tests/test_inner.py").unlink()
     git(folder, "commit", "-am", "today")
     return folder
 
@@ -130,11 +131,28 @@ def test_a_package_that_shadows_the_installed_one_fails(repository, monkeypatch)
 
 @needs_git
 def test_a_test_runs_once_unless_it_reads_the_files_of_its_release(repository):
-    (repository / FILE).write_text("")
+    (repository / "tests/test_inner.py").write_text(RELEASED["tests/test_inner.py"])
     releases = [Release("v1", ["tests"]), Release("v1~0", ["tests"])]
-    summary = gate.run(repository, releases, [], moved={}, skip_repeats=True)
+    summary = gate.run(repository, releases, [], moved={})
     # Today's suite has test_name. Only test_programs runs for both releases.
     assert (summary.passed, summary.failed) == (4, [])
+
+
+@needs_git
+def test_a_frozen_list_has_the_tests_that_must_pass_and_that_the_next_release_does_not_run(repository):
+    cases = "import pytest\n@pytest.mark.parametrize('case', 'ab')\ndef test_cases(case): pass\n"
+    same = "".join(f"def test_{name}(): assert {name!r}\n" for name in ("same", "left_out_later", "gone", "listed"))
+    for tag, text in ("v2", cases + same), ("v3", same.replace("'gone'", "'edited'").replace("'listed'", "1")):
+        (repository / FILE).write_text(text)
+        git(repository, "commit", "-am", tag)
+        git(repository, "tag", tag)
+    listed = MayFail(f"{FILE}::test_listed", "wording", "error", "reason", "notice")
+    release = Release("v2", ["tests"], left_out=[f"{FILE}::test_cases[b]"], may_fail=[listed])
+    following = Release("v3", ["tests"], left_out=[f"{FILE}::test_left_out_later"])
+    assert frozen_fields(freeze.frozen_list(repository, release, following, {})) == {
+        "further": [f"{FILE}::test_{name}" for name in ("cases", "gone", "left_out_later")],
+        "left_out": [f"{FILE}::test_cases[b]"],
+    }
 
 
 SOURCES = {
@@ -152,6 +170,8 @@ SOURCES = {
         ("from pykbroker", "from pykbroker.other", False),
         ("4", "9", True),
         ("Text", "Other", True),
+        ("def test_old", "@pytest.mark.full\ndef test_old", True),
+        ("def test_old", "@pytest.mark.skip\ndef test_old", False),
         ("test_old", "test_new", True),
     ],
 )
@@ -259,6 +279,8 @@ def test_each_break_has_one_row_in_the_manual():
     assert [text for text in texts if sum(line.startswith("|") and text in line for line in lines) != 1] == []
 
 
-def test_ci_runs_tests_of_each_release_since_0_3():
-    commits = {release.commit for release in read_releases() if release.select(False, [])}
+def test_each_release_since_0_3_has_tests_and_ci_runs_those_of_the_newest():
+    releases = read_releases()
+    assert [release for release in releases if release.select(False, [])] == releases[-1:]
+    commits = {release.commit for release in releases if release.select(True, [])}
     assert commits >= {"e07a606c", "9e69949e", "03ddcc00", "3fe8a19e", "e7c45216", "4c04ab32"}

@@ -5,12 +5,13 @@ import sys
 from pathlib import Path
 
 from tools.environment import ROOT
-from tools.released import gate, tables
-from tools.released.plan import read_moved, read_releases
+from tools.released import freeze, gate, tables
+from tools.released.install import InstallError
+from tools.released.plan import Release, frozen_file, read_moved, read_releases
 
 
 def main(argv: list[str] | None = None) -> int:
-    releases = {release.commit: release for release in read_releases() if release.default}
+    releases = {release.commit: release for release in read_releases() if release.select(True, [])}
     parser = argparse.ArgumentParser(prog="tools/dev.py released", description=__doc__)
     parser.add_argument(
         "paths",
@@ -20,9 +21,7 @@ def main(argv: list[str] | None = None) -> int:
     )
     parser.add_argument("--all", action="store_true", help="run all black-box tests, not only those that CI runs")
     parser.add_argument(
-        "--skip-repeats",
-        action="store_true",
-        help="skip a test that is the same in today's suite or in another release (default without PATH or --all)",
+        "--freeze", action="store_true", help="generate the list of the oldest release that has hand-written ones"
     )
     parser.add_argument("--release", choices=releases, help="run only the tests of this release")
     parser.add_argument(
@@ -30,13 +29,15 @@ def main(argv: list[str] | None = None) -> int:
     )
     parser.add_argument("--summary-file", type=Path, metavar="FILE", help="write the counts to FILE, as JSON")
     arguments = parser.parse_args(argv)
+    if arguments.freeze:
+        return freeze_oldest([release for release in releases.values() if not frozen_file(release.commit).exists()])
+    chosen = [release for release in releases.values() if release.default or arguments.all or arguments.paths]
     summary = gate.run(
         ROOT,
-        [releases[arguments.release]] if arguments.release else list(releases.values()),
+        [releases[arguments.release]] if arguments.release else chosen,
         [path.rstrip("/") for path in arguments.paths],
         moved=read_moved(),
-        everything=arguments.all,
-        skip_repeats=arguments.skip_repeats or not (arguments.all or arguments.paths),
+        everything=arguments.all or bool(arguments.release and not releases[arguments.release].default),
         compare_tables=not arguments.paths or tables.NAME in arguments.paths,
         workers=arguments.workers or (4 if arguments.all else 2),
     )
@@ -46,6 +47,20 @@ def main(argv: list[str] | None = None) -> int:
     if summary.failed:
         print("Restore what worked in the release. If its test is at fault, see tools/released/may_fail.toml.")
     return int(bool(summary.failed))
+
+
+def freeze_oldest(releases: list[Release]) -> int:
+    if len(releases) < 2:
+        sys.exit("Add the next release to releases.toml first.")
+    try:
+        text = freeze.frozen_list(ROOT, releases[0], releases[1], read_moved())
+    except (freeze.FreezeError, InstallError) as error:
+        sys.exit(str(error))
+    file = frozen_file(releases[0].commit)
+    file.parent.mkdir(exist_ok=True)
+    file.write_text(text, encoding="utf-8")
+    print(f"Wrote {file}. Delete that release's `default`, `further` and `left_out`, and its entries in may_fail.toml.")
+    return 0
 
 
 if __name__ == "__main__":

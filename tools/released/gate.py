@@ -40,7 +40,6 @@ def run(
     *,
     moved: dict[str, str],
     everything: bool = False,
-    skip_repeats: bool = False,
     compare_tables: bool = False,
     workers: int = 1,
 ) -> Summary:
@@ -51,7 +50,7 @@ def run(
         for release in releases:
             if reason := tree.why_unavailable(repository, release.commit):
                 summary.skipped[f"tests of earlier releases: {reason}"] += 1
-            elif release.default:
+            else:
                 root = folder / release.commit
                 tree.extract_tests(repository, release.commit, root)
                 summary.failed += [f"{release.commit}:{problem}" for problem in unknown_names(release, root)]
@@ -74,7 +73,7 @@ def run(
             # A page's test looks for the variables that the page names in the image's source.
             (root / "pykbroker" / "image").symlink_to(installed.packages / "pykbroker" / "image")
         installed.provide_moved_names(moved)
-        jobs = without_repeats(repository, jobs) if skip_repeats else jobs
+        jobs = without_repeats(repository, jobs)
         jobs.sort(key=lambda job: job.part is None)  # the longest first
         for result in pool.map(partial(run_job, repository, installed), jobs):
             summary.add(result)
@@ -159,13 +158,15 @@ def run_job(repository: Path, installed: install.Install, job: Job) -> Summary:
     return summary
 
 
-def run_pytest(repository: Path, installed: install.Install, job: Job) -> tuple[int, str, Results | None]:
+def run_pytest(
+    repository: Path, installed: install.Install, job: Job, *options: str
+) -> tuple[int, str, Results | None]:
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
         scratch = Path(name)
         part = (0, 1) if job.part is None else (job.part, COMPLETE_PARTS)
         fields = {"selected": job.selected, "left_out": job.left_out, "part": part, "repository": str(repository)}
         (scratch / "job.json").write_text(json.dumps(fields), encoding="utf-8")
-        command = [str(installed.python), "-m", "pytest", *PYTEST_OPTIONS, "-p", install.PLUGIN]
+        command = [str(installed.python), "-m", "pytest", *PYTEST_OPTIONS, *options, "-p", install.PLUGIN]
         command += [f"--released-job={scratch}", f"--basetemp={scratch / 'tmp'}"]
         command += sorted({*map(file_of, job.selected)})
         # The commands of one job must not discover the brokers of another.

@@ -1,4 +1,4 @@
-"""Reads releases.toml, may_fail.toml and moved.toml."""
+"""Reads releases.toml, frozen/, may_fail.toml and moved.toml."""
 
 import tomllib
 from dataclasses import dataclass, field
@@ -61,8 +61,24 @@ def read_moved() -> dict[str, str]:
     return moved
 
 
+def frozen_file(commit: str, folder: Path = FOLDER) -> Path:
+    return folder / "frozen" / f"{commit}.txt"
+
+
+def frozen_fields(text: str) -> dict[str, list[str]]:
+    """Returns the lists of a release from the text of its generated file."""
+    lines = [line for line in text.splitlines() if not line.startswith("#")]
+    return {
+        "further": [line for line in lines if not line.startswith("-")],
+        "left_out": [line[1:] for line in lines if line.startswith("-")],
+    }
+
+
 def read_releases(folder: Path = FOLDER) -> list[Release]:
     releases = tomllib.loads((folder / "releases.toml").read_text("utf-8"))
+    for commit, fields in releases.items():
+        if (file := frozen_file(commit, folder)).exists():
+            fields.update(frozen_fields(file.read_text("utf-8")))
     for entry in tomllib.loads((folder / "may_fail.toml").read_text("utf-8")).get("may_fail", []):
         for name, case in product(entry.pop("tests"), entry.pop("cases", [""])):
             commit, _, test = name.partition(":")

@@ -1,6 +1,7 @@
 """Finds tests that are the same in several trees, together with the helpers and fixtures that they use.
 
-Comments, docstrings and the test's own name do not count, and neither do pytest's hooks in conftest.py.
+Comments, docstrings and the test's own name do not count. Neither do pytest's hooks in conftest.py, or the decorators
+that choose a test's part, such as `pytest.mark.full`.
 """
 
 import ast
@@ -10,6 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 TEST_PACKAGES = ("tests", "compat_tests", "tools")
+_PART_MARKERS = ("pytest.mark.quick", "pytest.mark.slow", "pytest.mark.full")
 Name = tuple[Path, str]  # a file, and a name at its top level. "*" stands for the whole file
 Fingerprint = frozenset[str]
 
@@ -29,15 +31,18 @@ class Sources:
     def __init__(self, root: Path) -> None:
         self._root = root
         self._modules: dict[Path, dict[str, _Definition]] = {}
+        self._files: dict[str, dict[str, Fingerprint | None]] = {}
 
     def fingerprints(self, file: str) -> dict[str, Fingerprint | None]:
         """Returns a value for each test function that is equal for equal tests.
 
         It is None if the test reads files of its tree, such as the manual, because those may differ.
         """
-        path = self._root / file
-        names = [name for name in self._module(path) if name.startswith(("test", "Test"))]
-        return {f"{file}::{name}": self._fingerprint(path, name) for name in names}
+        if file not in self._files:
+            path = self._root / file
+            names = [name for name in self._module(path) if name.startswith(("test", "Test"))]
+            self._files[file] = {f"{file}::{name}": self._fingerprint(path, name) for name in names}
+        return self._files[file]
 
     def _fingerprint(self, path: Path, test: str) -> Fingerprint | None:
         conftests = [self._root / folder / "conftest.py" for folder in path.relative_to(self._root).parents]
@@ -66,7 +71,7 @@ class Sources:
         if file not in self._modules:
             definitions: dict[str, _Definition] = defaultdict(_Definition)
             self._modules[file] = definitions
-            for statement in _without_docstrings(ast.parse(file.read_bytes() if file.exists() else "")).body:
+            for statement in _essentials(ast.parse(file.read_bytes() if file.exists() else "")).body:
                 if isinstance(statement, ast.Import | ast.ImportFrom):
                     self._add_import(statement, definitions)
                     continue
@@ -104,10 +109,12 @@ def _file_of(module: Path) -> Path:
     return module / "__init__.py" if module.is_dir() else module.with_suffix(".py")
 
 
-def _without_docstrings(module: ast.Module) -> ast.Module:
+def _essentials(module: ast.Module) -> ast.Module:
     for node in ast.walk(module):
         if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
             node.body = node.body[1:] if ast.get_docstring(node, clean=False) else node.body
+        if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
+            node.decorator_list = [each for each in node.decorator_list if ast.unparse(each) not in _PART_MARKERS]
     return module
 
 

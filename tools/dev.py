@@ -2,12 +2,14 @@
 
 import argparse
 import os
+import random
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -38,14 +40,13 @@ NEW_DURATIONS = ROOT / "build" / "durations.txt"
 GATE = "tools/released"  # the name of the job that runs the tests of earlier releases
 CHECKS = {"ruff": ("-m", "ruff", "check", "."), "mypy": ("-m", "mypy")}
 MYPY_CACHE = environment.CACHE / "pykbroker-mypy"  # so that a new clone checks only the files that have changed
-SLOW_CHECKS = {
-    **{
-        f"mypy for {name}": ("-m", "mypy", f"--platform={name}", f"--cache-dir={MYPY_CACHE / name}", "pykbroker")
-        for name in ("linux", "win32", "darwin")
-        if name != sys.platform
-    },
-    "generated code": ("-m", "tools.generate", "--check"),
+SLOW_CHECKS: dict[str, tuple[str, ...]] = {"generated code": ("-m", "tools.generate", "--check")}
+FULL_CHECKS = SLOW_CHECKS | {
+    f"mypy for {name}": ("-m", "mypy", f"--platform={name}", f"--cache-dir={MYPY_CACHE / name}", "pykbroker")
+    for name in ("linux", "win32", "darwin")
+    if name != sys.platform
 }
+FIRST_SEED_VARIABLE = "PYKBROKER_FIRST_SEED"
 WORKERS = {
     # Otherwise a later test that runs pytest would delete these folders, which can take a minute of its timeout.
     "tests": ["-n", "auto", "--dist", "worksteal", "-o", "tmp_path_retention_policy=failed"],
@@ -79,6 +80,7 @@ class Run:
 
     def __init__(self) -> None:
         self.summary = Summary()
+        self.notes: list[str] = []  # they are printed before the totals
         self._began = time.monotonic()
         self._durations: dict[str, jobs.Duration] = {}
         with self._timed("install"):
@@ -104,7 +106,7 @@ class Run:
             self.summary.failed.append("no test ran")
         times = self._durations | {"total": jobs.Duration(time.monotonic() - self._began, used_cpu_seconds())}
         print("", *(f"{wall:6.0f} s {cpu:6.0f} s of CPU  {name}" for name, (wall, cpu) in times.items()), sep="\n")
-        print(*self.summary.lines(), sep="\n", flush=True)
+        print(*self.notes, *self.summary.lines(), sep="\n", flush=True)
         return int(bool(self.summary.failed))
 
 
@@ -123,14 +125,15 @@ def run_steps(steps: dict[str, tuple[str, ...]]) -> Summary:
     return concurrently(*(partial(step, name, *arguments) for name, arguments in steps.items()))
 
 
-def prepare_programs() -> Summary:
+def prepare_programs(*, is_full: bool = True) -> Summary:
     """Installs Debian's packages in CI, and prepares Wine and the private Docker engine in CI or if they exist."""
-    absent = [package for program, package in programs.DEBIAN_PACKAGES.items() if not shutil.which(program)]
+    packages = programs.DEBIAN_PACKAGES | (programs.DEBIAN_PACKAGES_FOR_FULL if is_full else {})
+    absent = [package for program, package in packages.items() if not shutil.which(program)]
     if "clang" in absent:
         absent.append("libclang-rt-dev")  # the sanitizers
     if IN_CI and absent and not debian.install(*absent):
         return Summary(failed=[f"installing {', '.join(absent)}"])
-    has_wine = IN_CI or not programs.missing("windows")
+    has_wine = is_full and (IN_CI or not programs.missing("windows"))
     has_engine = not os.environ.get("DOCKER_HOST") and (IN_CI or not programs.missing("docker"))
     return concurrently(prepare_wine if has_wine else Summary, prepare_image if has_engine else Summary)
 
@@ -160,8 +163,8 @@ def slow_tests(parts: list[str], options: list[str]) -> Summary:
     summary, durations = pool.run({GATE: gate} | work)
     NEW_DURATIONS.parent.mkdir(exist_ok=True)
     NEW_DURATIONS.write_text(jobs.format_durations(durations), encoding="utf-8")
-    by_file = jobs.format_durations(jobs.durations_of_files(summary))
-    NEW_DURATIONS.with_stem("durations-of-files").write_text(by_file, encoding="utf-8")
+    by_test = jobs.format_durations(jobs.durations_of_tests(summary))
+    NEW_DURATIONS.with_stem("durations-of-tests").write_text(by_test, encoding="utf-8")
     return summary
 
 
@@ -206,6 +209,9 @@ def test(arguments: argparse.Namespace) -> int:
     if arguments.unusual_machine:
         return unusual_machine.run_tests(arguments.rest)
     run = Run()
+    if arguments.full:
+        run.notes.append(draw_first_seed())
+        print(*run.notes, flush=True)
     for folder, chosen in paths.items():
         run.stage(folder, pytest_step(folder, *options, paths=chosen))
     if not paths and arguments.image_python:
@@ -218,12 +224,26 @@ def test(arguments: argparse.Namespace) -> int:
         run.stage("unit tests", pytest_step("tests", "--part=quick", *options))
     if not paths and (arguments.slow or arguments.full):
         run.summary.left_for_full.clear()
-        run.stage("downloads and builds", prepare_programs, download)
-        parts = ["slow", "full"] if arguments.full else ["slow"]
-        run.stage("slow tests and checks", lambda: slow_tests(parts, options), lambda: run_steps(SLOW_CHECKS))
+        run.stage("downloads and builds", partial(prepare_programs, is_full=arguments.full), download)
+        parts, checks = (["slow", "full"], FULL_CHECKS) if arguments.full else (["slow"], SLOW_CHECKS)
+        run.stage("slow tests and checks", lambda: slow_tests(parts, options), lambda: run_steps(checks))
     if not paths and arguments.full and not image_python.is_running():
         run.stage("the image's Python", lambda: quick_tests_on_image_python(options))
+    if not paths and arguments.full:
+        run.stage("an unusual machine", lambda: quick_tests_on_unusual_machine(options))
     return run.finish()
+
+
+def draw_first_seed() -> str:
+    """Gives the simulations new seeds, because fixed ones find no new bugs. Returns how to replay them."""
+    first = os.environ.setdefault(FIRST_SEED_VARIABLE, str(random.randrange(10**6, 10**9)))
+    return f"To run the simulations with the same seeds again, set {FIRST_SEED_VARIABLE}={first}"
+
+
+def quick_tests_on_unusual_machine(options: list[str]) -> Summary:
+    if not unusual_machine.is_possible():
+        return Summary(skipped=Counter(["the unusual machine: it needs root on Debian"]))
+    return Summary(failed=["the quick tests on an unusual machine"] if unusual_machine.run_tests(options) else [])
 
 
 def quick_tests_on_image_python(options: list[str]) -> Summary:
@@ -270,7 +290,7 @@ def write_coverage_report() -> Summary:
 def check(_: argparse.Namespace) -> int:
     """Run ruff and mypy --strict for every system, and check the generated code."""
     install()
-    failed = run_steps(CHECKS | SLOW_CHECKS).failed
+    failed = run_steps(CHECKS | FULL_CHECKS).failed
     if failed:
         print(*(f"FAILED {name}" for name in failed), sep="\n", flush=True)
     return int(bool(failed))

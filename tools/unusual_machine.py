@@ -24,9 +24,13 @@ KEPT_PREFIXES = ("PIP_", "SSL_CERT_")
 KEPT_VARIABLES = ("CI", "REQUESTS_CA_BUNDLE", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
 
 
+def is_possible() -> bool:
+    return sys.platform == "linux" and os.geteuid() == 0 and shutil.which("apt-get") is not None
+
+
 def run_tests(options: list[str]) -> int:
     """Runs `tools/dev.py test` in a temporary copy of the checkout, and returns its exit code."""
-    if sys.platform != "linux" or os.geteuid() != 0:
+    if not is_possible():
         sys.exit("This run needs root on Debian, because it changes the user and installs Debian's Python.")
     if not (_has_packages() or debian.install("python3-venv", "locales")):
         sys.exit("Installing Debian's python3-venv and locales failed.")

@@ -9,6 +9,41 @@ permissions:
   contents: read
 
 jobs:
+  ci:
+    name: Everything that .ci/run runs
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90 # includes the first downloads
+    container:
+      image: debian:12
+      # The tests create namespaces and their own Docker engine, whose layers cannot be stored in another overlay.
+      options: --privileged --init --volume /cache
+    env:
+      XDG_CACHE_HOME: /cache
+    steps:
+      - name: Install the programs that .ci/run expects
+        run: |
+          apt-get update
+          apt-get install --yes bzip2 ca-certificates curl gcc git libc6-dev maven openjdk-17-jdk-headless python3-venv
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # the tests of earlier releases are in the history
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "20"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Run the tests
+        run: |
+          git config --global safe.directory '*'
+          .ci/run
+
   quick:
     name: Quick tests (${{ matrix.os }}, Python ${{ matrix.python }})
     runs-on: ${{ matrix.os }}

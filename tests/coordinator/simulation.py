@@ -4,16 +4,9 @@ PYKBROKER_SEEDS=10000 runs seeds 0 to 9999, and PYKBROKER_SEEDS=500-900 runs see
 seed and the last steps.
 """
 
-import os
 from collections import deque
 from random import Random
 from typing import ClassVar
-
-
-def seeds(default: int) -> range:
-    """Returns the seeds to run: `default` seeds, unless PYKBROKER_SEEDS is set."""
-    first, _, end = (os.environ.get("PYKBROKER_SEEDS") or str(default)).rpartition("-")
-    return range(int(first or 0), int(end))
 
 
 class Simulation:

@@ -29,9 +29,9 @@ from tests.coordinator.group.plays import (
     reload,
 )
 from tests.coordinator.memory_log import MemoryLog
-from tests.coordinator.simulation import seeds
 from tests.coordinator.test_runtime_loop import TrioClock, committing
 from tests.support.playbook import after, answered, nothing
+from tests.support.seeds import seeds
 
 check_log = GroupPlay.check_log
 

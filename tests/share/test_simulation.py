@@ -19,8 +19,8 @@ from pykbroker.share.fetched_records import Batch, FetchedRecords
 from pykbroker.share.in_flight import Limits, RecordState
 from pykbroker.share.share_partition import SharePartition, SharePartitionKey, StateEntry, StateUpdate
 from pykbroker.share.start_offset import move_to_log_start
-from tests.coordinator.simulation import seeds
 from tests.share.model import ACQUIRED, Model, ModelRecord
+from tests.support.seeds import seeds
 
 KEY = SharePartitionKey("group", TopicIdPartition(Uuid(b"the id of topic"[:15] + b"t"), "topic", 0))
 MEMBERS = ("ann", "bob", "eve")

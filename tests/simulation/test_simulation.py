@@ -6,9 +6,10 @@ import sys
 import pytest
 
 from tests.simulation import mutants
+from tests.support.seeds import FIRST_SEED
 from tools.environment import ROOT
 
-CI_SEEDS = ("0-5", "5-10", "10-15")
+SEEDS = [f"{first}-{first + 5}" for first in range(FIRST_SEED, FIRST_SEED + 15, 5)]
 
 
 def simulate(*arguments):
@@ -17,7 +18,7 @@ def simulate(*arguments):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seeds", CI_SEEDS)
+@pytest.mark.parametrize("seeds", SEEDS)
 def test_no_seed_fails(seeds):
     result = simulate(seeds)
     assert (result.returncode, result.stderr) == (0, ""), result.stdout

@@ -1,6 +1,7 @@
 """tools/dev.py: which stages a command runs, and what makes it fail."""
 
 import ast
+import os
 import runpy
 import sys
 import threading
@@ -36,6 +37,9 @@ def runs(monkeypatch, tmp_path):
     monkeypatch.setattr(dev.offline, "variables", dict)
     monkeypatch.setattr(dev, "pytest", run_pytest)
     monkeypatch.setattr(dev.image_python, "run_again", lambda _: 0)
+    monkeypatch.setattr(dev.unusual_machine, "is_possible", lambda: True)
+    monkeypatch.setattr(dev.unusual_machine, "run_tests", lambda _: 0)
+    monkeypatch.setenv(dev.FIRST_SEED_VARIABLE, "0")
     monkeypatch.setattr(dev.debian, "install", lambda *_: True)
     monkeypatch.setattr(dev.programs, "missing", lambda *_: None)
     return recorded
@@ -77,6 +81,24 @@ def test_a_failed_test_of_an_earlier_release_fails_the_run(runs, monkeypatch):
 def test_any_failing_step_fails_the_run(runs, monkeypatch, failing):
     monkeypatch.setattr(dev, "step", fails_with(failing))
     assert dev.main(["test", "--full"]) == 1
+
+
+@pytest.mark.parametrize(("flag", "code"), [("--slow", 0), ("--full", 1)])
+@pytest.mark.parametrize("failing", ["--platform=win32", "tools.windows.make", "the unusual machine"])
+def test_other_systems_are_checked_only_in_a_full_run(runs, monkeypatch, failing, flag, code):
+    monkeypatch.setattr(dev, "step", fails_with(failing))
+    monkeypatch.setattr(dev.unusual_machine, "run_tests", lambda _: int(failing == "the unusual machine"))
+    assert dev.main(["test", flag]) == code
+
+
+def test_only_a_full_run_draws_new_seeds_and_prints_them(runs, monkeypatch, capsys):
+    drawn = []
+    for flag in "--slow", "--full", "--full":
+        monkeypatch.delenv(dev.FIRST_SEED_VARIABLE, raising=False)
+        dev.main(["test", flag])
+        drawn.append(os.environ.get(dev.FIRST_SEED_VARIABLE))
+    assert (drawn[0], len(set(drawn))) == (None, 3)
+    assert capsys.readouterr().out.splitlines()[-2].endswith(f"{dev.FIRST_SEED_VARIABLE}={drawn[2]}")
 
 
 def test_missing_programs_are_not_prepared(runs, monkeypatch):

@@ -117,13 +117,13 @@ def test_a_step_runs_at_a_lower_priority_than_a_test(run):
 
 
 @pytest.mark.linux
-def test_the_cpu_time_of_a_file_and_of_its_job_includes_child_processes(run):
+def test_the_cpu_time_of_a_test_and_of_its_job_includes_child_processes(run):
     summary = run("""
         import subprocess, sys
         def test_child():
             subprocess.run([sys.executable, "-c", "import time\\nwhile time.process_time() < 0.3: pass"], check=True)
     """)
-    assert summary.cpu_seconds * 1000 > summary.cpu_milliseconds_by_file["test_sample.py"] > 250
+    assert summary.cpu_seconds * 1000 > summary.cpu_milliseconds_by_test["test_sample.py::test_child"] > 250
 
 
 @pytest.mark.parametrize("workers", ["0", "2"])

@@ -44,7 +44,7 @@ def format_durations(durations: Mapping[str, Duration]) -> str:
     return "".join(["# Elapsed and CPU seconds. `tools/dev.py test --slow` writes a new list to build/.\n", *rows])
 
 
-def durations_of_files(summary: Summary) -> dict[str, Duration]:
-    """Returns the times of each test file, which show how a long job could be divided."""
-    cpu = summary.cpu_milliseconds_by_file
-    return {file: Duration(time / 1000, cpu[file] / 1000) for file, time in summary.milliseconds_by_file.items()}
+def durations_of_tests(summary: Summary) -> dict[str, Duration]:
+    """Returns the times of each test function, which show how a long job could be divided or shortened."""
+    cpu = summary.cpu_milliseconds_by_test
+    return {test: Duration(time / 1000, cpu[test] / 1000) for test, time in summary.milliseconds_by_test.items()}

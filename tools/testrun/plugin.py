@@ -15,6 +15,7 @@ import pytest
 from tools.testrun import programs
 from tools.testrun.summary import Summary, used_cpu_seconds
 
+_NOT_QUICK = ("full", "windows", *programs.MARKERS, "slow")  # the first marker decides
 _BLOCKERS = pytest.StashKey[Path]()
 _STDERR = pytest.StashKey[int]()  # a copy that pytest does not capture
 
@@ -87,11 +88,11 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 
 def why_not_quick(item: pytest.Item) -> str | None:
     """Returns the marker that keeps a test out of the quick part, or None."""
-    return next((name for name in ("full", *programs.MARKERS, "slow") if item.get_closest_marker(name)), None)
+    return next((name for name in _NOT_QUICK if item.get_closest_marker(name)), None)
 
 
 def part_of(item: pytest.Item) -> str:
-    return {None: "quick", "full": "full"}.get(why_not_quick(item), "slow")
+    return {None: "quick", "full": "full", "windows": "full"}.get(why_not_quick(item), "slow")
 
 
 class Recorder:
@@ -123,15 +124,15 @@ class Recorder:
         try:
             return (yield)
         finally:
-            file = item.nodeid.partition("::")[0]
-            self._summary.cpu_milliseconds_by_file[file] += round((used_cpu_seconds() - before) * 1000)
+            function = item.nodeid.partition("[")[0]
+            self._summary.cpu_milliseconds_by_test[function] += round((used_cpu_seconds() - before) * 1000)
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         self._count_unless_passed(report)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         self._count_unless_passed(report)
-        self._summary.milliseconds_by_file[report.fspath] += round(report.duration * 1000)
+        self._summary.milliseconds_by_test[report.nodeid.partition("[")[0]] += round(report.duration * 1000)
         if report.passed and report.when == "call":
             self._passed.add(report.nodeid)
 

@@ -18,7 +18,6 @@ DEBIAN_PACKAGES = {
     "chromium-headless-shell": "chromium-headless-shell",
     "WebKitWebDriver": "webkit2gtk-driver",
     "Xvfb": "xvfb",
-    "firefox-esr": "firefox-esr",
     "clang": "clang",
     "zsh": "zsh",
     "fish": "fish",
@@ -28,6 +27,7 @@ DEBIAN_PACKAGES = {
     "ps": "procps",
     **docker.DEBIAN_PACKAGES,
 }
+DEBIAN_PACKAGES_FOR_FULL = {"firefox-esr": "firefox-esr"}
 
 
 def browser() -> str | None:

@@ -21,9 +21,9 @@ class Summary:
     # Test counts by reason. `skipped` could not run on this machine. `left_for_full` run only with --full.
     skipped: Counter[str] = field(default_factory=Counter)
     left_for_full: Counter[str] = field(default_factory=Counter)
-    milliseconds_by_file: Counter[str] = field(default_factory=Counter)
+    milliseconds_by_test: Counter[str] = field(default_factory=Counter)
     # CPU times include the child processes that have ended and were waited for.
-    cpu_milliseconds_by_file: Counter[str] = field(default_factory=Counter)
+    cpu_milliseconds_by_test: Counter[str] = field(default_factory=Counter)
     cpu_seconds: float = 0
 
     def add(self, other: Self) -> None:
@@ -31,8 +31,8 @@ class Summary:
         self.failed += other.failed
         self.skipped += other.skipped
         self.left_for_full += other.left_for_full
-        self.milliseconds_by_file += other.milliseconds_by_file
-        self.cpu_milliseconds_by_file += other.cpu_milliseconds_by_file
+        self.milliseconds_by_test += other.milliseconds_by_test
+        self.cpu_milliseconds_by_test += other.cpu_milliseconds_by_test
         self.cpu_seconds += other.cpu_seconds
 
     def write(self, path: Path) -> None:

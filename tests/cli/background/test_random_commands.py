@@ -14,7 +14,7 @@ import pytest
 from pykbroker.cli.background.folder import Folder
 from pykbroker.discovery.projects import broker_processes
 from tests.cli.background.conftest import commit, contents, git
-from tests.coordinator.simulation import seeds
+from tests.support.seeds import seeds
 from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("git"), reason="needs git")]

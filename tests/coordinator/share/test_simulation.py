@@ -6,7 +6,6 @@ reloads and loses uncommitted records, the log is pruned, and topics are deleted
 PYKBROKER_SEEDS=10000 runs more seeds. The test id contains the seed.
 """
 
-import os
 from copy import deepcopy
 from random import Random
 from typing import Any
@@ -22,8 +21,8 @@ from pykbroker.protocol.messages.write_share_group_state import PartitionData as
 from pykbroker.protocol.messages.write_share_group_state import StateBatch
 from pykbroker.record.batch import parse_header
 from tests.coordinator.share.plays import OTHER, STATE, TOPIC, SharePlay
+from tests.support.seeds import seeds
 
-SEEDS = int(os.environ.get("PYKBROKER_SEEDS", "20"))
 STEPS = 150
 KEYS = [SharePartitionKey(group, topic, 0) for group in ("a", "b") for topic in (TOPIC, OTHER)]
 
@@ -228,6 +227,6 @@ class Simulation:
         self.play.reload()
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", seeds(20))
 def test_state_and_responses_match_the_model(seed: int) -> None:
     Simulation(seed).run()

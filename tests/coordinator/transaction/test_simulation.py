@@ -32,9 +32,10 @@ from pykbroker.protocol.messages.txn_offset_commit import (
 from pykbroker.record.builder import build_batch
 from pykbroker.record.control import ControlType, control_type_of
 from pykbroker.record.reader import iterate_records
-from tests.coordinator.simulation import Simulation, seeds
+from tests.coordinator.simulation import Simulation
 from tests.support.memory_replicas import MemoryBroker
 from tests.support.requests.asker import MemoryAsker, Topic, for_version, produce_request
+from tests.support.seeds import seeds
 from tests.support.topic_logs import read_all
 
 PARTITIONS = 3

@@ -8,9 +8,9 @@ import pytest
 
 from pykbroker.coordinator.transaction import recovery_loop
 from pykbroker.log.segment import LogSegment
-from tests.coordinator.simulation import seeds
 from tests.crash.broker import verdict
 from tests.crash.broker.simulation import Simulation
+from tests.support.seeds import seeds
 
 pytestmark = pytest.mark.slow
 FAILURES = 12  # for each seed. Half as many again occur during the restarts.

@@ -8,11 +8,11 @@ import pytest
 
 from pykbroker.controller_link.cluster_search import ClusterSearch
 from pykbroker.raft.quorum import observer
-from tests.coordinator.simulation import seeds
 from tests.raft.simulation.cluster import run_seeds
 from tests.raft.simulation.first_start import ElectedByEmptiedVoter, FirstStart
 from tests.raft.simulation.history import Violation
 from tests.raft.simulation.test_planted_faults import vote_is_granted_to_a_shorter_log
+from tests.support.seeds import seeds
 
 EXPECTED = {
     "clusters created",

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.coordinator.simulation import seeds
 from tests.raft.simulation.cluster import run_seeds
+from tests.support.seeds import seeds
 
 # Passing runs prove little unless these happen in them.
 EXPECTED = {

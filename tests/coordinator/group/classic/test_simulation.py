@@ -14,7 +14,7 @@ from pykbroker.coordinator.group.classic.group import EMPTY, PREPARING_REBALANCE
 from pykbroker.protocol.error_codes import ErrorCode as E
 from tests.coordinator.group.plays import Failure, GroupPlay, heartbeat, join, leave, sync
 from tests.coordinator.group.simulation import Client, Event, GroupRun
-from tests.coordinator.simulation import seeds
+from tests.support.seeds import seeds
 
 PARTITIONS = 4
 RANGE = b"\0\1\0\0\0\1\0\1t\0\0\0\0"  # a subscription to t

@@ -18,7 +18,7 @@ from tests.coordinator.group.consumer.plays import ConsumerPlay, beat, topic_id
 from tests.coordinator.group.consumer.test_classic_members import subscription
 from tests.coordinator.group.plays import Failure, heartbeat, join, leave, sync
 from tests.coordinator.group.simulation import Client, Event, GroupRun
-from tests.coordinator.simulation import seeds
+from tests.support.seeds import seeds
 
 PARTITIONS = 4
 

@@ -16,7 +16,7 @@ from pykbroker.protocol.error_codes import ErrorCode as E
 from tests.coordinator.group.consumer.plays import ConsumerPlay, beat
 from tests.coordinator.group.plays import Failure
 from tests.coordinator.group.simulation import Client, Event, GroupRun
-from tests.coordinator.simulation import seeds
+from tests.support.seeds import seeds
 
 
 class ConsumerClient(Client):

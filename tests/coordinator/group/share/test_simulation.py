@@ -25,7 +25,7 @@ from pykbroker.protocol.messages.alter_share_group_offsets import (
 from tests.coordinator.group.plays import GROUP, TP, Failure
 from tests.coordinator.group.share.plays import SharePlay, beat
 from tests.coordinator.group.simulation import Client, Event, GroupRun
-from tests.coordinator.simulation import seeds
+from tests.support.seeds import seeds
 
 Key = tuple[Uuid, int]
 

@@ -25,7 +25,7 @@ from pykbroker.protocol.messages.streams_group_heartbeat import TaskOffset
 from tests.coordinator.group.plays import TP, Failure
 from tests.coordinator.group.simulation import Client, Event, GroupRun
 from tests.coordinator.group.streams.plays import StreamsPlay, Tasks, beat, keeps_state, task_lists
-from tests.coordinator.simulation import seeds
+from tests.support.seeds import seeds
 
 READS = {"0": "t", "1": "u"}
 FATAL = (E.UNKNOWN_MEMBER_ID, E.FENCED_MEMBER_EPOCH, E.GROUP_ID_NOT_FOUND, E.INVALID_REQUEST)

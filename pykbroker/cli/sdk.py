@@ -56,6 +56,8 @@ Add this line to a test:
 _MAVEN_LINES = """\
 In pom.xml, add the lines that apply:
   for a project on Java 8 or 11, in <properties>:  <maven.compiler.testRelease>17</maven.compiler.testRelease>
+  for maven-compiler-plugin before 3.6, there too: <maven.compiler.testSource>17</maven.compiler.testSource>
+                                                   <maven.compiler.testTarget>17</maven.compiler.testTarget>
   for Spotless, in <java>:                         <excludes><exclude>**/pykbroker/junit/**</exclude></excludes>
   for Checkstyle on tests, in <configuration>:     <excludes>**/pykbroker/junit/**</excludes>"""
 _GRADLE_LINES = """\

@@ -172,6 +172,7 @@ def test_a_client_with_another_url_is_told_the_registrys(api, url):
                 assert (status, body["error_code"], body["message"].split()[-1]) == (404, 404, right)
             assert register(right, "s", '"int"') == 1
     assert api.ask(path, method="DELETE")[0] < 300
+    assert api.ask("/api/schemas/diff?name=s&old=1&new=1", method="GET")[0] == 200
 
 
 def test_deleting_a_context_returns_no_content(api, url):

@@ -25,9 +25,9 @@ CONTENT_TYPE: Final = "application/vnd.schemaregistry.v1+json"
 ACCEPTED_TYPES: Final = (CONTENT_TYPE, "application/vnd.schemaregistry+json", JSON, "application/octet-stream")
 _BELOW_PREFIX: Final = re.compile(r"(?:/+api/+kits/+(?P<kit>\w+))?/+registry(?P<path>/.*|)")
 _AT_ROOT: Final = re.compile(r"(?P<kit>)(?P<path>.*)")
-# Matches the requests of a client whose URL lacks /registry. The path of an operation has no further slash.
+# Matches the requests of a client whose URL lacks /registry. The page has its own routes below /api/schemas.
 _WITHOUT_PREFIX: Final = re.compile(
-    r"(?:/+api(?:/+kits/+(?P<kit>\w+))?(?=/+\w+/+[^/]))?"
+    r"(?:/+api(?:/+kits/+(?P<kit>\w+))?(?=/+subjects/|/+schemas/+ids/))?"
     r"(?P<path>/+(?:subjects|schemas|config|mode|compatibility|contexts)(?:/.*)?)"
 )
 _CHALLENGE: Final = (("WWW-Authenticate", 'Basic realm="pykbroker", charset="UTF-8"'),)

@@ -54,6 +54,7 @@ The test sources must include src/test/java, which a build for Kotlin may leave 
 Add this line to a test:
   import pykbroker.junit.*;"""
 _MAVEN_LINES = """\
+Maven silently skips JUnit 5's tests unless maven-surefire-plugin is 2.22 or later.
 In pom.xml, add the lines that apply:
   for a project on Java 8 or 11, in <properties>:  <maven.compiler.testRelease>17</maven.compiler.testRelease>
   for maven-compiler-plugin before 3.6, there too: <maven.compiler.testSource>17</maven.compiler.testSource>
@@ -79,7 +80,7 @@ By default, Prettier, ESLint and Jest's coverage skip the copy. If a tool report
   for Vitest 3, in `coverage`:          include: ["**", "!**/third_party/pykbroker-node/**"],
   for ESLint:                           { ignores: ["**/third_party/pykbroker-node/**"] },
   for Prettier, in .prettierignore:     **/third_party/pykbroker-node/
-  for Biome 2, in `files.includes`:     "**", "!**/third_party/pykbroker-node"
+  for Biome 2, in `files.includes`:     "!**/third_party/pykbroker-node"   (the list must start with "**")
   for oxlint, in `ignorePatterns`:      "**/third_party/pykbroker-node/**"
   for Jest's coverage with V8:          coveragePathIgnorePatterns: ["/node_modules/", "/third_party/pykbroker-node/"],
   for Jest above several copies:        modulePathIgnorePatterns: ["/third_party/pykbroker-node/"],"""

@@ -35,9 +35,11 @@ def containers(text: str, person: Person) -> None:
     assert f"ExecStart={venv}/bin/pykbroker --data-dir {data}\n" in unit
     assert f"EnvironmentFile=-{settings}\n" in unit
     assert f"FROM {_find('the base image `(.+?)`', text)}\n" in dockerfile
-    command, user = _find("The image runs `(.+?)`", text), _find(r"as `(\w+)` \(1000\)", text)
+    command, user = _find("The image runs `(.+?)`", text), _find(r"as user (\d+)", text)
     port = _find(r"exposes (\d+ and \d+)", text).replace(" and ", " ")
-    assert {f'CMD ["{command}"]', f"USER {user}", f"EXPOSE {port}"} <= set(dockerfile.splitlines())
+    assert {f"USER {user}", f"EXPOSE {port}"} <= set(dockerfile.splitlines())
+    default = ROOT / "tools/image" / _find(r'CMD \["/opt/kafka/libs/(.+?)"\]', dockerfile)
+    assert f"usual={command}\n" in default.read_text()
     zookeeper(text.partition("\n## ZooKeeper\n")[2].partition("\n## ")[0], person)
 
 

@@ -97,6 +97,7 @@ HARMFUL = frozenset(
 )
 
 
+@pytest.mark.full
 def test_a_well_behaved_client_loses_nothing(broker: PykbrokerProcess) -> None:
     attackers = [Attacker(broker, seed) for seed in range(ATTACKERS)]
     for attacker in attackers:

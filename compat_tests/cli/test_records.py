@@ -130,6 +130,7 @@ def test_an_interrupted_save_keeps_the_previous_file(cli, kit, monkeypatch):
     assert [path.read_text() for path in Path().iterdir()] == ["former"]
 
 
+@pytest.mark.full
 def test_memory_does_not_grow_with_the_file(cli):
     script = (
         "import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True);"

@@ -99,6 +99,7 @@ def test_tab_completion_in_bash_and_zsh(shell, completions):
             assert terminal.until("42done").split()[-1] == word
 
 
+@pytest.mark.full
 @pytest.mark.program("fish")
 def test_tab_completion_in_fish(completions):
     def offered(*lines):

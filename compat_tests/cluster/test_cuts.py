@@ -32,6 +32,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CutCluster]:
         yield made
 
 
+@pytest.mark.full
 def test_isolated_leader_is_replaced_and_acknowledges_no_acks_all_write(cluster: CutCluster, topic: str) -> None:
     """The other brokers take over when its session expires."""
     with cluster.load(topic) as load:

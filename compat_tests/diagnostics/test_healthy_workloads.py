@@ -24,6 +24,7 @@ def pass_one(producer, reader, topic):
     assert reader.poll(30).value() == b"one"
 
 
+@pytest.mark.full
 def test_short_lived_topics_and_groups_are_not_reported(kafka, unique):
     producer = Producer(kafka.client_config())
 

@@ -17,6 +17,7 @@ def largest_index(data: Path) -> int:
     return max(path.stat().st_size for path in data.glob("*/*index") if not path.parent.name.endswith("-delete"))
 
 
+@pytest.mark.full
 @pytest.mark.timeout(400)
 def test_each_broker_opens_the_indexes_that_the_other_left_at_a_kill(tmp_path: Path) -> None:
     data = data_of(tmp_path)

@@ -45,6 +45,7 @@ def clone(tmp_path: Path) -> Path:
     return tmp_path
 
 
+@pytest.mark.full
 def test_the_sdist_and_the_wheel_have_the_packages(sdist: Path, pure_wheel: Path) -> None:
     with tarfile.open(sdist) as source, zipfile.ZipFile(pure_wheel) as wheel:
         assert in_sdk(source.getnames()) == in_sdk(wheel.namelist()) >= SOURCES

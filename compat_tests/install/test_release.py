@@ -33,6 +33,7 @@ TESTS_OF_RECORD_MODULES = (
 )
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("name", "build"),
     [

@@ -94,6 +94,7 @@ class Application:
         assert {settings[name].value for name in names} == {"1"}
 
 
+@pytest.mark.full
 def test_a_plain_broker_moves_to_kafka_with_records_offsets_transactions_and_schemas(tmp_path: Path) -> None:
     steps = blocks(MOVING)
     with consecutive_ports(8) as port, Person(tmp_path, port) as person:

@@ -27,6 +27,7 @@ FILES = (
 )
 
 
+@pytest.mark.full
 def test_both_commands_give_advice_that_replaces_the_old_python(tmp_path: Path) -> None:
     clone, programs = tmp_path / "a clone", tmp_path / "bin"
     for name in FILES:

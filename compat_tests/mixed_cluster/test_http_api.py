@@ -32,6 +32,7 @@ def write_transactions(bootstrap):
         (producer.commit_transaction if value == "committed" else producer.abort_transaction)(60)
 
 
+@pytest.mark.full
 def test_schemas_and_records_on_a_kafka_broker(tmp_path):
     with real_node(tmp_path / "n1", STATIC) as kafka, joined(kafka, 2) as first, joined(kafka, 3) as second:
         with Client([kafka.bootstrap], {}) as client:

@@ -49,6 +49,7 @@ def lifecycle(module: Project, package: Path) -> Project:
     return module
 
 
+@pytest.mark.full
 @pytest.mark.program("gcc", "ps")  # the race detector needs a C compiler
 def test_the_tests_of_the_package_pass(project: Project, package: Path) -> None:
     output = project.run("go", "test", "-race", "-v", cwd=package, GORACE="atexit_sleep_ms=0")
@@ -71,6 +72,7 @@ def test_the_package_has_our_version_and_no_dependency(project: Project, package
     assert project.run("go", "list", "-m", "all", cwd=package).split() == ["pykbroker"]
 
 
+@pytest.mark.full
 def test_a_replaced_module_works_and_the_copy_takes_its_place(project: Project, package: Path) -> None:
     """Earlier manuals installed the package with `cp -R` and a `replace`."""
     test = 'package shop\nimport ("testing"; "%s")\nfunc TestStarts(t *testing.T) { pykbroker.Start(t) }\n'
@@ -116,6 +118,7 @@ def test_a_missing_or_old_program_fails_the_test_with_the_install_command(lifecy
         assert re.search(f"{problem}.*{re.escape(INSTALL_COMMAND)}.*PYKBROKER", output, re.DOTALL)
 
 
+@pytest.mark.full
 def test_a_run_uses_its_own_broker_and_no_result_of_another_run(lifecycle: Project) -> None:
     """The starts have the same URL, like the rounds of shaking. The second shows that the cache is in use."""
     lifecycle.write("pykbroker.toml", "[topics.found]")
@@ -145,6 +148,7 @@ def test_shaking_names_exactly_the_tests_with_planted_bugs(module: Project, pack
     assert re.findall(r"--- FAIL: (\S+)", output) == ["TestFirst", "TestFirst/it's_a_subtest"]
 
 
+@pytest.mark.full
 def test_the_loss_check_fails_only_the_careless_service(module: Project, package: Path) -> None:
     add_suite(module, package, "billing")
     assert module.check_losses("go", "test", ".", held=2) == ["example.com/shop.TestCareless"]

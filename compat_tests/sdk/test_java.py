@@ -129,6 +129,7 @@ def count(status: str, output: str) -> int:
     return len(re.findall(f"^{status} ", output, re.MULTILINE))
 
 
+@pytest.mark.full
 def test_the_package_passes_its_linters_and_keeps_its_version(build: Build) -> None:
     assert build.jar.name == f"pykbroker-junit-{PACKAGE_VERSION}.jar"
 
@@ -244,6 +245,7 @@ def test_the_program_ends_with_a_killed_test(project: Project, junit: tuple[str,
     project.assert_nothing_is_left()
 
 
+@pytest.mark.full
 def test_a_missing_or_old_program_fails_the_test_with_the_install_command(
     project: Project, junit: tuple[str, ...], server: FakeServer
 ) -> None:
@@ -257,6 +259,7 @@ def test_a_missing_or_old_program_fails_the_test_with_the_install_command(
         assert re.search(f"{problem}.*{re.escape(INSTALL_COMMAND)}.*PYKBROKER", output)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("libraries", [BOOT_3, BOOT_4], ids=lambda libraries: libraries.pom)
 def test_each_spring_context_has_a_kit(project: Project, build: Build, libraries: Libraries) -> None:
     classes = "Spring", "Cached", "Unannotated", "DirtiedAfter", "DirtiedBefore", "Hierarchy", "NoContext", "Failing"
@@ -278,5 +281,6 @@ def test_shaking_names_exactly_the_tests_with_planted_bugs(project: Project, jun
     assert [test["verdict"] for test in tests if test["id"] not in PLANTED_BUGS] == ["passed"] * 2
 
 
+@pytest.mark.full
 def test_the_loss_check_fails_only_the_careless_service(project: Project, junit: tuple[str, ...]) -> None:
     assert project.check_losses(*junit, "billing.BillingTest", held=1) == ["billing.BillingTest#careless"]

@@ -112,6 +112,7 @@ def test_a_python_project_needs_no_clone(author: Project, colleague: Project) ->
     assert "1 passed" in colleague.run("pytest")
 
 
+@pytest.mark.full
 @pytest.mark.go
 def test_a_go_project_needs_no_clone(author: Project, colleague: Project) -> None:
     for name in ("go.mod", "go.sum"):  # they pin franz-go
@@ -124,6 +125,7 @@ def test_a_go_project_needs_no_clone(author: Project, colleague: Project) -> Non
     assert "is up to date" in colleague.run("pykbroker", "sdk", "go")
 
 
+@pytest.mark.full
 @pytest.mark.node
 def test_a_node_project_needs_no_clone(author: Project, colleague: Project, tmp_path: Path) -> None:
     install_packages(tmp_path, test_node.SOURCE)  # both projects find the runners and KafkaJS in this parent folder
@@ -173,6 +175,7 @@ def use_empty_repositories(project: Project) -> None:
     }
 
 
+@pytest.mark.full
 @pytest.mark.java
 def test_a_maven_project_needs_no_clone(author: Project, colleague: Project) -> None:
     author.write("pom.xml", PARENT_POM)

@@ -123,6 +123,7 @@ def test_a_broker_that_is_down_is_replaced_only_after_pykbroker_env(
     )
 
 
+@pytest.mark.full
 def test_linter_and_type_checker_accept_the_package(linked: Project, package: Path, tools: Path) -> None:
     linked.run(tools / "node_modules/.bin/eslint", "--max-warnings=0", "-c", tools / "eslint.config.js", cwd=package)
     linked.write("usage.mts", (SOURCE / "usage.mts").read_text())

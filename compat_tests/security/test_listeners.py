@@ -51,6 +51,7 @@ def test_python_clients_get_the_expected_outcomes(
     assert surprises(name, together(client, all_attempts)) == {}
 
 
+@pytest.mark.full
 def test_java_client_gets_the_expected_outcomes(all_attempts: list[Attempt]) -> None:
     silent = "-Dorg.slf4j.simpleLogger.defaultLogLevel=off"
     command = ["java", *OPTIONS, silent, "-cp", f"{jars()}/*", HERE / "Logins.java", MILLISECONDS]

@@ -33,6 +33,7 @@ def test_raises(kafka):
 """
 
 
+@pytest.mark.full
 def test_neither_a_docstring_nor_a_topic_name_lets_a_dropped_record_pass(tmp_path):
     (tmp_path / "test_bill.py").write_text(MODULE, encoding="utf-8")
     run(tmp_path, "pytest", "--kafka-shake", "--kafka-shake-only=write-failed", "--kafka-shake-report=r.json", expect=1)

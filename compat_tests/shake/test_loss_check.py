@@ -57,6 +57,7 @@ def test_each_reaction_to_a_failed_write_gets_its_result(project: Path) -> None:
         assert report.count("\n") == 6
 
 
+@pytest.mark.full
 def test_several_records_hide_no_loss_and_stall_no_service(project: Path) -> None:
     output = check_as_named(project, "test_several_records.py")
     assert "kafka-loss-check: 13 tests, 9 lost, 2 held, 0 not applicable, 2 not checked\n" in output
@@ -65,6 +66,7 @@ def test_several_records_hide_no_loss_and_stall_no_service(project: Path) -> Non
     assert "threads outlived" not in output
 
 
+@pytest.mark.full
 def test_only_the_planted_losses_fail_among_all_services_that_write(project: Path) -> None:
     writers = {test for test, keys in DECLARATIONS.items() if keys.keys() >= {"groups", "writes"}}
     bugs = {name: bug for name, bug in IN_PYTHON.items() if bug.test in writers}
@@ -90,6 +92,7 @@ def test_the_replay_shows_the_same_requests_and_passes_after_the_fix(project: Pa
     run(project, "pytest", test, expect=0)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("command", "has_addopts"),
     [
@@ -130,6 +133,7 @@ def test_mishap(fs, kafka):
 """
 
 
+@pytest.mark.full
 def test_a_kit_in_a_child_process_is_checked_and_shaken_under_pyfakefs(project: Path) -> None:
     (project / "pykbroker.toml").write_text(f"{BILLING}wait_seconds = 1\n[topics.orders]", encoding="utf-8")
     (project / "test_fake.py").write_text(UNDER_PYFAKEFS, encoding="utf-8")
@@ -139,6 +143,7 @@ def test_a_kit_in_a_child_process_is_checked_and_shaken_under_pyfakefs(project: 
     assert 'record for "bills" failed with UNKNOWN_SERVER_ERROR' in output
 
 
+@pytest.mark.full
 def test_the_declaration_that_is_printed_can_be_pasted(project: Path) -> None:
     output = run(project, *CHECK, PARALLEL, "test_undeclared.py", expect=2)
     assert 'writes = ["bills"]\ndead_letters = ["attic", "orders.DLT"]\n' in output
@@ -146,6 +151,7 @@ def test_the_declaration_that_is_printed_can_be_pasted(project: Path) -> None:
     assert "3 tests, 0 lost, 3 held" in run(project, *CHECK, PARALLEL, "test_undeclared.py", expect=0)
 
 
+@pytest.mark.full
 def test_each_test_that_waits_by_itself_is_interrupted(project: Path) -> None:
     (project / "pykbroker.toml").write_text(f"{BILLING}wait_seconds = 2")
     output = run(project, "pykbroker", "run", "--loss-check", "--", sys.executable, "own_waits.py", expect=1)
@@ -153,6 +159,7 @@ def test_each_test_that_waits_by_itself_is_interrupted(project: Path) -> None:
     assert "3 tests, 1 lost, 2 held, 0 not applicable, 0 not checked\n" in output
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("declaration", "test", "code", "message"),
     [
@@ -174,6 +181,7 @@ def java(folder: Path, name: str, *arguments: str) -> list[str]:
     return ["--", "java", *OPTIONS, "-cp", f"{jars()}/*:.", name, *arguments]
 
 
+@pytest.mark.full
 @pytest.mark.java
 def test_a_command_needs_a_declaration_and_its_transactions_hold(project: Path) -> None:
     command = java(project, "Billing", "consumer")
@@ -182,6 +190,7 @@ def test_a_command_needs_a_declaration_and_its_transactions_hold(project: Path) 
     assert "1 test, 0 lost, 1 held" in run(project, "pykbroker", "run", "--loss-check", *command, expect=0)
 
 
+@pytest.mark.full
 @pytest.mark.java
 @pytest.mark.parametrize(
     ("handler", "guarantee", "protocol", "is_lost"),

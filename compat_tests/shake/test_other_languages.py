@@ -64,6 +64,7 @@ def test_the_correct_node_service_passes(mailer: Path, _round: int) -> None:
     assert_all_shaken(shake(mailer.parent, ["node", mailer.name], all_but([IN_NODE.mishap]), 0))
 
 
+@pytest.mark.full
 @pytest.mark.node
 def test_the_bug_in_the_node_service_is_found_and_replayed(mailer: Path) -> None:
     mailer.with_name("planted.js").write_text(IN_NODE.source, encoding="utf-8")

@@ -9,6 +9,7 @@ import pytest
 from compat_tests.streams.word_count import Application, Counts, create_topics, running, say
 
 
+@pytest.mark.full
 @pytest.mark.java
 def test_two_instances_count_exactly_once(bootstrap: str, group: str, tmp_path: Path) -> None:
     """After one instance stops, the other takes over its tasks. Every count is written once and in order."""

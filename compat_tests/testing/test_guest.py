@@ -35,6 +35,7 @@ def run(project, *arguments, code=0):
     return result.stdout + result.stderr
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("order", ORDERS)
 @pytest.mark.parametrize("process", [False, True], ids=["thread", "process"])
 def test_all_tests_pass_in_any_order(project, process, order):

@@ -54,7 +54,7 @@ exit(code)
 """
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_shaking_names_the_buggy_tests_and_the_option_replays_one(tmp_path_factory):
     def shake(*options):
         with started(tmp_path_factory.mktemp("run"), *options, "--", sys.executable, "-c", PROGRAM) as process:

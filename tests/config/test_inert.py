@@ -90,7 +90,7 @@ def mismatches(table: dict[str, Row]) -> list[str]:
     return found
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_broker_config_is_inert_exactly_if_it_is_unused() -> None:
     assert mismatches(BROKER) == []
 

@@ -54,7 +54,7 @@ def test_each_batch_of_a_request_is_read(version):
     assert [(one.partition.partition, one.records[0].key) for one in batches] == [(n, b"%d" % n) for n in range(4)]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("codec", range(5))
 @pytest.mark.parametrize("version", [8, 13])
 def test_corrupt_sample_does_not_raise(version, codec):

@@ -121,7 +121,7 @@ def test_the_rules_see_the_records_and_errors_of_a_fetch(kafka, version):
     assert [entry.code for entry in error_rows(sampled)] == [unknown]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_memory_stays_bounded_while_clients_groups_and_topics_come_and_go(kafka, caplog):
     caplog.set_level("ERROR")  # otherwise pytest would keep every log line in memory
 

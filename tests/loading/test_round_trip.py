@@ -44,7 +44,7 @@ OF_RELEASE = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("front_end", ["command", "pipe", "kit", "project", "clone"])
 @settings(max_examples=12, phases=[Phase.generate])  # shrinking would start hundreds of brokers
 @given(version=st.sampled_from(list(OF_RELEASE)), records=st.lists(RECORDS, min_size=1, max_size=6), data=st.data())

@@ -106,7 +106,7 @@ def test_encodes_all_golden_responses() -> None:
     assert compared >= len(VERSIONS)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @settings(max_examples=300)
 @given(st.data(), st.sampled_from(VERSIONS))
 def test_encodes_random_responses(data: st.DataObject, version: int) -> None:

@@ -44,7 +44,7 @@ def test_json_form_matches_the_bytes_in_both_directions(name: str) -> None:
         assert built == message, label(line)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("name", files())
 def test_every_strict_prefix_is_rejected(name: str) -> None:
     """Each prefix raises MalformedFrame, with a position inside the prefix."""

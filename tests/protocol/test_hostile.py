@@ -37,6 +37,7 @@ def decode(message: type[Message], raw: bytes, version: int, what: str) -> None:
     assert 0 <= position <= len(raw), what
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("false_length", FALSE_LENGTHS, ids=bytes.hex)
 def test_false_length_at_any_position_raises_only_malformed_frame(false_length: bytes) -> None:
     for line in samples():
@@ -45,6 +46,7 @@ def test_false_length_at_any_position_raises_only_malformed_frame(false_length: 
             decode(message, raw[:at] + false_length + raw[at + len(false_length) :], version, f"{label(line)} at {at}")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("false_length", FALSE_LENGTHS[:2], ids=bytes.hex)
 def test_false_length_allocates_no_extra_memory(false_length: bytes) -> None:
     """Only every eighth position is tested, because tracing memory is slow."""
@@ -63,6 +65,7 @@ def test_false_length_allocates_no_extra_memory(false_length: bytes) -> None:
         tracemalloc.stop()
 
 
+@pytest.mark.full
 def test_changed_byte_raises_only_malformed_frame() -> None:
     """Each byte of each sample is set to zero, and then has its highest bit flipped."""
     for line in samples():

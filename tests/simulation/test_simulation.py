@@ -18,21 +18,21 @@ def simulate(*arguments):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seeds", SEEDS)
+@pytest.mark.parametrize("seeds", [SEEDS[0], *(pytest.param(each, marks=pytest.mark.full) for each in SEEDS[1:])])
 def test_no_seed_fails(seeds):
     result = simulate(seeds)
     assert (result.returncode, result.stderr) == (0, ""), result.stdout
     assert "; seeds: 5;" in result.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_seed_replays_exactly():
     first, second = (simulate("7", "--history").stdout.splitlines()[:-1] for _ in range(2))
     assert any("FAULT" in line for line in first)
     assert first == second
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("name", ["followers-forget-producers", "no-truncation-at-a-diverging-epoch"])
 def test_the_first_seeds_find_a_broken_rule(name):
     """Any change of the engine can change a seed's course, so this uses faults that many seeds find."""

@@ -234,7 +234,7 @@ def test_dormant_topics_behave_as_created_ones(tmp_path_factory, project, steps)
     compare(tmp_path_factory.mktemp("project"), project, steps, 1)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("brokers", [1, 3])
 @settings(max_examples=60)
 @given(projects, st.data())

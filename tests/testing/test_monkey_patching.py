@@ -62,12 +62,14 @@ def python(*arguments, cwd=None):
     return done.stdout
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("patch", PATCHES, indirect=True)
 @pytest.mark.parametrize("order", ["{patch}\n{kit}", "{kit}\n{patch}"], ids=["patch first", "import first"])
 def test_the_kit_works_in_a_monkey_patched_process(patch, order):
     assert python("-c", order.format(patch=patch, kit=IMPORT) + USE).split() == ["tea", "1", "paid"]
 
 
+@pytest.mark.full
 @both_libraries
 def test_the_fixture_works_with_a_stock_client(patch, tmp_path):
     (tmp_path / "conftest.py").write_text(patch)

@@ -200,6 +200,7 @@ def test_unknown_fixture_lists_fail_only_the_tests_that_would_get_the_wrong_fixt
     result.stdout.fnmatch_lines(["*`kafka_cluster` of the plugin earlier*a private part that pytest *conftest.py."])
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("change", "options", "part"),
     [

@@ -201,6 +201,7 @@ with kafka:
 """
 
 
+@pytest.mark.full
 @pytest.mark.linux
 @pytest.mark.parametrize(("end", "code"), [("", 0), ("os.kill(os.getpid(), signal.SIGKILL)", -9)], ids=["exit", "kill"])
 def test_a_fork_has_its_own_child_and_all_children_end_with_their_parents(tmp_path, end, code):
@@ -242,6 +243,7 @@ def test(kind, request):
 """
 
 
+@pytest.mark.full
 @pytest.mark.linux
 def test_a_fixture_starts_a_child_and_a_project_under_patches_in_a_worker_of_xdist(tmp_path):
     files = {"test_it.py": PATCHED, "pykbroker.toml": "[topics.orders]", "pytest.ini": "[pytest]\npykbroker_process=1"}

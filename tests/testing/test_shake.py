@@ -36,6 +36,7 @@ MISHAP = "write-unconfirmed topic=bills nth=1"
 NO_ASYNC = ("-p", "no:trio", "-p", "no:anyio", "-p", "no:asyncio", "-p", "no:hypothesispytest")
 
 
+@pytest.mark.full
 def test_a_finding_is_reported_once_and_its_marker_replays_it(run, pytester, monkeypatch):
     monkeypatch.setenv("COLUMNS", "200")
     module = f"""{PRELUDE}
@@ -115,6 +116,7 @@ def test_survives(kafka):
     result.stdout.no_fnmatch_line("kafka-shake:*")
 
 
+@pytest.mark.full
 def test_every_kind_of_test_is_shaken_or_counted_under_xdist(run, monkeypatch):
     monkeypatch.setenv("COLUMNS", "200")
     module = f"""{PRELUDE}
@@ -258,6 +260,7 @@ def test_trio_still_works():
     )
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("options", "progress"), [([], f"test_bills: 1/1 {MISHAP}"), (["-n", "1"], "0 runs done, running test_bills")]
 )

@@ -106,6 +106,7 @@ def test_unknown_names_fail_even_if_they_are_not_run(repository):
     ]
 
 
+@pytest.mark.full
 @needs_git
 @pytest.mark.parametrize(
     ("old", "new", "failure"),

@@ -20,11 +20,13 @@ def run(*command: str) -> str:
     return done.stdout + done.stderr
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("service", ["on_kafka_python", "on_confluent_kafka", "on_aiokafka", "on_faststream"])
 def test_each_test_passes_and_finds_its_planted_bug(service: str) -> None:
     assert re.search(r"^4 passed, \d+ deselected, 4 xfailed", run(*PYTEST, "-k", service), re.MULTILINE)
 
 
+@pytest.mark.full
 def test_pytest_asyncio_and_pytest_trio_work_under_xdist() -> None:
     assert "4 passed" in run(*PYTEST, "-n", "2", "test_event_loops.py", "test_with_unittest.py")
 

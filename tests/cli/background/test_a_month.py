@@ -35,6 +35,7 @@ def kinds(facts):
     return sorted(each["kind"] for each in facts["differences"])
 
 
+@pytest.mark.full
 def test_a_month(cli, tmp_path, monkeypatch):
     (shop := tmp_path / "shop").mkdir()
     git(shop, "init", "-b", "old")

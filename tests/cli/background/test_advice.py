@@ -109,6 +109,7 @@ def test_a_pull_while_the_broker_is_stopped(cli, make_project, options):
     assert cli(shop, "consume orders -e") == records
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("lines", [["apply"], ["down", "up"]], ids=["running", "stopped"])
 def test_stored_configs_that_the_new_release_rejects(cli, make_project, lines):
     old = '{ "segment.bytes" = 1000, "flush.messages" = 0, "message.format.version" = "2.8" }'

@@ -98,6 +98,7 @@ class Machine:
             self.random.choice(files).write_bytes(self.random.choice((b"", b"{", b"[1]", b'{"options": 7}')))
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("seed", seeds(2))
 def test_no_other_data_is_touched_and_no_process_is_hidden(cli, tmp_path, seed):
     machine = Machine(cli, tmp_path, Random(seed))

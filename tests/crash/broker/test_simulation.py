@@ -49,6 +49,7 @@ def with_unproved_commits(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(recovery_loop, "marker_for", lambda transaction, commit: marker_for(transaction, commit=True))
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("violation", "plant", "first_seed"),
     [

@@ -66,7 +66,7 @@ def test_torn_logs_need_recovery(torn: Inspected) -> None:
     assert {str(Path(finding.path).relative_to(torn.path)) for finding in findings} == TORN
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("name", DAMAGED)
 def test_flipped_bits_and_truncations_are_detected(clean: Inspected, name: str) -> None:
     dice = random.Random(name)

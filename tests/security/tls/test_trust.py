@@ -67,6 +67,7 @@ def handshake(ours, theirs, session=None):
     raise AssertionError("the handshake does not end")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("version", VERSIONS, ids=lambda version: version.name)
 def test_each_trust_case_has_the_expected_outcome(version, tmp_path):
     wrong = {}

@@ -14,7 +14,7 @@ INPUTS = {"decoders": 40_000, "records": 20_000, "message_sets": 5_000, "broker"
 MIB = 512  # The limit on a target's memory growth.
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("target", INPUTS)
 def test_fuzzing_finds_no_defect(target: str) -> None:
     """Fuzzing found defects in other brokers: apache/kafka#12399, redpanda#8513, redpanda#30160."""

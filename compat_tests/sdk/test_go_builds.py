@@ -49,7 +49,9 @@ def test_the_linters_and_formatters_skip_the_copy(shop: Project, tmp_path: Path)
     def results() -> tuple[str, str]:
         shop.run("go", "vet", "./...")
         linter = conda_forge.golangci_lint()
-        return shop.run(linter, "run", "--allow-parallel-runners", expect=1), shop.run(linter, "fmt", "--diff")
+        findings = shop.run(linter, "run", "--allow-parallel-runners", expect=1)
+        # Its warnings about deprecated linters come in any order.
+        return re.sub(r"(?m)^level=warning .*\n", "", findings), shop.run(linter, "fmt", "--diff")
 
     shop.environment["GOLANGCI_LINT_CACHE"] = str(tmp_path / "cache")
     shop.write(".golangci.yml", ALL_LINTERS)

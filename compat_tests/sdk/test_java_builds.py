@@ -29,6 +29,7 @@ def insert_before(project: Project, name: str, place: str, text: str) -> None:
 
 
 def test_maven_passes_with_the_printed_lines_and_has_the_same_coverage(checked: Project) -> None:
+    (checked.folder / "build.gradle").unlink()
     report = checked.folder / "target" / "site" / "jacoco" / "jacoco.csv"
     checked.run("mvn", "-B", *MAVEN_GOALS)
     coverage = report.read_text("utf-8")

@@ -236,4 +236,4 @@ def test_a_read_only_zookeeper_needs_a_volume_and_says_so(create: Create, new_vo
     zookeeper.mount(new_volume(), "/var/lib/zookeeper/data")
     start_zookeeper(zookeeper)
     broker.wait_for()
-    await_listing(zookeeper, "zookeeper-shell localhost:2181 ls /brokers/ids", "[1]\n")
+    await_listing(zookeeper, "zookeeper-shell localhost:2181 ls /brokers/ids", "[1001]\n")

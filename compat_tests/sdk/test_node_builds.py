@@ -20,6 +20,7 @@ COPY = "third_party/pykbroker-node"
 FIRST_RELEASE_WITH_SDK = "4c04ab32"
 PACKAGE_MANAGERS = Path(__file__).resolve().parent / "package_managers"
 JEST = "node", "node_modules/jest/bin/jest.js", "--no-cache", "--ci"
+ESLINT = "node", "node_modules/eslint/bin/eslint.js", "--max-warnings=0"
 YARN_4 = "@yarnpkg/cli-dist/bin/yarn.js"
 PRICE = "exports.price = (count) => {\n\tif (count > 10) {\n\t\treturn 2;\n\t}\n\treturn 3;\n};\n"
 PRICE_TEST = '(globalThis.test ?? require("node:test"))("price", () => void require("../price.js").price(1));\n'
@@ -53,17 +54,19 @@ def test_jest_has_the_same_coverage(shop: Project) -> None:
     assert total(shop.run(*JEST, "--coverage")) == before
 
 
-@pytest.mark.parametrize("rules", [{}, {"quotes": ["error", "single"]}], ids=["no finding", "findings"])
-def test_eslint_skips_the_copy(shop: Project, rules: dict[str, list[str]]) -> None:
+def test_the_copy_passes_an_eslint_that_forbids_directives(shop: Project) -> None:
     add_copy(shop)
-    shop.write("eslint.config.js", f"module.exports = {json.dumps([{'rules': rules}])};")
-    assert shop.run("node", "node_modules/eslint/bin/eslint.js", "--max-warnings=0", COPY) == ""
+    shop.write("eslint.config.js", "module.exports = [{ linterOptions: { noInlineConfig: true } }];")
+    assert shop.run(*ESLINT, COPY) == ""
 
 
-def test_eslint_that_forbids_directives_skips_the_copy_with_the_printed_line(shop: Project) -> None:
+def test_eslint_skips_the_copy_with_the_printed_line(shop: Project) -> None:
     line = printed_line(add_copy(shop), "for ESLint")
-    shop.write("eslint.config.js", f"module.exports = [{line} {{ linterOptions: {{ noInlineConfig: true }} }}];")
-    assert shop.run("node", "node_modules/eslint/bin/eslint.js", "--max-warnings=0", ".") == ""
+    rules = json.dumps({"rules": {"quotes": ["error", "single"]}})
+    shop.write("eslint.config.js", f"module.exports = [{rules}];")
+    assert COPY in shop.run(*ESLINT, ".", expect=1)
+    shop.write("eslint.config.js", f"module.exports = [{line} {rules}];")
+    assert COPY not in shop.run(*ESLINT, ".", expect=1)
 
 
 def test_prettier_skips_the_copy(shop: Project) -> None:

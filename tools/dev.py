@@ -36,7 +36,7 @@ from tools.windows import UNIT_TESTS as WINDOWS_UNIT_TESTS
 
 IN_CI = os.environ.get("CI", "").lower() not in ("", "0", "false")
 COVERAGE = ROOT / "build" / "coverage"
-NEW_DURATIONS = ROOT / "build" / "durations.txt"
+NEW_DURATIONS = ROOT / "build"
 GATE = "tools/released"  # the name of the job that runs the tests of earlier releases
 CHECKS = {"ruff": ("-m", "ruff", "check", "."), "mypy": ("-m", "mypy")}
 MYPY_CACHE = environment.CACHE / "pykbroker-mypy"  # so that a new clone checks only the files that have changed
@@ -156,15 +156,16 @@ def slow_tests(parts: list[str], options: list[str]) -> Summary:
     """Runs the tests of `parts` as one pool. Without options, also runs the selected tests of the earlier releases."""
     variables = offline.variables()
     chosen = [*options, *(f"--part={part}" for part in parts)]
-    work = {job.path: partial(run_job, job, chosen, variables) for job in jobs.divide(jobs.read_durations())}
+    recorded = jobs.FULL_DURATIONS if "full" in parts else jobs.DURATIONS
+    work = {job.path: partial(run_job, job, chosen, variables) for job in jobs.divide(jobs.read_durations(recorded))}
     if options:
         return pool.run(work)[0]
     gate = partial(counted, "tools.released", ["--workers=1"], variables, is_quiet=True)
     summary, durations = pool.run({GATE: gate} | work)
-    NEW_DURATIONS.parent.mkdir(exist_ok=True)
-    NEW_DURATIONS.write_text(jobs.format_durations(durations), encoding="utf-8")
+    NEW_DURATIONS.mkdir(exist_ok=True)
+    (NEW_DURATIONS / recorded.name).write_text(jobs.format_durations(durations), encoding="utf-8")
     by_test = jobs.format_durations(jobs.durations_of_tests(summary))
-    NEW_DURATIONS.with_stem("durations-of-tests").write_text(by_test, encoding="utf-8")
+    (NEW_DURATIONS / "durations-of-tests.txt").write_text(by_test, encoding="utf-8")
     return summary
 
 

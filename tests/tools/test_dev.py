@@ -32,8 +32,8 @@ def runs(monkeypatch, tmp_path):
     monkeypatch.setattr(dev, "install", lambda: None)
     monkeypatch.setattr(dev, "step", lambda *_: Summary())
     monkeypatch.setattr(dev, "counted", lambda *_, **__: Summary())
-    monkeypatch.setattr(dev, "NEW_DURATIONS", tmp_path / "durations.txt")
-    monkeypatch.setattr(dev.jobs, "read_durations", dict)
+    monkeypatch.setattr(dev, "NEW_DURATIONS", tmp_path)
+    monkeypatch.setattr(dev.jobs, "read_durations", lambda _: {})
     monkeypatch.setattr(dev.offline, "variables", dict)
     monkeypatch.setattr(dev, "pytest", run_pytest)
     monkeypatch.setattr(dev.image_python, "run_again", lambda _: 0)
@@ -53,6 +53,15 @@ def test_each_part_runs_once(runs, capsys, flags, expected):
     printed = capsys.readouterr().out
     assert ("Left for `test --full`: 6 tests (6 slow)" in printed) == (not flags)
     assert printed.splitlines()[-1] == f"{10 * len(runs)} passed, 0 failed, 0 skipped"
+
+
+@pytest.mark.parametrize(("flag", "name"), [("--slow", "durations.txt"), ("--full", "durations-full.txt")])
+def test_a_run_is_scheduled_by_the_list_that_it_writes_again(runs, monkeypatch, tmp_path, flag, name):
+    read = []
+    monkeypatch.setattr(dev.jobs, "read_durations", lambda file: read.append(file.name) or {})
+    dev.main(["test", flag])
+    assert read == [name]
+    assert {file.name for file in tmp_path.iterdir()} == {name, "durations-of-tests.txt"}
 
 
 def test_further_arguments_go_to_pytest(runs):

@@ -11,11 +11,12 @@ from tools.testrun import jobs, pool
 from tools.testrun.summary import Summary
 
 
-def test_each_test_file_is_in_exactly_one_job():
+@pytest.mark.parametrize("recorded", [jobs.DURATIONS, jobs.FULL_DURATIONS], ids=["slow", "full"])
+def test_each_test_file_is_in_exactly_one_job(recorded):
     def is_below(file, path):
         return f"{file}/".startswith(f"{path}/")
 
-    divided = jobs.divide(jobs.read_durations())
+    divided = jobs.divide(jobs.read_durations(recorded))
     files = [file.relative_to(ROOT).as_posix() for top in jobs.TOP_FOLDERS for file in (ROOT / top).rglob("test_*.py")]
     assert {
         sum(is_below(file, job.path) and not any(is_below(file, path) for path in job.without) for job in divided)
@@ -23,12 +24,12 @@ def test_each_test_file_is_in_exactly_one_job():
     } == {1}
 
 
-def test_the_recorded_times_divide_the_next_run_with_the_longest_job_first(tmp_path, monkeypatch):
+def test_the_recorded_times_divide_the_next_run_with_the_longest_job_first(tmp_path):
     seconds = {"tests/log": 60, "tests/test_layers.py": 90, "tests": 5, "tests/deleted.py": 100, "tools/released": 200}
-    monkeypatch.setattr(jobs, "DURATIONS", tmp_path / "durations.txt")
-    jobs.DURATIONS.write_text(jobs.format_durations({path: jobs.Duration(time, 7) for path, time in seconds.items()}))
-    assert "  60    7 tests/log\n" in jobs.DURATIONS.read_text()
-    assert jobs.divide(jobs.read_durations()) == [
+    recorded = tmp_path / "durations.txt"
+    recorded.write_text(jobs.format_durations({path: jobs.Duration(time, 7) for path, time in seconds.items()}))
+    assert "  60    7 tests/log\n" in recorded.read_text()
+    assert jobs.divide(jobs.read_durations(recorded)) == [
         ("tests/test_layers.py", []),
         ("tests/log", []),
         ("tests", ["tests/test_layers.py", "tests/log"]),

@@ -7,7 +7,7 @@ import traceback
 from collections import Counter
 
 from tests.raft.simulation.cluster import run_seeds
-from tests.raft.simulation.first_start import ElectedByEmptiedVoter, FirstStart
+from tests.raft.simulation.first_start import FirstStart, KnownLimit
 
 REPORT_EVERY = 5000
 
@@ -35,8 +35,8 @@ def main() -> int:
         try:
             run_seeds(remaining(), arguments.files, counts, FirstStart if arguments.first_start else None)
             is_done = True
-        except ElectedByEmptiedVoter:
-            counts["runs ended by a known limit: emptied voters elect the wrong leader"] += 1
+        except KnownLimit as limit:
+            counts[f"runs ended by the known limit {type(limit).__name__}"] += 1
         except Exception:
             failed.append(seed)
             print(traceback.format_exc(), flush=True)

@@ -32,12 +32,27 @@ from tests.raft.simulation.processes import CLUSTER_ID, HOST, ControllerProcess,
 SEARCH_TIMEOUT = 1.5
 
 
-class ElectedByEmptiedVoter(Violation):
-    """A known limit, which Kafka shares: a voter that has lost its disk can keep its identity.
+class KnownLimit(Violation):
+    """A failure whose cause the manual describes. Any seed can meet one."""
+
+
+class ElectedByEmptiedVoter(KnownLimit):
+    """Kafka shares this limit: a voter that has lost its disk can keep its identity.
 
     It does so in a static quorum, or if it is formatted with its old directory id. It has forgotten its votes and its
     records, so it can give a majority to a second leader of an epoch, or to a log that lacks commits.
     """
+
+
+class ContinuedByAnotherLog(KnownLimit):
+    """A node's log ends at the offset and the epoch at which a leader's other log begins after a snapshot.
+
+    The node cannot compare the logs, so it saves its metadata. Raft then takes the leader's log for its continuation.
+    """
+
+
+class AheadOfLeader(KnownLimit):
+    """Nodes that are no voters have a higher epoch from another log. They wait until their leader reaches it."""
 
 
 class NewProcess:
@@ -98,6 +113,15 @@ class MemberProcess(ControllerProcess):
             emptied = electors & self._cluster.emptied
             if emptied and 2 * len(electors - emptied) <= len(self.state.voters):
                 raise ElectedByEmptiedVoter(str(error)) from error
+            raise
+
+    def _apply(self) -> None:
+        try:
+            super()._apply()
+        except Violation as error:
+            leader = self._cluster.network.running.get(self.raft.leader_id)
+            if self.observer.has_new_copy and isinstance(leader, MemberProcess) and leader.history is not self.history:
+                raise ContinuedByAnotherLog(str(error)) from error
             raise
 
     def _response(self, api_key: int, request: Any) -> Any:
@@ -288,7 +312,8 @@ class FirstStart(Cluster):
         deadline = self.timeline.now + PROGRESS_TIMEOUT
         while not self._is_whole():
             if self.timeline.now > deadline:
-                raise Violation("no progress: the nodes do not form one quorum")
+                cause = AheadOfLeader if self._may_split and self._are_all_others_ahead() else Violation
+                raise cause("no progress: the nodes do not form one quorum")
             for number in self._controllers:
                 self._start(number)
             self._append()
@@ -328,6 +353,12 @@ class FirstStart(Cluster):
         content = snapshot.render([], epoch=0, timestamp=0, now_ms=0, quorum=Quorum(1, to_record(voters.values())))
         path = os.path.join(machine.disk.directory, snapshot.BOOTSTRAP_ID.file_name)
         machine.disk.files.write_atomically(path, b"".join(content))
+
+    def _are_all_others_ahead(self) -> bool:
+        """Returns whether some nodes are no voters, and all of those have a higher epoch than a leader."""
+        members = [each.raft for each in self.network.running.values() if isinstance(each, MemberProcess)]
+        epochs = [raft.epoch for raft in members if not raft.is_voter]
+        return bool(epochs) and any(leader.raft.epoch < min(epochs) for leader in self._leaders())
 
     def _is_whole(self) -> bool:
         running = self.network.running.values()

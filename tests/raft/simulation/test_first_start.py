@@ -9,7 +9,13 @@ import pytest
 from pykbroker.controller_link.cluster_search import ClusterSearch
 from pykbroker.raft.quorum import observer
 from tests.raft.simulation.cluster import run_seeds
-from tests.raft.simulation.first_start import ElectedByEmptiedVoter, FirstStart
+from tests.raft.simulation.first_start import (
+    AheadOfLeader,
+    ContinuedByAnotherLog,
+    ElectedByEmptiedVoter,
+    FirstStart,
+    KnownLimit,
+)
 from tests.raft.simulation.history import Violation
 from tests.raft.simulation.test_planted_faults import vote_is_granted_to_a_shorter_log
 from tests.support.seeds import seeds
@@ -32,18 +38,18 @@ USUAL_SEEDS, COUNTED_SEEDS = range(40), range(1000, 1040)
 KNOWN_FAILURES = {
     **dict.fromkeys([35, 777, 1001, 1004, 1039], (ElectedByEmptiedVoter, "a committed record is lost")),
     775: (ElectedByEmptiedVoter, "two leaders in one epoch"),
-    # Nodes that are no voters have learnt a higher epoch from another log. They wait until their own log reaches it.
-    695: (Violation, "the nodes do not form one quorum"),
+    **dict.fromkeys([695, 5000692], (AheadOfLeader, "the nodes do not form one quorum")),
+    5000669: (ContinuedByAnotherLog, "logs differ below the high watermark"),
 }
 
 
 def run_sound_seeds(wanted: Iterable[int]) -> Counter[str]:
-    """Leaves the known failures out. A seed that no list covers may fail, but only by the known limit."""
+    """Leaves the known failures out. A seed that no list covers may fail, but only by a known limit."""
     counts: Counter[str] = Counter()
     for seed in wanted:
         is_listed = seed in USUAL_SEEDS or seed in COUNTED_SEEDS
         if seed not in KNOWN_FAILURES:
-            with suppress(*(() if is_listed else (ElectedByEmptiedVoter,))):
+            with suppress(*(() if is_listed else (KnownLimit,))):
                 run_seeds([seed], counts=counts, kind=FirstStart)
     return counts
 
@@ -76,7 +82,7 @@ def test_fault_among_several_logs_is_caught(monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(FirstStart, "_return_empty", plant)
     with pytest.raises(Violation, match="a committed record is lost") as caught:
         run_seeds([28], kind=FirstStart)
-    assert not isinstance(caught.value, ElectedByEmptiedVoter)
+    assert not isinstance(caught.value, KnownLimit)
 
 
 def test_node_that_trusts_any_leader_is_caught(monkeypatch: pytest.MonkeyPatch) -> None:

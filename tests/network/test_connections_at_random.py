@@ -34,6 +34,7 @@ from pykbroker.network.turns import SLICE
 from pykbroker.security.tls.context import server_context
 from tests.network.conftest import LoopClock, Waiting, framed
 from tests.support.certificates import authority, server
+from tests.support.seeds import seeds
 
 TIMEOUT_SECONDS = 60.0  # in virtual time; long enough for the sweep to close connections whose client has gone
 REQUEST = Struct(">iBi")  # request number, kind, response size
@@ -226,7 +227,7 @@ def contexts() -> tuple[ssl.SSLContext, ssl.SSLContext]:
 @pytest.mark.slow
 @pytest.mark.parametrize("speaks_tls", [False, True], ids=["plain", "tls"])
 @pytest.mark.parametrize("has_turn_loop", [pytest.param(True, marks=needs_epoll), False])
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", seeds(20))
 async def test_every_request_gets_its_response_in_order(
     seed: int,
     has_turn_loop: bool,

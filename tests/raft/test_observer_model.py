@@ -25,6 +25,7 @@ from pykbroker.raft.quorum.observer import RaftRequest
 from pykbroker.raft.snapshots.snapshot import render
 from tests.raft.test_observer import ObserverNode, batch
 from tests.support.metadata_logs import setting
+from tests.support.seeds import seeds
 
 STEPS = 120
 SEEDS = 40
@@ -168,7 +169,7 @@ class Run:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", seeds(SEEDS))
 def test_observer_publishes_exactly_the_committed_records(tmp_path: Path, seed: int) -> None:
     Run(tmp_path, seed).go()
 

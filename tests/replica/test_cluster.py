@@ -15,6 +15,7 @@ from pykbroker.replica.delayed_produce import DelayedProduce
 from pykbroker.replica.list_offsets import latest_offset, offset_for
 from pykbroker.replica.partition import ACKS_ALL
 from tests.replica.cluster import LAG, Cluster
+from tests.support.seeds import seeds
 
 
 @pytest.fixture
@@ -335,7 +336,7 @@ def test_a_retry_of_a_batch_that_only_the_old_leader_had_is_appended(cluster: Cl
 # Random histories
 
 
-@pytest.mark.parametrize("seed", range(25))
+@pytest.mark.parametrize("seed", seeds(25))
 def test_random_histories_lose_no_committed_record(tmp_path: Path, seed: int) -> None:
     """Uses min.insync.replicas=2, clean elections and randomly delayed metadata.
 

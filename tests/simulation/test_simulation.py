@@ -6,10 +6,10 @@ import sys
 import pytest
 
 from tests.simulation import mutants
-from tests.support.seeds import FIRST_SEED
+from tests.support.seeds import seeds
 from tools.environment import ROOT
 
-SEEDS = [f"{first}-{first + 5}" for first in range(FIRST_SEED, FIRST_SEED + 15, 5)]
+RANGES = [f"{first}-{first + 5}" for first in seeds(15)[::5]]
 
 
 def simulate(*arguments):
@@ -18,9 +18,9 @@ def simulate(*arguments):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seeds", [SEEDS[0], *(pytest.param(each, marks=pytest.mark.full) for each in SEEDS[1:])])
-def test_no_seed_fails(seeds):
-    result = simulate(seeds)
+@pytest.mark.parametrize("five", [RANGES[0], *(pytest.param(each, marks=pytest.mark.full) for each in RANGES[1:])])
+def test_no_seed_fails(five):
+    result = simulate(five)
     assert (result.returncode, result.stderr) == (0, ""), result.stdout
     assert "; seeds: 5;" in result.stdout
 

@@ -140,6 +140,12 @@ def test_a_test_runs_once_unless_it_reads_the_files_of_its_release(repository):
 
 
 @needs_git
+def test_a_run_of_only_repeats_fails(repository):
+    (repository / "tests/test_inner.py").write_text(RELEASED["tests/test_inner.py"])
+    assert run(repository, "tests/test_inner.py") == (0, [gate.ONLY_REPEATS])
+
+
+@needs_git
 def test_a_frozen_list_has_the_tests_that_must_pass_and_that_the_next_release_does_not_run(repository):
     cases = "import pytest\n@pytest.mark.parametrize('case', 'ab')\ndef test_cases(case): pass\n"
     same = "".join(f"def test_{name}(): assert {name!r}\n" for name in ("same", "left_out_later", "gone", "listed"))
@@ -158,7 +164,9 @@ def test_a_frozen_list_has_the_tests_that_must_pass_and_that_the_next_release_do
 
 SOURCES = {
     "tests/conftest.py": "import pytest\n@pytest.fixture\ndef kit(): return 1\n"
-    "@pytest.fixture(autouse=True)\ndef always(): return 2\n",
+    "@pytest.fixture(autouse=True)\ndef always(): return 2\n"
+    "collect_ignore = [7]\ndef pytest_addoption(pluginmanager): pluginmanager.import_plugin('tests.plugin')\n",
+    "tests/plugin.py": "import pytest\n@pytest.fixture(autouse=True)\ndef from_plugin(): return 8\n",
     "tests/helpers.py": "from pykbroker import first\nLIMIT = 3\ndef check(): first(LIMIT)\ndef unused(): return 4\n",
     FILE: "from tests.helpers import check\npytestmark = [5]\ndef test_old(kit):\n    'Text.'\n    check(6)\n",
 }
@@ -167,7 +175,7 @@ SOURCES = {
 @pytest.mark.parametrize(
     ("old", "new", "is_same"),
     [
-        *((old, "9", False) for old in "12356"),
+        *((old, "9", False) for old in "1235678"),
         ("from pykbroker", "from pykbroker.other", False),
         ("4", "9", True),
         ("Text", "Other", True),

@@ -44,7 +44,7 @@ def main(argv: list[str] | None = None) -> int:
     if arguments.summary_file:
         summary.write(arguments.summary_file)
     print(*summary.lines(), sep="\n")
-    if summary.failed:
+    if summary.failed and gate.ONLY_REPEATS not in summary.failed:
         print("Restore what worked in the release. If its test is at fault, see tools/released/may_fail.toml.")
     return int(bool(summary.failed))
 

@@ -21,6 +21,7 @@ from tools.testrun.summary import Summary
 PYTEST_OPTIONS = ("-q", "--tb=short", "--color=no", "--continue-on-collection-errors")
 # The complete tests mostly wait, so each is divided among this many processes.
 COMPLETE_PARTS = 4
+ONLY_REPEATS = "no test ran, because today's suite has the same tests. Run them with `tools/dev.py test PATH`"
 
 
 @dataclass(frozen=True)
@@ -74,6 +75,8 @@ def run(
             (root / "pykbroker" / "image").symlink_to(installed.packages / "pykbroker" / "image")
         installed.provide_moved_names(moved)
         jobs = without_repeats(repository, jobs)
+        if not (jobs or compared):
+            summary.failed.append(ONLY_REPEATS)
         jobs.sort(key=lambda job: job.part is None)  # the longest first
         for result in pool.map(partial(run_job, repository, installed), jobs):
             summary.add(result)

@@ -1,7 +1,7 @@
 """Finds tests that are the same in several trees, together with the helpers and fixtures that they use.
 
-Comments, docstrings and the test's own name do not count. Neither do pytest's hooks in conftest.py, or the decorators
-that choose a test's part, such as `pytest.mark.full`.
+Comments, docstrings and the test's own name do not count. Neither do pytest's hooks and options, or the decorators
+that choose a test's part, such as `pytest.mark.full`. A plugin that a conftest.py imports counts like that file.
 """
 
 import ast
@@ -12,6 +12,7 @@ from pathlib import Path
 
 TEST_PACKAGES = ("tests", "compat_tests", "tools")
 _PART_MARKERS = ("pytest.mark.quick", "pytest.mark.slow", "pytest.mark.full")
+_APPLY_TO_EVERY_TEST = {"pytestmark", "collect_ignore", "collect_ignore_glob"}
 Name = tuple[Path, str]  # a file, and a name at its top level. "*" stands for the whole file
 Fingerprint = frozenset[str]
 
@@ -22,6 +23,7 @@ class _Definition:
     uses: set[str] = field(default_factory=set)
     fixtures: set[str] = field(default_factory=set)
     imports: set[Name] = field(default_factory=set)
+    plugins: set[Path] = field(default_factory=set)
     reads_files: bool = False
 
 
@@ -46,6 +48,7 @@ class Sources:
 
     def _fingerprint(self, path: Path, test: str) -> Fingerprint | None:
         conftests = [self._root / folder / "conftest.py" for folder in path.relative_to(self._root).parents]
+        conftests += [plugin for file in conftests for each in self._module(file).values() for plugin in each.plugins]
         pending = [(path, test), *((file, "") for file in conftests)]
         seen: set[Name] = set()
         parts = set()
@@ -80,11 +83,18 @@ class Sources:
                     definitions[name].code += code
                     definitions[name].uses.update(node.id for node in nodes if isinstance(node, ast.Name))
                     definitions[name].fixtures.update(_fixture_names(nodes, code))
+                    definitions[name].plugins.update(self._plugins(nodes))
                     definitions[name].reads_files |= any(map(_is_path_in_tree, nodes))
                     for node in nodes:
                         if isinstance(node, ast.Import | ast.ImportFrom):
                             definitions[name].imports.update(target for *_, target in self._imports(node) if target)
         return self._modules[file]
+
+    def _plugins(self, nodes: list[ast.AST]) -> Iterator[Path]:
+        for node in nodes:
+            match node:
+                case ast.Call(func=ast.Attribute(attr="import_plugin"), args=[ast.Constant(value=str(module))]):
+                    yield _file_of(self._root.joinpath(*module.split(".")))
 
     def _add_import(self, statement: ast.Import | ast.ImportFrom, definitions: dict[str, _Definition]) -> None:
         for name, origin, target in self._imports(statement):
@@ -122,8 +132,8 @@ def _defined_names(statement: ast.stmt, code: str) -> list[str]:
     if isinstance(statement, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
         return [statement.name, ""] if "arg='autouse'" in code else [statement.name]
     stored = [node.id for node in ast.walk(statement) if isinstance(node, ast.Name) and type(node.ctx) is ast.Store]
-    is_assignment = isinstance(statement, ast.Assign | ast.AnnAssign) and stored and "pytestmark" not in stored
-    return stored if is_assignment else [*stored, ""]
+    is_assignment = isinstance(statement, ast.Assign | ast.AnnAssign) and stored
+    return stored if is_assignment and _APPLY_TO_EVERY_TEST.isdisjoint(stored) else [*stored, ""]
 
 
 def _fixture_names(nodes: list[ast.AST], code: str) -> Iterator[str]:

@@ -77,6 +77,11 @@ def test_with_paths_only_those_tests_run_even_if_slow(runs):
     ]
 
 
+def test_a_mistyped_path_does_not_start_a_whole_run(runs):
+    dev.main(["test", "--full", "tests/simulaton"])
+    assert [paths for paths, _ in runs] == [["tests/simulaton"]]
+
+
 def fails_with(*words):
     return lambda name, *arguments: Summary(failed=[name for word in words if word in arguments])
 

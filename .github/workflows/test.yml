@@ -42,6 +42,17 @@ jobs:
       - name: Run the tests
         run: |
           git config --global safe.directory '*'
+          # With cgroup v2, the tests' engine can start containers only if the top group has no process of its own.
+          groups=/sys/fs/cgroup
+          mkdir $groups/job
+          processes=$(cat $groups/cgroup.procs)
+          for process in $processes; do
+            echo "$process" >$groups/job/cgroup.procs || [ ! -d "/proc/$process" ]
+          done
+          controllers=$(cat $groups/cgroup.controllers)
+          for controller in $controllers; do
+            echo "+$controller" >$groups/cgroup.subtree_control
+          done
           .ci/run
 
   quick:

@@ -27,7 +27,7 @@ ALLOWED |= {"serde/dumps/ordering.py": {"marshal"}, "serde/dumps/spool.py": {"ma
 HARMLESS = ("urllib.parse.", "urllib.request.url2pathname", "http.HTTPStatus", "http.client.responses")
 
 
-@pytest.mark.full
+@pytest.mark.slow
 def test_the_package_uses_no_code_loading_or_url_fetching_modules() -> None:
     """In Kafka, configs could load code (CVE-2023-25194, 2025-27818, 2025-27819) and read files and URLs
     (CVE-2024-31141, CVE-2025-27817).

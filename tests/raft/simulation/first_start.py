@@ -312,7 +312,7 @@ class FirstStart(Cluster):
         deadline = self.timeline.now + PROGRESS_TIMEOUT
         while not self._is_whole():
             if self.timeline.now > deadline:
-                cause = AheadOfLeader if self._may_split and self._are_all_others_ahead() else Violation
+                cause = AheadOfLeader if self._are_all_others_ahead() else Violation
                 raise cause("no progress: the nodes do not form one quorum")
             for number in self._controllers:
                 self._start(number)
@@ -355,10 +355,14 @@ class FirstStart(Cluster):
         machine.disk.files.write_atomically(path, b"".join(content))
 
     def _are_all_others_ahead(self) -> bool:
-        """Returns whether some nodes are no voters, and all of those have a higher epoch than a leader."""
+        """Returns whether some nodes are no voters, and all of those are ahead of a leader by another log's epoch."""
         members = [each.raft for each in self.network.running.values() if isinstance(each, MemberProcess)]
         epochs = [raft.epoch for raft in members if not raft.is_voter]
-        return bool(epochs) and any(leader.raft.epoch < min(epochs) for leader in self._leaders())
+        for leader in self._leaders() if epochs else ():
+            reached = max((each.last_epoch for each in self.histories if each is not leader.history), default=0)
+            if all(leader.raft.epoch < epoch <= reached + 1 for epoch in epochs):  # a restart begins another epoch
+                return True
+        return False
 
     def _is_whole(self) -> bool:
         running = self.network.running.values()

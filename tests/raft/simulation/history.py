@@ -40,6 +40,11 @@ class History:
         # The leader of each epoch, and the end of its log when it was elected.
         self._elections: dict[int, tuple[int, Position]] = {}
 
+    @property
+    def last_epoch(self) -> int:
+        """The highest epoch that has had a leader."""
+        return max(self._elections, default=0)
+
     def voted(self, node_id: int, directory_id: Uuid, epoch: int, candidate: int) -> None:
         if (first := self._votes.setdefault((directory_id, epoch), candidate)) != candidate:
             raise Violation(f"two votes in one epoch: node {node_id} voted for {first} and {candidate} in {epoch}")

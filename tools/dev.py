@@ -188,7 +188,8 @@ def split_arguments(arguments: list[str]) -> tuple[dict[str, list[str]], list[st
         path = Path(file).resolve()
         folder = next((folder for folder in WORKERS if path.is_relative_to(ROOT / folder)), None)
         # A mistyped path is a path too, so that pytest rejects it instead of a whole run starting.
-        if folder and (path.exists() or file.startswith(f"{folder}/")) and previous not in OPTIONS_WITH_VALUE:
+        is_mistyped = "/" in file and not argument.startswith("-") and not previous.startswith("--")
+        if folder and (path.exists() or is_mistyped) and previous not in OPTIONS_WITH_VALUE:
             paths.setdefault(folder, []).append(f"{path.relative_to(ROOT).as_posix()}{separator}{name}")
         else:
             options.append(argument)

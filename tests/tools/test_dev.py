@@ -78,7 +78,7 @@ def test_with_paths_only_those_tests_run_even_if_slow(runs):
 
 
 def test_a_mistyped_path_does_not_start_a_whole_run(runs):
-    dev.main(["test", "--full", "tests/simulaton"])
+    dev.main(["test", "--full", "./tests/simulaton", "--junitxml", "tests/report.xml"])
     assert [paths for paths, _ in runs] == [["tests/simulaton"]]
 
 

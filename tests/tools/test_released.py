@@ -9,7 +9,7 @@ from tools.environment import ROOT
 from tools.released import freeze, gate, tables, tree
 from tools.released.plan import MayFail, Release, frozen_fields, read_releases
 from tools.released.plugin import Results
-from tools.released.repeats import Sources
+from tools.released.repeats import Covered, Sources
 from tools.released.verdict import judge
 
 needs_git = pytest.mark.program("git")
@@ -131,12 +131,12 @@ def test_a_package_that_shadows_the_installed_one_fails(repository, monkeypatch)
 
 
 @needs_git
-def test_a_test_runs_once_unless_it_reads_the_files_of_its_release(repository):
+def test_a_test_that_several_trees_have_runs_once(repository):
     (repository / "tests/test_inner.py").write_text(RELEASED["tests/test_inner.py"])
     releases = [Release("v1", ["tests"]), Release("v1~0", ["tests"])]
     summary = gate.run(repository, releases, [], moved={})
-    # Today's suite has test_name. Only test_programs runs for both releases.
-    assert (summary.passed, summary.failed) == (4, [])
+    # Today's suite has test_name. The other three run only for the newer release.
+    assert (summary.passed, summary.failed) == (3, [])
 
 
 @needs_git
@@ -185,12 +185,52 @@ SOURCES = {
     ],
 )
 def test_a_test_is_the_same_only_if_the_code_that_it_uses_is(tmp_path, old, new, is_same):
-    for name, text in SOURCES.items():
-        for folder, content in (("a", text), ("b", text.replace(old, new))):
-            (tmp_path / folder / name).parent.mkdir(parents=True, exist_ok=True)
-            (tmp_path / folder / name).write_text(content)
+    write_tree(tmp_path / "a", SOURCES)
+    write_tree(tmp_path / "b", {name: text.replace(old, new) for name, text in SOURCES.items()})
     [first], [second] = (Sources(tmp_path / folder).fingerprints(FILE).values() for folder in "ab")
     assert (first == second) == is_same
+
+
+def write_tree(root, files):
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+    return root
+
+
+@pytest.mark.parametrize(
+    ("path", "changes", "is_repeat"),
+    [
+        *(
+            (path, changes, is_repeat)
+            for path in ("Path(__file__).with_name('data')", "HERE / 'data'", "ROOT / 'tests' / 'data' / name")
+            for changes, is_repeat in [
+                ({"tests/data/inner/a.txt": "edited"}, False),
+                ({"tests/data/conftest.py": ""}, False),
+                ({"tests/data/added.txt": ""}, True),
+                ({"other.txt": "edited"}, True),
+            ]
+        ),
+        *((path, {}, False) for path in ("ROOT / name", "HERE.parent / 'other.txt'", "ROOT / 'missing'")),
+        ("Path(__file__).parents[1] / 'other.txt'", {}, False),
+    ],
+)
+def test_a_test_that_reads_files_is_a_repeat_only_if_they_are_known_and_unchanged(tmp_path, path, changes, is_repeat):
+    code = f"HERE = Path(__file__).resolve().parent\ndef test_old(): read({path})\n"
+    files = {FILE: code, "tests/data/inner/a.txt": "released", "other.txt": "released"}
+    [old] = Sources(write_tree(tmp_path / "old", files)).fingerprints(FILE).values()
+    new = Sources(write_tree(tmp_path / "new", files | changes)).fingerprints(FILE).values()
+    assert (old in Covered(new)) == is_repeat
+
+
+def test_a_complete_test_runs_for_the_newest_release_that_has_it_unchanged(tmp_path):
+    jobs = []
+    for commit, bugs in ("v1", 1), ("v2", 2), ("v3", 2), ("today", 2):
+        root = write_tree(tmp_path / commit, {FILE: f"def test_bugs(): assert {bugs}"})
+        jobs += gate.plan_jobs(Release(commit, complete=[f"{FILE}::test_bugs"]), root, [f"{FILE}::test_bugs"])
+    kept = gate.without_repeats(root, [job for job in jobs if job.root != root])
+    parts = range(gate.COMPLETE_PARTS)
+    assert {(job.release.commit, job.part) for job in kept} == {(name, part) for name in ("v1", "v3") for part in parts}
 
 
 def test_a_complete_test_has_jobs_of_its_own(tmp_path):

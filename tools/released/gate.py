@@ -14,7 +14,7 @@ from pathlib import Path
 from tools.released import install, tables, tree
 from tools.released.plan import Release
 from tools.released.plugin import Results, covers
-from tools.released.repeats import Fingerprint, Sources
+from tools.released.repeats import Covered, Sources
 from tools.released.verdict import file_of, judge
 from tools.testrun.summary import Summary
 
@@ -117,30 +117,30 @@ def plan_jobs(release: Release, root: Path, names: list[str]) -> list[Job]:
 
 
 def without_repeats(repository: Path, jobs: list[Job]) -> list[Job]:
-    """Leaves out each test function that today's suite has too, or that an earlier job runs."""
+    """Leaves out each test function that today's suite has too, or that a newer release runs."""
     today, sources = Sources(repository), {job.root: Sources(job.root) for job in jobs}
     files = {file_of(name) for job in jobs for name in job.selected}
-    covered: set[Fingerprint | None] = {each for file in files for each in today.fingerprints(file).values()}
-    result, count = [], 0
-    for job in jobs:
-        selected, repeats, own = [], [], set()
-        for name in job.selected if job.part is None else ():
+    by_today = Covered(each for file in files for each in today.fingerprints(file).values())
+    # Today's suite does not run the complete form of a test, and each part of that form has other cases.
+    covered_by_part: dict[int | None, Covered] = defaultdict(Covered, {None: by_today})
+    result, repeated = [], set()
+    for job in reversed(jobs):
+        covered, selected, repeats, own = covered_by_part[job.part], [], [], set()
+        for name in job.selected:
             tests = {
                 test: fingerprint
                 for test, fingerprint in sources[job.root].fingerprints(file_of(name)).items()
                 if covers(name, test) and not any(covers(other, test) for other in job.left_out)
             }
-            known = [test for test, fingerprint in tests.items() if fingerprint and fingerprint in covered]
+            known = [test for test, fingerprint in tests.items() if fingerprint in covered]
             repeats += known
             selected += [] if tests and len(known) == len(tests) else [name]
             own |= {tests[test] for test in tests if not any(covers(test, case) for case in job.left_out)}
-        covered |= own
-        count += len(repeats)
-        if job.part is not None:
-            result.append(job)
-        elif selected:
+        covered.update(own)
+        repeated |= {(job.root, test) for test in repeats}
+        if selected:
             result.append(replace(job, selected=selected, left_out=job.left_out + repeats))
-    print(f"Not repeating {count} test functions that are the same in today's suite or in another release", flush=True)
+    print(f"Not repeating {len(repeated)} test functions that today's suite or a newer release has too", flush=True)
     return result
 
 

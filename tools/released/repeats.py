@@ -1,4 +1,4 @@
-"""Finds tests that are the same in several trees, together with the helpers and fixtures that they use.
+"""Finds tests that are the same in several trees, together with the helpers, fixtures and files that they use.
 
 Comments, docstrings and the test's own name do not count. Neither do pytest's hooks and options, or the decorators
 that choose a test's part, such as `pytest.mark.full`. A plugin that a conftest.py imports counts like that file.
@@ -6,15 +6,38 @@ that choose a test's part, such as `pytest.mark.full`. A plugin that a conftest.
 
 import ast
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from functools import cache, partial
 from pathlib import Path
+from typing import NamedTuple
+
+from tools.released.used_files import File, files_below, paths_in
 
 TEST_PACKAGES = ("tests", "compat_tests", "tools")
 _PART_MARKERS = ("pytest.mark.quick", "pytest.mark.slow", "pytest.mark.full")
 _APPLY_TO_EVERY_TEST = {"pytestmark", "collect_ignore", "collect_ignore_glob"}
 Name = tuple[Path, str]  # a file, and a name at its top level. "*" stands for the whole file
-Fingerprint = frozenset[str]
+
+
+class Fingerprint(NamedTuple):
+    code: frozenset[str]
+    files: frozenset[File]
+
+
+class Covered:
+    """The tests that run elsewhere. A test also covers its twin in a tree whose folders lack some of its files."""
+
+    def __init__(self, fingerprints: Iterable[Fingerprint | None] = ()) -> None:
+        self._files: dict[frozenset[str], set[frozenset[File]]] = defaultdict(set)
+        self.update(fingerprints)
+
+    def update(self, fingerprints: Iterable[Fingerprint | None]) -> None:
+        for code, files in filter(None, fingerprints):
+            self._files[code].add(files)
+
+    def __contains__(self, test: Fingerprint | None) -> bool:
+        return test is not None and any(test.files <= files for files in self._files.get(test.code, ()))
 
 
 @dataclass
@@ -24,7 +47,7 @@ class _Definition:
     fixtures: set[str] = field(default_factory=set)
     imports: set[Name] = field(default_factory=set)
     plugins: set[Path] = field(default_factory=set)
-    reads_files: bool = False
+    paths: set[Path] = field(default_factory=set)
 
 
 class Sources:
@@ -34,11 +57,12 @@ class Sources:
         self._root = root
         self._modules: dict[Path, dict[str, _Definition]] = {}
         self._files: dict[str, dict[str, Fingerprint | None]] = {}
+        self._files_below = cache(partial(files_below, root))
 
     def fingerprints(self, file: str) -> dict[str, Fingerprint | None]:
         """Returns a value for each test function that is equal for equal tests.
 
-        It is None if the test reads files of its tree, such as the manual, because those may differ.
+        It is None if the test reads files of its tree, and its code does not show which.
         """
         if file not in self._files:
             path = self._root / file
@@ -51,7 +75,8 @@ class Sources:
         conftests += [plugin for file in conftests for each in self._module(file).values() for plugin in each.plugins]
         pending = [(path, test), *((file, "") for file in conftests)]
         seen: set[Name] = set()
-        parts = set()
+        parts: set[str] = set()
+        paths: set[Path] = set()
         while pending:
             file, name = key = pending.pop()
             if key in seen:
@@ -62,12 +87,16 @@ class Sources:
                 pending += [(file, each) for each in module]
             elif definition := module.get(name):
                 # ROOT alone is only a working directory, and the files in tools/ only say where Kafka's jars are.
-                if definition.reads_files and name != "ROOT" and not file.is_relative_to(self._root / "tools"):
-                    return None
+                if name != "ROOT" and not file.is_relative_to(self._root / "tools"):
+                    paths |= definition.paths
                 parts.add(definition.code.replace(f"name={test!r}", "") if key == (path, test) else definition.code)
                 pending += [*definition.imports, (file, ""), *((file, used) for used in definition.uses)]
                 pending += [(place, used) for used in definition.fixtures for place in (file, path, *conftests)]
-        return frozenset(parts)
+        if any(path == self._root or not path.exists() for path in paths):
+            return None
+        files = frozenset(file for path in paths for file in self._files_below(path))
+        # Unlike other files, an added conftest.py changes how its folder's programs run.
+        return Fingerprint(frozenset(parts | {repr(file) for file in files if file.name == "conftest.py"}), files)
 
     def _module(self, file: Path) -> dict[str, _Definition]:
         """Returns the definitions by name. The name "" has the statements that apply to every test."""
@@ -84,7 +113,7 @@ class Sources:
                     definitions[name].uses.update(node.id for node in nodes if isinstance(node, ast.Name))
                     definitions[name].fixtures.update(_fixture_names(nodes, code))
                     definitions[name].plugins.update(self._plugins(nodes))
-                    definitions[name].reads_files |= any(map(_is_path_in_tree, nodes))
+                    definitions[name].paths.update(paths_in(statement, file, self._root))
                     for node in nodes:
                         if isinstance(node, ast.Import | ast.ImportFrom):
                             definitions[name].imports.update(target for *_, target in self._imports(node) if target)
@@ -145,9 +174,3 @@ def _fixture_names(nodes: list[ast.AST], code: str) -> Iterator[str]:
                 yield from (parameter.arg for parameter in node.args.args + node.args.kwonlyargs)
         elif is_by_name and isinstance(node, ast.Constant) and isinstance(node.value, str):
             yield node.value
-
-
-def _is_path_in_tree(node: ast.AST) -> bool:
-    """Returns whether the node is `__file__`, `ROOT / ...` or `ROOT.method`."""
-    base = node.left if isinstance(node, ast.BinOp) else node.value if isinstance(node, ast.Attribute) else None
-    return getattr(node, "id", "") == "__file__" or getattr(base, "id", "") == "ROOT"

@@ -213,11 +213,13 @@ def write_tree(root, files):
         ),
         *((path, {}, False) for path in ("ROOT / name", "HERE.parent / 'other.txt'", "ROOT / 'missing'")),
         ("Path(__file__).parents[1] / 'other.txt'", {}, False),
+        ("ROOT / 'pyproject.toml'", {"pyproject.toml": PROJECT.replace("trio", "anyio")}, True),
+        ("ROOT / 'pyproject.toml'", {"pyproject.toml": PROJECT.replace(":main", ":start")}, False),
     ],
 )
 def test_a_test_that_reads_files_is_a_repeat_only_if_they_are_known_and_unchanged(tmp_path, path, changes, is_repeat):
     code = f"HERE = Path(__file__).resolve().parent\ndef test_old(): read({path})\n"
-    files = {FILE: code, "tests/data/inner/a.txt": "released", "other.txt": "released"}
+    files = {FILE: code, "tests/data/inner/a.txt": "released", "other.txt": "released", "pyproject.toml": PROJECT}
     [old] = Sources(write_tree(tmp_path / "old", files)).fingerprints(FILE).values()
     new = Sources(write_tree(tmp_path / "new", files | changes)).fingerprints(FILE).values()
     assert (old in Covered(new)) == is_repeat

@@ -2,6 +2,7 @@
 
 import ast
 import hashlib
+import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -16,10 +17,18 @@ class File(NamedTuple):
 def files_below(root: Path, path: Path) -> list[File]:
     """Returns the file at `path`, or all files in that folder and its subfolders."""
     return [
-        File(file.parent.relative_to(root), file.name, hashlib.sha256(file.read_bytes()).digest())
+        File(file.parent.relative_to(root), file.name, hashlib.sha256(_content(root, file)).digest())
         for file in [path, *path.rglob("*")]
         if file.is_file() and file.parent.name != "__pycache__"
     ]
+
+
+def _content(root: Path, file: Path) -> bytes:
+    """Returns only the entry points of pyproject.toml. The rest describes a build, and the gate uses today's."""
+    if file != root / "pyproject.toml":
+        return file.read_bytes()
+    project = tomllib.loads(file.read_text("utf-8"))["project"]
+    return repr((project.get("scripts"), project.get("entry-points"))).encode()
 
 
 def paths_in(node: ast.AST, file: Path, root: Path) -> Iterator[Path]:

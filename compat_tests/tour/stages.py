@@ -16,6 +16,7 @@ def one_broker(new_node: NewNode, build: str) -> None:
     with closing(new_node(0)) as node:
         node.start()
         node.wait_until_ready()
+        eventually(lambda: 'build "' in node.log)  # this line follows the ready line
         assert f'build "{build}"' in node.log
         state.create(node)
         routes.get_all(node)

@@ -64,6 +64,7 @@ def test_fault_affects_only_its_client_until_it_is_switched_off(page, cluster):
     expect(page.get_by_text("did you mean Produce?")).to_be_visible()
     page.get_by_label("API").fill("produce")
     page.keyboard.press("Enter")
+    expect(page.get_by_text("Switched on:")).to_be_visible()  # the list can have the fault before every broker has
     expect(rows(page, "Faults")).to_contain_text("client_id='<b>till')On at brokers 1, 2, 3")
     assert (write(victim, "orders"), write(other, "orders")) == ("POLICY_VIOLATION", None)
     expect(rows(page, "Faults").get_by_role("cell").nth(1)).to_have_text("1")

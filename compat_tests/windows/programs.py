@@ -12,7 +12,7 @@ from tests.support.brokers import READY, ROOT
 from tests.support.waiting import eventually
 from tools.windows import wine
 
-SECONDS = 60
+SECONDS = 120  # on a busy machine, Wine needs more than a minute to start a cluster
 
 
 class Program:
@@ -35,6 +35,7 @@ class Program:
     def expect(self, pattern: str) -> re.Match[str]:
         eventually(
             lambda: re.search(pattern, self.output) or not self._reader.is_alive(),
+            seconds=SECONDS * 2,
             describe=lambda: f"waited until the program says {pattern}",
         )
         found = re.search(pattern, self.output)

@@ -16,7 +16,7 @@ from compat_tests.windows.programs import SECONDS, at_a_terminal, broker, python
 from tests.support.waiting import eventually
 from tools.windows import wine
 
-pytestmark = [pytest.mark.windows, pytest.mark.own_broker, pytest.mark.timeout(420)]
+pytestmark = [pytest.mark.windows, pytest.mark.own_broker, pytest.mark.timeout(SECONDS * 7)]
 
 # These run on Linux too. Add only quick ones: Wine opens files up to 20 times more slowly.
 UNIT_TESTS = (

@@ -84,6 +84,7 @@ def consume(broker, topic):
         consumer.close()
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("sent", "stored"), list(pairwise([*CODECS, CODECS[0]])))
 def test_a_batch_is_recompressed_and_compacted(broker, sent, stored):
     topic = f"{sent}-to-{stored}"

@@ -106,6 +106,7 @@ def read(broker: PykbrokerProcess, topic: str) -> list[list[str]]:
     return values
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("how", ["stop", "kill"])
 def test_transactions_stay_atomic_across_restarts(how: str, tmp_path: Path, topic: str) -> None:
     numbers = random.Random(how)

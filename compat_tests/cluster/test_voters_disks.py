@@ -118,6 +118,7 @@ def test_a_lone_initial_controller_serves(quorum: Quorum) -> None:
     assert "runs alone" in log_of(node)
 
 
+@pytest.mark.full
 def test_an_emptied_initial_controller_erases_no_records(quorum: Quorum) -> None:
     nodes = {number: listed_node(quorum, number, COMBINED, {}) for number in VOTERS}
     start(*nodes.values())

@@ -18,6 +18,7 @@ def killed(_number: int, node: Node) -> Iterator[None]:
     node.start()
 
 
+@pytest.mark.full
 @clusters((0, STATIC), (1, DYNAMIC))
 def test_nothing_acknowledged_is_lost_when_each_node_is_killed(quorum: Quorum, kafkas: int, kind: str) -> None:
     lose_each_node(quorum, kafkas, kind, killed)

@@ -172,6 +172,7 @@ def test_records_of_an_open_or_aborted_transaction_are_not_called_empty_or_delet
             assert not [each for each in program.clients() if re.search("empty|deleted", each["text"])]
 
 
+@pytest.mark.full
 def test_a_group_is_not_well_while_it_waits_for_one_of_its_topics(api, unique):
     group, first, late = unique("group"), unique("first"), unique("late")
     api.call("produce", topic=first, value="v")

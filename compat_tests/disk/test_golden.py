@@ -21,6 +21,7 @@ def entries_in(data: Path) -> tuple[object, ...]:
     return image.acls, image.scram, image.client_quotas, image.configs.broker(""), image.configs.broker(1)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("version", ["4.4.0", "4.3.1"])
 @pytest.mark.parametrize("state", ["clean", "killed", "torn"])
 def test_kafkas_directory_is_served_with_the_same_content(state: str, version: str, tmp_path: Path) -> None:

@@ -156,6 +156,7 @@ def test_each_tool_reads_the_offsets_that_the_other_exports(ours: Run, theirs: R
     ]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_an_active_group_is_described_but_not_modified(protocol: str, ours: Run, theirs: Run, address: str) -> None:
     name = f"active-{protocol}"

@@ -71,6 +71,7 @@ def test_the_sdist_passes_twine_check_and_compiles_without_an_index(
     assert_serves_a_record(tmp_path, "records")
 
 
+@pytest.mark.full
 @pytest.mark.program("git", "cc")
 def test_a_default_install_from_a_git_url_compiles_the_record_modules(
     git_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

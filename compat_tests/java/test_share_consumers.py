@@ -148,6 +148,7 @@ def test_each_record_is_acknowledged_by_one_of_the_members(bootstrap: str, topic
     assert set(members.acknowledged.values()) == {1}, "a record was acknowledged twice"
 
 
+@pytest.mark.full
 @pytest.mark.own_broker
 def test_share_state_survives_a_broker_kill(tmp_path: Path, unique: Callable[[str], str]) -> None:
     """Every record is delivered, and none is redelivered after a confirmed acknowledgement."""

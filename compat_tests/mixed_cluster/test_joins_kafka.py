@@ -276,6 +276,7 @@ def test_killed_broker_waits_for_its_old_session_and_keeps_its_records(pair: Pai
     assert read(pair, topic, 100) == list(map(str, range(100)))
 
 
+@pytest.mark.full
 @pytest.mark.java
 def test_broker_stays_registered_across_a_controller_restart(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)

@@ -87,6 +87,7 @@ def move_coordinators(cluster: MixedCluster, number: int) -> None:
         await_cluster(lambda: set(cluster.leaders(topic)) == {number}, lambda: cluster.leaders(topic))  # noqa: B023  # called within this iteration
 
 
+@pytest.mark.full
 @under(OURS)
 def test_no_duplicates_while_an_idempotent_producers_partitions_are_reassigned(cluster: MixedCluster) -> None:
     """See AutoMQ/automq#437 and librdkafka#4953. The partitions move to other brokers and back under load."""

@@ -105,6 +105,7 @@ def test_consume_decodes_what_python_wrote(written: RegistryBroker) -> None:
     assert_consume_decodes(written, BY_PYTHON)
 
 
+@pytest.mark.full
 @pytest.mark.node
 @pytest.mark.usefixtures("read_by_node")
 def test_consume_decodes_what_node_wrote(broker: RegistryBroker) -> None:

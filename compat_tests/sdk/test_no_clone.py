@@ -105,6 +105,7 @@ def position(steps: list[Block], start: str) -> int:
     return next(index for index, step in enumerate(steps) if step.content.startswith(start))
 
 
+@pytest.mark.full
 def test_a_python_project_needs_no_clone(author: Project, colleague: Project) -> None:
     steps = page("testing")
     assert "1 passed" in author.follow(steps[position(steps, "# test_") : position(steps, "pytest") + 1])

@@ -48,6 +48,7 @@ def total(output: str) -> list[float]:
     return [float(number) for number in re.findall(r"[\d.]+", row)]
 
 
+@pytest.mark.full
 def test_jest_has_the_same_coverage(shop: Project) -> None:
     before = total(shop.run(*JEST, "--coverage"))
     add_copy(shop)

@@ -16,6 +16,7 @@ TOPIC, GROUP, PASSWORD = "guarded", "readers", "alice-secret"
 WITH_KAFKA = [pytest.mark.java, pytest.mark.full]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "kinds",
     [

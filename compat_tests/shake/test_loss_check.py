@@ -45,6 +45,7 @@ def check_as_named(project: Path, file: str) -> str:
     return output
 
 
+@pytest.mark.full
 def test_each_reaction_to_a_failed_write_gets_its_result(project: Path) -> None:
     output = check_as_named(project, "test_losses.py")
     assert "kafka-loss-check: 22 tests, 7 lost, 6 held, 2 not applicable, 7 not checked\n" in output

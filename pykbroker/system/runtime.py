@@ -41,7 +41,9 @@ def read_only_folder() -> str | None:
 
 
 def _own_folder(parent: str) -> str:
-    user = 0 if sys.platform == "win32" else os.getuid()  # the platform is named for the type checker
+    user = 0
+    if sys.platform != "win32":  # mypy understands this check only in a statement
+        user = os.getuid()
     return f"{parent}/pykbroker.{user}"
 
 

@@ -9,7 +9,6 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -220,6 +219,9 @@ def test(arguments: argparse.Namespace) -> int:
     if not paths and arguments.image_python:
         for folder in WORKERS:
             run.stage(f"{folder} on Python {image_python.version()}", pytest_step(folder, "--part=quick", *options))
+    elif not paths and arguments.full and unusual_machine.is_possible():
+        # This is the same command as `test`, so running both would only repeat ruff, mypy and the quick tests.
+        run.stage("an unusual machine", lambda: quick_tests_on_unusual_machine(options))
     elif not paths and not arguments.slow:
         # The client tests run in one process, because mypy runs on the other core at the same time.
         clients = pytest_step("compat_tests", "-n", "0", "--part=quick", *options)
@@ -232,8 +234,8 @@ def test(arguments: argparse.Namespace) -> int:
         run.stage("slow tests and checks", lambda: slow_tests(parts, options), lambda: run_steps(checks))
     if not paths and arguments.full and not image_python.is_running():
         run.stage("the image's Python", lambda: quick_tests_on_image_python(options))
-    if not paths and arguments.full:
-        run.stage("an unusual machine", lambda: quick_tests_on_unusual_machine(options))
+    if not paths and arguments.full and not unusual_machine.is_possible():
+        run.summary.skipped["the unusual machine: it needs root on Debian"] += 1
     return run.finish()
 
 
@@ -244,8 +246,6 @@ def draw_first_seed() -> str:
 
 
 def quick_tests_on_unusual_machine(options: list[str]) -> Summary:
-    if not unusual_machine.is_possible():
-        return Summary(skipped=Counter(["the unusual machine: it needs root on Debian"]))
     return Summary(failed=["the quick tests on an unusual machine"] if unusual_machine.run_tests(options) else [])
 
 

@@ -225,6 +225,24 @@ def test_a_test_that_reads_files_is_a_repeat_only_if_they_are_known_and_unchange
     assert (old in Covered(new)) == is_repeat
 
 
+@pytest.mark.parametrize(
+    ("is_frozen", "repeats"),
+    [(False, ["same"]), (True, ["second", "same"])],
+    ids=["newest", "frozen"],
+)
+def test_a_changed_helper_runs_in_every_test_unless_its_release_is_frozen(tmp_path, is_frozen, repeats):
+    code = (
+        "def start(): return 'released'\ndef stop(): return 'released'\n"
+        "def test_first(): start(1)\ndef test_second(): start(2)\ndef test_with_two(): stop(start())\n"
+        "def test_edited(): start('released')\ndef test_reads(): start(ROOT / 'data.txt')\ndef test_same(): pass\n"
+    )
+    files = {FILE: code, "data.txt": "released"}
+    old = write_tree(tmp_path / "old", files)
+    today = write_tree(tmp_path / "today", {name: text.replace("released", "today") for name, text in files.items()})
+    [job] = gate.without_repeats(today, gate.plan_jobs(Release("v1", is_frozen=is_frozen), old, [FILE]))
+    assert job.left_out == [f"{FILE}::test_{name}" for name in repeats]
+
+
 def test_a_complete_test_runs_for_the_newest_release_that_has_it_unchanged(tmp_path):
     jobs = []
     for commit, bugs in ("v1", 1), ("v2", 2), ("v3", 2), ("today", 2):
@@ -333,5 +351,6 @@ def test_each_break_has_one_row_in_the_manual():
 def test_each_release_since_0_3_has_tests_and_ci_runs_those_of_the_newest():
     releases = read_releases()
     assert [release for release in releases if release.select(False, [])] == releases[-1:]
+    assert [release.is_frozen for release in releases[-2:]] == [True, False]
     commits = {release.commit for release in releases if release.select(True, [])}
     assert commits >= {"e07a606c", "9e69949e", "03ddcc00", "3fe8a19e", "e7c45216", "4c04ab32"}

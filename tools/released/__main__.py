@@ -30,7 +30,7 @@ def main(argv: list[str] | None = None) -> int:
     parser.add_argument("--summary-file", type=Path, metavar="FILE", help="write the counts to FILE, as JSON")
     arguments = parser.parse_args(argv)
     if arguments.freeze:
-        return freeze_oldest([release for release in releases.values() if not frozen_file(release.commit).exists()])
+        return freeze_oldest([release for release in releases.values() if not release.is_frozen])
     chosen = [release for release in releases.values() if release.default or arguments.all or arguments.paths]
     summary = gate.run(
         ROOT,

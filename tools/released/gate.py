@@ -117,7 +117,11 @@ def plan_jobs(release: Release, root: Path, names: list[str]) -> list[Job]:
 
 
 def without_repeats(repository: Path, jobs: list[Job]) -> list[Job]:
-    """Leaves out each test function that today's suite has too, or that a newer release runs."""
+    """Leaves out each test function that today's suite has too, or that a newer release runs.
+
+    A helper that has changed since the newest release runs in all its tests, because the change may hide a break.
+    A frozen release has passed that check, so each of its helpers needs only one test.
+    """
     today, sources = Sources(repository), {job.root: Sources(job.root) for job in jobs}
     files = {file_of(name) for job in jobs for name in job.selected}
     by_today = Covered(each for file in files for each in today.fingerprints(file).values())
@@ -125,18 +129,21 @@ def without_repeats(repository: Path, jobs: list[Job]) -> list[Job]:
     covered_by_part: dict[int | None, Covered] = defaultdict(Covered, {None: by_today})
     result, repeated = [], set()
     for job in reversed(jobs):
-        covered, selected, repeats, own = covered_by_part[job.part], [], [], set()
+        covered, selected, repeats = covered_by_part[job.part], [], []
         for name in job.selected:
             tests = {
                 test: fingerprint
                 for test, fingerprint in sources[job.root].fingerprints(file_of(name)).items()
                 if covers(name, test) and not any(covers(other, test) for other in job.left_out)
             }
-            known = [test for test, fingerprint in tests.items() if fingerprint in covered]
+            known = []
+            for test, fingerprint in tests.items():
+                if fingerprint in covered or (job.release.is_frozen and covered.has_each_piece_of(fingerprint)):
+                    known.append(test)
+                elif not any(covers(test, case) for case in job.left_out):
+                    covered.add(fingerprint)
             repeats += known
             selected += [] if tests and len(known) == len(tests) else [name]
-            own |= {tests[test] for test in tests if not any(covers(test, case) for case in job.left_out)}
-        covered.update(own)
         repeated |= {(job.root, test) for test in repeats}
         if selected:
             result.append(replace(job, selected=selected, left_out=job.left_out + repeats))

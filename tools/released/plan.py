@@ -46,6 +46,7 @@ class Release:
     complete: list[str] = field(default_factory=list)
     may_fail: list[MayFail] = field(default_factory=list)
     dropped_from_tables: str = ""
+    is_frozen: bool = False
 
     def select(self, everything: bool, paths: list[str]) -> list[str]:
         """Returns the paths and test ids to run. `paths` choose among all black-box tests."""
@@ -78,7 +79,7 @@ def read_releases(folder: Path = FOLDER) -> list[Release]:
     releases = tomllib.loads((folder / "releases.toml").read_text("utf-8"))
     for commit, fields in releases.items():
         if (file := frozen_file(commit, folder)).exists():
-            fields.update(frozen_fields(file.read_text("utf-8")))
+            fields.update(frozen_fields(file.read_text("utf-8")), is_frozen=True)
     for entry in tomllib.loads((folder / "may_fail.toml").read_text("utf-8")).get("may_fail", []):
         for name, case in product(entry.pop("tests"), entry.pop("cases", [""])):
             commit, _, test = name.partition(":")

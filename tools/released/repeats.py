@@ -21,7 +21,8 @@ Name = tuple[Path, str]  # a file, and a name at its top level. "*" stands for t
 
 
 class Fingerprint(NamedTuple):
-    code: frozenset[str]
+    body: str
+    helpers: frozenset[str]  # the code of each function, class, fixture and constant that the test uses
     files: frozenset[File]
 
 
@@ -29,15 +30,25 @@ class Covered:
     """The tests that run elsewhere. A test also covers its twin in a tree whose folders lack some of its files."""
 
     def __init__(self, fingerprints: Iterable[Fingerprint | None] = ()) -> None:
-        self._files: dict[frozenset[str], set[frozenset[File]]] = defaultdict(set)
-        self.update(fingerprints)
+        self._by_body: dict[str, set[Fingerprint]] = defaultdict(set)
+        self._helpers: set[str] = set()
+        for fingerprint in fingerprints:
+            self.add(fingerprint)
 
-    def update(self, fingerprints: Iterable[Fingerprint | None]) -> None:
-        for code, files in filter(None, fingerprints):
-            self._files[code].add(files)
+    def add(self, test: Fingerprint | None) -> None:
+        if test:
+            self._by_body[test.body].add(test)
+            self._helpers |= test.helpers
 
     def __contains__(self, test: Fingerprint | None) -> bool:
-        return test is not None and any(test.files <= files for files in self._files.get(test.code, ()))
+        return test is not None and any(test.helpers == twin.helpers for twin in self._twins(test))
+
+    def has_each_piece_of(self, test: Fingerprint | None) -> bool:
+        """Returns whether the test runs with the same files, and each of its helpers runs in some test."""
+        return test is not None and bool(self._twins(test)) and test.helpers <= self._helpers
+
+    def _twins(self, test: Fingerprint) -> list[Fingerprint]:
+        return [other for other in self._by_body.get(test.body, ()) if test.files <= other.files]
 
 
 @dataclass
@@ -75,7 +86,7 @@ class Sources:
         conftests += [plugin for file in conftests for each in self._module(file).values() for plugin in each.plugins]
         pending = [(path, test), *((file, "") for file in conftests)]
         seen: set[Name] = set()
-        parts: set[str] = set()
+        helpers: set[str] = set()
         paths: set[Path] = set()
         while pending:
             file, name = key = pending.pop()
@@ -89,14 +100,17 @@ class Sources:
                 # ROOT alone is only a working directory, and the files in tools/ only say where Kafka's jars are.
                 if name != "ROOT" and not file.is_relative_to(self._root / "tools"):
                     paths |= definition.paths
-                parts.add(definition.code.replace(f"name={test!r}", "") if key == (path, test) else definition.code)
+                if key != (path, test):
+                    helpers.add(definition.code)
                 pending += [*definition.imports, (file, ""), *((file, used) for used in definition.uses)]
                 pending += [(place, used) for used in definition.fixtures for place in (file, path, *conftests)]
         if any(path == self._root or not path.exists() for path in paths):
             return None
         files = frozenset(file for path in paths for file in self._files_below(path))
+        body = self._module(path)[test].code.replace(f"name={test!r}", "")
         # Unlike other files, an added conftest.py changes how its folder's programs run.
-        return Fingerprint(frozenset(parts | {repr(file) for file in files if file.name == "conftest.py"}), files)
+        body += repr(sorted(file for file in files if file.name == "conftest.py"))
+        return Fingerprint(body, frozenset(helpers), files)
 
     def _module(self, file: Path) -> dict[str, _Definition]:
         """Returns the definitions by name. The name "" has the statements that apply to every test."""

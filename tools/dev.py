@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -219,9 +220,10 @@ def test(arguments: argparse.Namespace) -> int:
     if not paths and arguments.image_python:
         for folder in WORKERS:
             run.stage(f"{folder} on Python {image_python.version()}", pytest_step(folder, "--part=quick", *options))
-    elif not paths and arguments.full and unusual_machine.is_possible():
-        # This is the same command as `test`, so running both would only repeat ruff, mypy and the quick tests.
-        run.stage("an unusual machine", lambda: quick_tests_on_unusual_machine(options))
+    elif not paths and arguments.full and not image_python.is_running():
+        # The quick tests take minutes, so they run there instead of here. CI and the unusual machine repeat them.
+        run.stage("ruff and mypy", lambda: run_steps(CHECKS))
+        run.stage("the image's Python", lambda: quick_tests_on_image_python(options))
     elif not paths and not arguments.slow:
         # The client tests run in one process, because mypy runs on the other core at the same time.
         clients = pytest_step("compat_tests", "-n", "0", "--part=quick", *options)
@@ -232,10 +234,8 @@ def test(arguments: argparse.Namespace) -> int:
         run.stage("downloads and builds", partial(prepare_programs, is_full=arguments.full), download)
         parts, checks = (["slow", "full"], FULL_CHECKS) if arguments.full else (["slow"], SLOW_CHECKS)
         run.stage("slow tests and checks", lambda: slow_tests(parts, options), lambda: run_steps(checks))
-    if not paths and arguments.full and not image_python.is_running():
-        run.stage("the image's Python", lambda: quick_tests_on_image_python(options))
-    if not paths and arguments.full and not unusual_machine.is_possible():
-        run.summary.skipped["the unusual machine: it needs root on Debian"] += 1
+    if not paths and arguments.full:
+        run.stage("an unusual machine", lambda: quick_tests_on_unusual_machine(options))
     return run.finish()
 
 
@@ -246,6 +246,8 @@ def draw_first_seed() -> str:
 
 
 def quick_tests_on_unusual_machine(options: list[str]) -> Summary:
+    if not unusual_machine.is_possible():
+        return Summary(skipped=Counter(["the unusual machine: it needs root on Debian"]))
     return Summary(failed=["the quick tests on an unusual machine"] if unusual_machine.run_tests(options) else [])
 
 

@@ -36,7 +36,7 @@ def runs(monkeypatch, tmp_path):
     monkeypatch.setattr(dev.jobs, "read_durations", lambda _: {})
     monkeypatch.setattr(dev.offline, "variables", dict)
     monkeypatch.setattr(dev, "pytest", run_pytest)
-    monkeypatch.setattr(dev.image_python, "run_again", lambda _: 0)
+    monkeypatch.setattr(dev.image_python, "is_running", lambda: True)
     monkeypatch.setattr(dev.unusual_machine, "is_possible", lambda: True)
     monkeypatch.setattr(dev.unusual_machine, "run_tests", lambda _: 0)
     monkeypatch.setenv(dev.FIRST_SEED_VARIABLE, "0")
@@ -45,7 +45,7 @@ def runs(monkeypatch, tmp_path):
     return recorded
 
 
-@pytest.mark.parametrize(("flags", "expected"), [([], QUICK), (["--slow"], SLOW), (["--full"], SLOW + FULL)])
+@pytest.mark.parametrize(("flags", "expected"), [([], QUICK), (["--slow"], SLOW), (["--full"], QUICK + SLOW + FULL)])
 def test_each_part_runs_once(runs, capsys, flags, expected):
     assert dev.main(["test", *flags]) == 0
     parts = [(paths[0], option) for paths, options in runs for option in options if option.startswith("--part")]
@@ -53,17 +53,6 @@ def test_each_part_runs_once(runs, capsys, flags, expected):
     printed = capsys.readouterr().out
     assert ("Left for `test --full`: 6 tests (6 slow)" in printed) == (not flags)
     assert printed.splitlines()[-1] == f"{10 * len(runs)} passed, 0 failed, 0 skipped"
-
-
-@pytest.mark.parametrize("is_possible", [True, False])
-def test_a_full_run_has_the_quick_tests_on_the_unusual_machine_or_else_here(runs, monkeypatch, capsys, is_possible):
-    elsewhere = []
-    monkeypatch.setattr(dev.unusual_machine, "is_possible", lambda: is_possible)
-    monkeypatch.setattr(dev.unusual_machine, "run_tests", lambda options: elsewhere.append(options) or 0)
-    assert dev.main(["test", "--full"]) == 0
-    here = [(paths[0], "--part=quick") for paths, options in runs if "--part=quick" in options]
-    assert (elsewhere, here) == (([[]], []) if is_possible else ([], QUICK))
-    assert ("it needs root on Debian" in capsys.readouterr().out) != is_possible
 
 
 @pytest.mark.parametrize(("flag", "name"), [("--slow", "durations.txt"), ("--full", "durations-full.txt")])
@@ -103,8 +92,10 @@ def test_a_failed_test_of_an_earlier_release_fails_the_run(runs, monkeypatch):
 
 
 @pytest.mark.parametrize("failing", ["ruff", "mypy", "--platform=win32", "--check", "tools.windows.make", "java"])
-def test_any_failing_step_fails_the_run(runs, monkeypatch, failing):
-    monkeypatch.setattr(dev.unusual_machine, "is_possible", lambda: False)  # otherwise ruff and mypy run there
+@pytest.mark.parametrize("is_image_python", [True, False])
+def test_any_failing_step_fails_the_run(runs, monkeypatch, failing, is_image_python):
+    monkeypatch.setattr(dev.image_python, "is_running", lambda: is_image_python)
+    monkeypatch.setattr(dev.image_python, "run_again", lambda _: 0)
     monkeypatch.setattr(dev, "step", fails_with(failing))
     assert dev.main(["test", "--full"]) == 1
 
@@ -184,11 +175,12 @@ def test_the_quick_tests_run_again_on_the_images_python(runs, monkeypatch):
 
 
 @pytest.mark.parametrize("code", [0, 1])
-def test_a_full_run_includes_the_quick_tests_on_the_images_python(runs, monkeypatch, code):
+def test_a_full_run_has_its_quick_tests_on_the_images_python(runs, monkeypatch, code):
     repeated = []
     monkeypatch.setattr(dev.image_python, "run_again", lambda arguments: repeated.append(arguments) or code)
     monkeypatch.setattr(dev.image_python, "is_running", lambda: False)
     assert (dev.main(["test", "--full"]), repeated) == (code, [["test", "--image-python"]])
+    assert not any("--part=quick" in options for _, options in runs)
 
 
 def test_the_pinned_python_has_the_images_version():

@@ -206,8 +206,7 @@ def write_tree(root, files):
             for path in ("Path(__file__).with_name('data')", "HERE / 'data'", "ROOT / 'tests' / 'data' / name")
             for changes, is_repeat in [
                 ({"tests/data/inner/a.txt": "edited"}, False),
-                ({"tests/data/conftest.py": ""}, False),
-                ({"tests/data/added.txt": ""}, True),
+                ({"tests/data/pykbroker.toml": ""}, False),
                 ({"other.txt": "edited"}, True),
             ]
         ),
@@ -243,14 +242,54 @@ def test_a_changed_helper_runs_in_every_test_unless_its_release_is_frozen(tmp_pa
     assert job.left_out == [f"{FILE}::test_{name}" for name in repeats]
 
 
-def test_a_complete_test_runs_for_the_newest_release_that_has_it_unchanged(tmp_path):
-    jobs = []
-    for commit, bugs in ("v1", 1), ("v2", 2), ("v3", 2), ("today", 2):
-        root = write_tree(tmp_path / commit, {FILE: f"def test_bugs(): assert {bugs}"})
-        jobs += gate.plan_jobs(Release(commit, complete=[f"{FILE}::test_bugs"]), root, [f"{FILE}::test_bugs"])
-    kept = gate.without_repeats(root, [job for job in jobs if job.root != root])
-    parts = range(gate.COMPLETE_PARTS)
-    assert {(job.release.commit, job.part) for job in kept} == {(name, part) for name in ("v1", "v3") for part in parts}
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {FILE: "from tests.support import patched\n"},
+        {"tests/conftest.py": "from tests.support import patched\n"},
+        {FILE: "def setup_module(): patch()\n"},
+        {"tests/__init__.py": "patch()\n"},
+        {"tests/support.py": "def by_name(): return 'edited'\n"},
+    ],
+    ids=["autouse in the file", "autouse in conftest.py", "setup_module", "__init__.py", "globals()"],
+)
+def test_code_that_a_test_does_not_name_counts_too(tmp_path, changes):
+    files = {
+        FILE: "from tests.support import call\ndef test_old(): call('by_name')\n",
+        "tests/support.py": "@fixture(autouse=True)\ndef patched(): patch()\ndef call(name): globals()[name]()\n",
+    }
+    if "tests/support.py" not in changes:
+        files[FILE] = "def test_old(): pass\n"
+    edited = files | {name: files.get(name, "") + added for name, added in changes.items()}
+    [old] = Sources(write_tree(tmp_path / "old", files)).fingerprints(FILE).values()
+    [same] = Sources(write_tree(tmp_path / "same", files)).fingerprints(FILE).values()
+    [new] = Sources(write_tree(tmp_path / "new", edited)).fingerprints(FILE).values()
+    assert old == same != new
+
+
+def test_a_test_that_may_fail_does_not_cover_its_older_twin(tmp_path):
+    root = write_tree(tmp_path / "old", {FILE: "def test_old(): pass"})
+    entry = MayFail(f"{FILE}::test_old", "wording", "error", "reason", "notice")
+    releases = Release("v1"), Release("v2"), Release("v3", may_fail=[entry])
+    jobs = [job for release in releases for job in gate.plan_jobs(release, root, [FILE])]
+    assert [job.release.commit for job in gate.without_repeats(tmp_path / "today", jobs)] == ["v3", "v2"]
+
+
+def test_a_frozen_list_lacks_only_the_pages_that_the_next_release_follows_too(tmp_path):
+    text = "Prose.\n```sh\npykbroker\n```\n"
+    old = {"same": text, "edited": text, "checked": text, "gone": text, "without_blocks": "Prose."}
+    new = old | {"same": text.replace("Prose", "Other"), "edited": text.replace("pykbroker", "pykbroker up")}
+    del new["gone"]
+    for name, pages in ("old", old), ("new", new):
+        files = {f"pykbroker/manual/{page}.md": content for page, content in pages.items()}
+        write_tree(tmp_path / name, files | {"compat_tests/manual/checks.py": 'CHECKS = {"checked": check}'})
+    assert freeze.same_pages(tmp_path / "old", tmp_path / "new", [f"test[{page}]" for page in old]) == {"test[same]"}
+
+
+def test_the_complete_form_of_a_test_is_no_repeat(tmp_path):
+    root, test = write_tree(tmp_path, {FILE: "def test_bugs(): pass"}), f"{FILE}::test_bugs"
+    jobs = gate.plan_jobs(Release("v1", complete=[test]), root, [test])
+    assert [job.part for job in gate.without_repeats(root, jobs)] == list(range(gate.COMPLETE_PARTS))
 
 
 def test_a_complete_test_has_jobs_of_its_own(tmp_path):

@@ -59,7 +59,7 @@ def freeze_oldest(releases: list[Release]) -> int:
     file = frozen_file(releases[0].commit)
     file.parent.mkdir(exist_ok=True)
     file.write_text(text, encoding="utf-8")
-    print(f"Wrote {file}. Delete that release's `default`, `further` and `left_out`, and its entries in may_fail.toml.")
+    print(f"Wrote {file}. Delete that release's lists in releases.toml, and its entries in may_fail.toml.")
     return 0
 
 

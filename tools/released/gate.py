@@ -77,7 +77,6 @@ def run(
         jobs = without_repeats(repository, jobs)
         if not (jobs or compared):
             summary.failed.append(ONLY_REPEATS)
-        jobs.sort(key=lambda job: job.part is None)  # the longest first
         for result in pool.map(partial(run_job, repository, installed), jobs):
             summary.add(result)
         if compared:
@@ -120,34 +119,32 @@ def without_repeats(repository: Path, jobs: list[Job]) -> list[Job]:
     """Leaves out each test function that today's suite has too, or that a newer release runs.
 
     A helper that has changed since the newest release runs in all its tests, because the change may hide a break.
-    A frozen release has passed that check, so each of its helpers needs only one test.
+    A frozen release has passed that check, so it keeps only one test that refers to the helper.
     """
     today, sources = Sources(repository), {job.root: Sources(job.root) for job in jobs}
     files = {file_of(name) for job in jobs for name in job.selected}
-    by_today = Covered(each for file in files for each in today.fingerprints(file).values())
-    # Today's suite does not run the complete form of a test, and each part of that form has other cases.
-    covered_by_part: dict[int | None, Covered] = defaultdict(Covered, {None: by_today})
-    result, repeated = [], set()
-    for job in reversed(jobs):
-        covered, selected, repeats = covered_by_part[job.part], [], []
+    covered = Covered(each for file in files for each in today.fingerprints(file).values())
+    # Today's suite does not run the complete form of a test. These jobs come first, because they are the longest.
+    result = [job for job in jobs if job.part is not None]
+    count = 0
+    for job in reversed([job for job in jobs if job.part is None]):
+        selected, repeats = [], []
         for name in job.selected:
             tests = {
                 test: fingerprint
                 for test, fingerprint in sources[job.root].fingerprints(file_of(name)).items()
                 if covers(name, test) and not any(covers(other, test) for other in job.left_out)
             }
-            known = []
             for test, fingerprint in tests.items():
                 if fingerprint in covered or (job.release.is_frozen and covered.has_each_piece_of(fingerprint)):
-                    known.append(test)
-                elif not any(covers(test, case) for case in job.left_out):
+                    repeats.append(test)
+                elif job.release.must_pass_whole(test):
                     covered.add(fingerprint)
-            repeats += known
-            selected += [] if tests and len(known) == len(tests) else [name]
-        repeated |= {(job.root, test) for test in repeats}
+            selected += [] if tests and set(tests).issubset(repeats) else [name]
+        count += len(repeats)
         if selected:
             result.append(replace(job, selected=selected, left_out=job.left_out + repeats))
-    print(f"Not repeating {len(repeated)} test functions that today's suite or a newer release has too", flush=True)
+    print(f"Not repeating {count} test functions that today's suite or a newer release has too", flush=True)
     return result
 
 

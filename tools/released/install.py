@@ -13,6 +13,7 @@ from pathlib import Path
 
 from tools import build_hook
 from tools.environment import PIP_INSTALL, PROGRAMS, child_variables
+from tools.oracle.jars import SMALL
 
 PLUGIN = "released_plugin"
 # This imports nothing until a test uses one of the names.
@@ -43,7 +44,8 @@ class Install:
         return Path(sysconfig.get_path("purelib", "venv", {"base": str(self.folder)}))
 
     def variables(self, tree: Path) -> dict[str, str]:
-        return child_variables(root=tree) | {"PATH": f"{self.python.parent}{os.pathsep}{os.environ['PATH']}"}
+        path = f"{self.python.parent}{os.pathsep}{os.environ['PATH']}"
+        return {"MAVEN_OPTS": " ".join(SMALL)} | child_variables(root=tree) | {"PATH": path}
 
     def provide_moved_names(self, moved: dict[str, str]) -> None:
         """Makes internal names importable from their old modules, because a failed import loses a file's tests."""

@@ -48,6 +48,11 @@ class Release:
     dropped_from_tables: str = ""
     is_frozen: bool = False
 
+    def must_pass_whole(self, test: str) -> bool:
+        """Returns whether no case of the test is left out or may fail."""
+        exceptions = self.left_out + [entry.test for entry in self.may_fail]
+        return not any(covers(other, test) or covers(test, other) for other in exceptions)
+
     def select(self, everything: bool, paths: list[str]) -> list[str]:
         """Returns the paths and test ids to run. `paths` choose among all black-box tests."""
         known = self.default + self.further if everything or paths else self.default

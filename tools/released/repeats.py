@@ -17,6 +17,7 @@ from tools.released.used_files import File, files_below, paths_in
 TEST_PACKAGES = ("tests", "compat_tests", "tools")
 _PART_MARKERS = ("pytest.mark.quick", "pytest.mark.slow", "pytest.mark.full")
 _APPLY_TO_EVERY_TEST = {"pytestmark", "collect_ignore", "collect_ignore_glob"}
+_SETUP_FUNCTIONS = {"setup_module", "teardown_module", "setup_function", "teardown_function"}
 Name = tuple[Path, str]  # a file, and a name at its top level. "*" stands for the whole file
 
 
@@ -27,7 +28,7 @@ class Fingerprint(NamedTuple):
 
 
 class Covered:
-    """The tests that run elsewhere. A test also covers its twin in a tree whose folders lack some of its files."""
+    """The tests that run elsewhere."""
 
     def __init__(self, fingerprints: Iterable[Fingerprint | None] = ()) -> None:
         self._by_body: dict[str, set[Fingerprint]] = defaultdict(set)
@@ -41,14 +42,13 @@ class Covered:
             self._helpers |= test.helpers
 
     def __contains__(self, test: Fingerprint | None) -> bool:
-        return test is not None and any(test.helpers == twin.helpers for twin in self._twins(test))
+        return test is not None and test in self._by_body.get(test.body, ())
 
     def has_each_piece_of(self, test: Fingerprint | None) -> bool:
-        """Returns whether the test runs with the same files, and each of its helpers runs in some test."""
-        return test is not None and bool(self._twins(test)) and test.helpers <= self._helpers
-
-    def _twins(self, test: Fingerprint) -> list[Fingerprint]:
-        return [other for other in self._by_body.get(test.body, ()) if test.files <= other.files]
+        """Returns whether the same body runs with at least the same files, and some test refers to each helper."""
+        if test is None or not test.helpers <= self._helpers:
+            return False
+        return any(test.files <= twin.files for twin in self._by_body.get(test.body, ()))
 
 
 @dataclass
@@ -56,7 +56,9 @@ class _Definition:
     code: str = ""
     uses: set[str] = field(default_factory=set)
     fixtures: set[str] = field(default_factory=set)
+    origins: set[Name] = field(default_factory=set)  # only if the name is imported
     imports: set[Name] = field(default_factory=set)
+    is_automatic: bool = False
     plugins: set[Path] = field(default_factory=set)
     paths: set[Path] = field(default_factory=set)
 
@@ -82,9 +84,12 @@ class Sources:
         return self._files[file]
 
     def _fingerprint(self, path: Path, test: str) -> Fingerprint | None:
-        conftests = [self._root / folder / "conftest.py" for folder in path.relative_to(self._root).parents]
+        folders = [self._root / folder for folder in path.relative_to(self._root).parents]
+        conftests = [folder / "conftest.py" for folder in folders]
         conftests += [plugin for file in conftests for each in self._module(file).values() for plugin in each.plugins]
-        pending = [(path, test), *((file, "") for file in conftests)]
+        pending = [(path, test), *((folder / "__init__.py", "") for folder in folders)]
+        for file in (path, *conftests):
+            pending += [(file, ""), *((file, name) for name in self._module(file) if self._is_automatic(file, name))]
         seen: set[Name] = set()
         helpers: set[str] = set()
         paths: set[Path] = set()
@@ -102,15 +107,19 @@ class Sources:
                     paths |= definition.paths
                 if key != (path, test):
                     helpers.add(definition.code)
-                pending += [*definition.imports, (file, ""), *((file, used) for used in definition.uses)]
+                pending += [*definition.origins, *definition.imports, (file, "")]
+                pending += [(file, "*" if used == "globals" else used) for used in definition.uses]
                 pending += [(place, used) for used in definition.fixtures for place in (file, path, *conftests)]
         if any(path == self._root or not path.exists() for path in paths):
             return None
         files = frozenset(file for path in paths for file in self._files_below(path))
         body = self._module(path)[test].code.replace(f"name={test!r}", "")
-        # Unlike other files, an added conftest.py changes how its folder's programs run.
-        body += repr(sorted(file for file in files if file.name == "conftest.py"))
         return Fingerprint(body, frozenset(helpers), files)
+
+    def _is_automatic(self, file: Path, name: str) -> bool:
+        """Returns whether pytest calls the function for every test. The file may have imported it."""
+        definition = self._module(file).get(name, _Definition())
+        return definition.is_automatic or any(self._is_automatic(*origin) for origin in definition.origins)
 
     def _module(self, file: Path) -> dict[str, _Definition]:
         """Returns the definitions by name. The name "" has the statements that apply to every test."""
@@ -122,8 +131,9 @@ class Sources:
                     self._add_import(statement, definitions)
                     continue
                 code, nodes = ast.dump(statement), list(ast.walk(statement))
-                for name in _defined_names(statement, code):
+                for name in _defined_names(statement):
                     definitions[name].code += code
+                    definitions[name].is_automatic |= "arg='autouse'" in code or name in _SETUP_FUNCTIONS
                     definitions[name].uses.update(node.id for node in nodes if isinstance(node, ast.Name))
                     definitions[name].fixtures.update(_fixture_names(nodes, code))
                     definitions[name].plugins.update(self._plugins(nodes))
@@ -143,7 +153,7 @@ class Sources:
         for name, origin, target in self._imports(statement):
             definition = definitions["" if name == "*" else name]
             if target:
-                definition.imports.add(target)
+                definition.origins.add(target)
             else:
                 definition.code += f"import {origin} as {name}"
 
@@ -171,9 +181,9 @@ def _essentials(module: ast.Module) -> ast.Module:
     return module
 
 
-def _defined_names(statement: ast.stmt, code: str) -> list[str]:
+def _defined_names(statement: ast.stmt) -> list[str]:
     if isinstance(statement, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
-        return [statement.name, ""] if "arg='autouse'" in code else [statement.name]
+        return [statement.name]
     stored = [node.id for node in ast.walk(statement) if isinstance(node, ast.Name) and type(node.ctx) is ast.Store]
     is_assignment = isinstance(statement, ast.Assign | ast.AnnAssign) and stored
     return stored if is_assignment and _APPLY_TO_EVERY_TEST.isdisjoint(stored) else [*stored, ""]

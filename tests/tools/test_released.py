@@ -245,21 +245,22 @@ def test_a_changed_helper_runs_in_every_test_unless_its_release_is_frozen(tmp_pa
 @pytest.mark.parametrize(
     "changes",
     [
-        {FILE: "from tests.support import patched\n"},
-        {"tests/conftest.py": "from tests.support import patched\n"},
+        {FILE: "from tests.support.fixtures import patched\n"},
+        {"tests/conftest.py": "from tests.support.fixtures import patched\n"},
+        {"tests/conftest.py": "pytest_plugins = ['tests.support.fixtures']\n"},
         {FILE: "def setup_module(): patch()\n"},
-        {"tests/__init__.py": "patch()\n"},
-        {"tests/support.py": "def by_name(): return 'edited'\n"},
+        {"tests/__init__.py": "def setup_module(): patch()\n"},
+        {"tests/support/__init__.py": "patch()\n"},
+        {"tests/support/calls.py": "def by_name(): return 'edited'\n"},
     ],
-    ids=["autouse in the file", "autouse in conftest.py", "setup_module", "__init__.py", "globals()"],
+    ids=["autouse", "conftest.py", "pytest_plugins", "setup_module", "own package", "helper's package", "globals()"],
 )
 def test_code_that_a_test_does_not_name_counts_too(tmp_path, changes):
     files = {
-        FILE: "from tests.support import call\ndef test_old(): call('by_name')\n",
-        "tests/support.py": "@fixture(autouse=True)\ndef patched(): patch()\ndef call(name): globals()[name]()\n",
+        FILE: "from tests.support.calls import call\ndef test_old(): call('by_name')\n",
+        "tests/support/calls.py": "def call(name): globals()[name]()\n",
+        "tests/support/fixtures.py": "@fixture(autouse=True)\ndef patched(): patch()\n",
     }
-    if "tests/support.py" not in changes:
-        files[FILE] = "def test_old(): pass\n"
     edited = files | {name: files.get(name, "") + added for name, added in changes.items()}
     [old] = Sources(write_tree(tmp_path / "old", files)).fingerprints(FILE).values()
     [same] = Sources(write_tree(tmp_path / "same", files)).fingerprints(FILE).values()

@@ -16,7 +16,7 @@ from tools.released.used_files import File, files_below, paths_in
 
 TEST_PACKAGES = ("tests", "compat_tests", "tools")
 _PART_MARKERS = ("pytest.mark.quick", "pytest.mark.slow", "pytest.mark.full")
-_APPLY_TO_EVERY_TEST = {"pytestmark", "collect_ignore", "collect_ignore_glob"}
+_APPLY_TO_EVERY_TEST = {"pytestmark", "collect_ignore", "collect_ignore_glob", "pytest_plugins"}
 _SETUP_FUNCTIONS = {"setup_module", "teardown_module", "setup_function", "teardown_function"}
 Name = tuple[Path, str]  # a file, and a name at its top level. "*" stands for the whole file
 
@@ -84,10 +84,9 @@ class Sources:
         return self._files[file]
 
     def _fingerprint(self, path: Path, test: str) -> Fingerprint | None:
-        folders = [self._root / folder for folder in path.relative_to(self._root).parents]
-        conftests = [folder / "conftest.py" for folder in folders]
+        conftests = self._files_above(path, "conftest.py")
         conftests += [plugin for file in conftests for each in self._module(file).values() for plugin in each.plugins]
-        pending = [(path, test), *((folder / "__init__.py", "") for folder in folders)]
+        pending = [(path, test)]
         for file in (path, *conftests):
             pending += [(file, ""), *((file, name) for name in self._module(file) if self._is_automatic(file, name))]
         seen: set[Name] = set()
@@ -99,6 +98,8 @@ class Sources:
                 continue
             seen.add(key)
             module = self._module(file)
+            if name == "":
+                pending += [(package, "*") for package in self._files_above(file, "__init__.py")]
             if name == "*":
                 pending += [(file, each) for each in module]
             elif definition := module.get(name):
@@ -115,6 +116,9 @@ class Sources:
         files = frozenset(file for path in paths for file in self._files_below(path))
         body = self._module(path)[test].code.replace(f"name={test!r}", "")
         return Fingerprint(body, frozenset(helpers), files)
+
+    def _files_above(self, file: Path, name: str) -> list[Path]:
+        return [self._root / folder / name for folder in file.relative_to(self._root).parents]
 
     def _is_automatic(self, file: Path, name: str) -> bool:
         """Returns whether pytest calls the function for every test. The file may have imported it."""

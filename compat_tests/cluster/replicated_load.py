@@ -8,6 +8,7 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from itertools import pairwise
 from typing import Any, Final
 
@@ -21,6 +22,8 @@ from tests.support.waiting import eventually
 PARTITIONS = 6
 TIMEOUT_SECONDS = 120.0
 PAUSE = 0.02  # seconds between two records of a producer for each partition
+# With this many records of a partition in flight, librdkafka sends no more, and its thread spins if any are queued.
+MAX_IN_FLIGHT = 5
 CONFIGS = {"min.insync.replicas": "2", "internal.segment.bytes": "200000", "index.interval.bytes": "2000"}
 QUICK: Final[dict[str, Any]] = {
     "socket.timeout.ms": 5000,
@@ -118,16 +121,27 @@ class ReplicatedLoad:
             **self._producer_log.settings(),
         }
         producer = Producer({**brokers_at(self.bootstrap), **settings})
-        number = 0
-        while not self._ends.wait(PAUSE) and not self.broken:
-            for partition in range(PARTITIONS):
-                try:
-                    producer.produce(self.topic, f"{name} {number}", partition=partition, on_delivery=self._delivered)
-                except KafkaException as error:  # a fatal producer error
-                    self.broken.append(f"{name}: {error}")
-                    break
-                number += 1
-            producer.poll(0)
+        number, due, in_flight = 0, [0] * PARTITIONS, [0] * PARTITIONS
+
+        def delivered(partition: int, error: KafkaError | None, message: Message) -> None:
+            in_flight[partition] -= 1
+            self._delivered(error, message)
+
+        try:
+            while not self._ends.wait(PAUSE) and not self.broken:
+                producer.poll(0)
+                for partition in range(PARTITIONS):
+                    due[partition] += 1
+                    if in_flight[partition] >= MAX_IN_FLIGHT:
+                        continue  # the records wait here, and later form one batch
+                    on_delivery = partial(delivered, partition)
+                    while due[partition]:
+                        producer.produce(self.topic, f"{name} {number}", partition=partition, on_delivery=on_delivery)
+                        number += 1
+                        due[partition] -= 1
+                        in_flight[partition] += 1
+        except KafkaException as error:  # a fatal producer error
+            self.broken.append(f"{name}: {error}")
         if left := producer.flush(TIMEOUT_SECONDS):
             self.broken.append(f"{name}: {left} records are not acknowledged")
         with self._lock:

@@ -5,6 +5,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ from confluent_kafka import KafkaError, Message, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 from kafka import KafkaConsumer, KafkaProducer
 
+from compat_tests.cluster.replicated_load import MAX_IN_FLIGHT
 from compat_tests.confluent.reading import read_all
 from pykbroker.cli.cluster import ask
 from tests.support.brokers import READY, ROOT
@@ -82,6 +84,7 @@ class Load(threading.Thread):
         self.acknowledged: list[int] = []
         self.failed: list[KafkaError] = []
         self._topic = topic
+        self._in_flight = [0] * PARTITIONS
         self._stopped = threading.Event()
         settings = {"bootstrap.servers": bootstrap, "enable.idempotence": True, "message.timeout.ms": 60_000}
         self._producer = Producer({**settings, "reconnect.backoff.max.ms": 500, "linger.ms": 2})
@@ -89,12 +92,16 @@ class Load(threading.Thread):
     def run(self) -> None:
         number = 0
         while not self._stopped.is_set():
-            self._producer.produce(self._topic, str(number), str(number), on_delivery=self._delivered)
+            if self._in_flight[partition := number % PARTITIONS] < MAX_IN_FLIGHT:
+                self._in_flight[partition] += 1
+                on_delivery = partial(self._delivered, partition)
+                self._producer.produce(self._topic, str(number), partition=partition, on_delivery=on_delivery)
             number += 1
             self._producer.poll(0.002)
         self._producer.flush(SECONDS)
 
-    def _delivered(self, error: KafkaError | None, message: Message) -> None:
+    def _delivered(self, partition: int, error: KafkaError | None, message: Message) -> None:
+        self._in_flight[partition] -= 1
         if error is not None:
             self.failed.append(error)
         else:

@@ -114,11 +114,9 @@ def go(scratch: Path) -> None:
         conda_forge.golangci_lint()
 
 
-def node(scratch: Path) -> None:
-    cache = Path(subprocess.check_output(["npm", "config", "get", "cache"], text=True).strip(), "_cacache")
+def node(_: Path) -> None:
     for lock in HERE.rglob("package-lock.json"):
-        stamp = cache / "-".join(["pykbroker", *lock.parent.relative_to(HERE).parts])
-        once(stamp, [lock], partial(node_programs.install_packages, scratch, lock.parent))
+        node_programs.shared_modules(lock.parent)
 
 
 if __name__ == "__main__":

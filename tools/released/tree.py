@@ -10,6 +10,8 @@ from tools.archives import unpack
 
 # These folders of the package hold programs that were written for the release.
 RELEASED_FOLDERS = ("manual", "sdk")
+# Today's version of this file installs the release's own lock files, but only once for all releases.
+NODE_INSTALLER = "compat_tests/node/programs.py"
 
 
 def why_unavailable(repository: Path, commit: str) -> str | None:
@@ -42,6 +44,8 @@ def extract_tests(repository: Path, commit: str, tree: Path) -> None:
             path.unlink()
         elif path.name not in RELEASED_FOLDERS:
             shutil.rmtree(path)
+    if (tree / NODE_INSTALLER).exists():
+        shutil.copy(repository / NODE_INSTALLER, tree / NODE_INSTALLER)
 
 
 def _git(folder: Path, *arguments: str) -> bytes:

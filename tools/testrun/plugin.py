@@ -16,6 +16,8 @@ from tools.testrun import programs
 from tools.testrun.summary import Summary, used_cpu_seconds
 
 _NOT_QUICK = ("full", "windows", *programs.MARKERS, "slow")  # the first marker decides
+# With Python's defaults, about a tenth of the time goes to scanning pytest's own objects again and again.
+_GC_THRESHOLDS = (20_000, 20, 50)
 _BLOCKERS = pytest.StashKey[Path]()
 _STDERR = pytest.StashKey[int]()  # a copy that pytest does not capture
 
@@ -31,6 +33,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    gc.set_threshold(*_GC_THRESHOLDS)
     config.pluginmanager.register(Recorder(config), "recorder")
     folder = tempfile.TemporaryDirectory(prefix="pykbroker-blockers-")
     config.add_cleanup(folder.cleanup)

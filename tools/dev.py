@@ -229,13 +229,13 @@ def test(arguments: argparse.Namespace) -> int:
         clients = pytest_step("compat_tests", "-n", "0", "--part=quick", *options)
         run.stage("ruff, mypy and the Python clients", lambda: run_steps(CHECKS), clients)
         run.stage("unit tests", pytest_step("tests", "--part=quick", *options))
+    if not paths and arguments.full:
+        run.stage("an unusual machine", lambda: quick_tests_on_unusual_machine(options))
     if not paths and (arguments.slow or arguments.full):
         run.summary.left_for_full.clear()
         run.stage("downloads and builds", partial(prepare_programs, is_full=arguments.full), download)
         parts, checks = (["slow", "full"], FULL_CHECKS) if arguments.full else (["slow"], SLOW_CHECKS)
         run.stage("slow tests and checks", lambda: slow_tests(parts, options), lambda: run_steps(checks))
-    if not paths and arguments.full:
-        run.stage("an unusual machine", lambda: quick_tests_on_unusual_machine(options))
     return run.finish()
 
 

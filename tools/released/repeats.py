@@ -130,11 +130,10 @@ class Sources:
         if file not in self._modules:
             definitions: dict[str, _Definition] = defaultdict(_Definition)
             self._modules[file] = definitions
-            for statement in _essentials(ast.parse(file.read_bytes() if file.exists() else "")).body:
+            for statement, code, nodes in _statements(file.read_bytes() if file.exists() else b""):
                 if isinstance(statement, ast.Import | ast.ImportFrom):
                     self._add_import(statement, definitions)
                     continue
-                code, nodes = ast.dump(statement), list(ast.walk(statement))
                 for name in _defined_names(statement):
                     definitions[name].code += code
                     definitions[name].is_automatic |= "arg='autouse'" in code or name in _SETUP_FUNCTIONS
@@ -174,6 +173,12 @@ class Sources:
 
 def _file_of(module: Path) -> Path:
     return module / "__init__.py" if module.is_dir() else module.with_suffix(".py")
+
+
+@cache  # most files are the same in several trees
+def _statements(source: bytes) -> list[tuple[ast.stmt, str, list[ast.AST]]]:
+    """Returns each top-level statement with its code and its nodes."""
+    return [(each, ast.dump(each), list(ast.walk(each))) for each in _essentials(ast.parse(source)).body]
 
 
 def _essentials(module: ast.Module) -> ast.Module:

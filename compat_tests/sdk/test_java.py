@@ -166,7 +166,8 @@ def test_a_copy_names_what_it_lacks_for_spring(project: Project, options: tuple[
     project.run("pykbroker", "sdk", "java", *options)
     path = f"classes{os.pathsep}{jars(BOOT_4.kafka_version, SOURCE / BOOT_4.pom)}/*"
     sources = SOURCE / "RunTests.java", *project.folder.rglob("*.java")
-    project.run("javac", "-proc:none", "-Xlint:deprecation", "-Werror", "-cp", path, "-d", "classes", *sources)
+    options = *(f"-J{flag}" for flag in SMALL), "-proc:none", "-Xlint:deprecation", "-Werror"
+    project.run("javac", *options, "-cp", path, "-d", "classes", *sources)
     assert advice in project.run("java", *SMALL, "-cp", path, "RunTests", "SmallTest", expect=1)
 
 

@@ -57,14 +57,20 @@ def test_an_error_outside_assertions_is_a_failure(run, source):
     assert summary.passed == 0
 
 
-LEAKS_AT_THE_END = """
+LEAK = """
     import gc
 
-    def test_leak():
+    def leak():
         gc.disable()
         cycle = [open(__file__)]
         cycle.append(cycle)
 """
+LEAKS_IN_A_TEST = f"{LEAK}\n    def test_leak(): leak()\n    def test_last(): pass"
+LEAKS_AT_THE_END = f"{LEAK}\n    def test_leak(pytestconfig): pytestconfig.add_cleanup(leak)"
+
+
+def test_a_leaked_file_fails_the_run_under_xdist(run):
+    assert run(LEAKS_IN_A_TEST, "-n1", "-o", "filterwarnings=error").failed == ["test_sample.py::test_last"]
 
 
 def test_the_summary_explains_a_process_that_fails_after_its_tests_have_passed(run):

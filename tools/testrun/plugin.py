@@ -67,6 +67,12 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
 
 
+def pytest_runtest_teardown(nextitem: pytest.Item | None) -> None:
+    """Fails the last test if a file has leaked, because xdist ignores what pytest's own last collection finds."""
+    if nextitem is None:
+        gc.collect()
+
+
 def pytest_itemcollected(item: pytest.Item) -> None:
     for marker in item.iter_markers():
         if marker.name in (*programs.MARKERS, "linux") and (reason := programs.missing(marker.name, *marker.args)):

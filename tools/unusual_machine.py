@@ -33,7 +33,8 @@ def run_tests(options: list[str]) -> int:
     if not is_possible():
         sys.exit("This run needs root on Debian, because it changes the user and installs Debian's Python.")
     if not (_has_packages() or debian.install("python3-venv", "locales")):
-        sys.exit("Installing Debian's python3-venv and locales failed.")
+        print("Installing Debian's python3-venv and locales failed.", flush=True)
+        return 1
     with tempfile.TemporaryDirectory(prefix="pykbroker-") as folder:
         home = Path(folder, "Zoë's home")
         checkout = home / "my projects" / "pykbroker"

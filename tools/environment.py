@@ -79,6 +79,15 @@ def pip_install(*arguments: str | Path) -> int:
 
 def install() -> None:
     """Creates .venv, or updates it if pyproject.toml or the pinned versions have changed."""
+    with PINS.open("rb") as lock:
+        if sys.platform != "win32":  # two commands that start together would break each other's install
+            import fcntl
+
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        _install_if_outdated()
+
+
+def _install_if_outdated() -> None:
     stamp = VENV / ".installed"
     wanted = SETTINGS.read_text(encoding="utf-8") + PINS.read_text(encoding="utf-8")
     if PYTHON.exists() and stamp.exists() and stamp.read_text(encoding="utf-8") == wanted:

@@ -82,6 +82,22 @@ def test_pins_that_do_not_satisfy_the_project_are_rejected(monkeypatch: pytest.M
     assert not (tmp_path / ".installed").exists()
 
 
+@pytest.mark.linux
+def test_a_second_install_waits_for_the_first(monkeypatch, tmp_path) -> None:
+    import fcntl
+
+    def try_to_lock() -> None:
+        with environment.PINS.open("rb") as file:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+    monkeypatch.setattr(environment, "PINS", tmp_path / "requirements.txt")
+    monkeypatch.setattr(environment, "_install_if_outdated", try_to_lock)
+    environment.PINS.touch()
+    with pytest.raises(BlockingIOError):
+        environment.install()
+    try_to_lock()
+
+
 def test_broker_and_python_variables_are_not_passed_to_subprocesses(monkeypatch: pytest.MonkeyPatch) -> None:
     seen = {}
     monkeypatch.setenv("KAFKA_LOG_DIRS", "/elsewhere")

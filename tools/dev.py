@@ -217,18 +217,20 @@ def test(arguments: argparse.Namespace) -> int:
         print(*run.notes, flush=True)
     for folder, chosen in paths.items():
         run.stage(folder, pytest_step(folder, *options, paths=chosen))
+    # The few client tests run in one process, because each worker would collect all of compat_tests/.
+    clients = pytest_step("compat_tests", "-n", "0", "--part=quick", *options)
+    unit_tests = pytest_step("tests", "--part=quick", *options)
     if not paths and arguments.image_python:
-        for folder in WORKERS:
-            run.stage(f"{folder} on Python {image_python.version()}", pytest_step(folder, "--part=quick", *options))
+        run.stage(f"the Python clients on Python {image_python.version()}", clients)
+        run.stage(f"unit tests on Python {image_python.version()}", unit_tests)
     elif not paths and arguments.full and not image_python.is_running():
         # The quick tests take minutes, so they run there instead of here. CI and the unusual machine repeat them.
-        run.stage("ruff and mypy", lambda: run_steps(CHECKS))
+        if not unusual_machine.is_possible():  # that machine runs both checks
+            run.stage("ruff and mypy", lambda: run_steps(CHECKS))
         run.stage("the image's Python", lambda: quick_tests_on_image_python(options))
     elif not paths and not arguments.slow:
-        # The client tests run in one process, because mypy runs on the other core at the same time.
-        clients = pytest_step("compat_tests", "-n", "0", "--part=quick", *options)
         run.stage("ruff, mypy and the Python clients", lambda: run_steps(CHECKS), clients)
-        run.stage("unit tests", pytest_step("tests", "--part=quick", *options))
+        run.stage("unit tests", unit_tests)
     if not paths and arguments.full:
         run.stage("an unusual machine", lambda: quick_tests_on_unusual_machine(options))
     if not paths and (arguments.slow or arguments.full):

@@ -94,6 +94,7 @@ def test_a_failed_test_of_an_earlier_release_fails_the_run(runs, monkeypatch):
 @pytest.mark.parametrize("failing", ["ruff", "mypy", "--platform=win32", "--check", "tools.windows.make", "java"])
 @pytest.mark.parametrize("is_image_python", [True, False])
 def test_any_failing_step_fails_the_run(runs, monkeypatch, failing, is_image_python):
+    monkeypatch.setattr(dev.unusual_machine, "is_possible", lambda: False)
     monkeypatch.setattr(dev.image_python, "is_running", lambda: is_image_python)
     monkeypatch.setattr(dev.image_python, "run_again", lambda _: 0)
     monkeypatch.setattr(dev, "step", fails_with(failing))
@@ -181,6 +182,18 @@ def test_a_full_run_has_its_quick_tests_on_the_images_python(runs, monkeypatch, 
     monkeypatch.setattr(dev.image_python, "is_running", lambda: False)
     assert (dev.main(["test", "--full"]), repeated) == (code, [["test", "--image-python"]])
     assert not any("--part=quick" in options for _, options in runs)
+
+
+@pytest.mark.parametrize("has_unusual_machine", [True, False])
+def test_a_full_run_has_ruff_and_mypy_once(runs, monkeypatch, has_unusual_machine):
+    steps = []
+    monkeypatch.setattr(dev, "step", lambda name, *_: steps.append(name) or Summary())
+    monkeypatch.setattr(dev.unusual_machine, "is_possible", lambda: has_unusual_machine)
+    monkeypatch.setattr(dev.unusual_machine, "run_tests", lambda _: steps.extend(dev.CHECKS) or 0)
+    monkeypatch.setattr(dev.image_python, "run_again", lambda _: 0)
+    monkeypatch.setattr(dev.image_python, "is_running", lambda: False)
+    assert dev.main(["test", "--full"]) == 0
+    assert (steps.count("ruff"), steps.count("mypy")) == (1, 1)
 
 
 def test_the_pinned_python_has_the_images_version():

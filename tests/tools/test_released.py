@@ -277,14 +277,13 @@ def test_a_test_that_may_fail_does_not_cover_its_older_twin(tmp_path):
 
 
 def test_a_frozen_list_lacks_only_the_pages_that_the_next_release_follows_too(tmp_path):
-    text = "Prose.\n```sh\npykbroker\n```\n"
-    old = {"same": text, "edited": text, "checked": text, "gone": text, "without_blocks": "Prose."}
-    new = old | {"same": text.replace("Prose", "Other"), "edited": text.replace("pykbroker", "pykbroker up")}
-    del new["gone"]
+    old = {"same": "a", "divided": "bc", "edited": "de", "gone": "f", "now_not_run": "g", "without_blocks": ""}
+    new = {"same": "a", "divided": "b", "edited": "cd", "now_not_run": "", "not_run": "g", "without_blocks": ""}
     for name, pages in ("old", old), ("new", new):
-        files = {f"pykbroker/manual/{page}.md": content for page, content in pages.items()}
-        write_tree(tmp_path / name, files | {"compat_tests/manual/checks.py": 'CHECKS = {"checked": check}'})
-    assert freeze.same_pages(tmp_path / "old", tmp_path / "new", [f"test[{page}]" for page in old]) == {"test[same]"}
+        texts = {page: "".join(f"{name}\n```sh\n{each}\n```\n" for each in blocks) for page, blocks in pages.items()}
+        write_tree(tmp_path / name, {f"pykbroker/manual/{page}.md": text for page, text in texts.items()})
+    same = freeze.same_pages(tmp_path / "old", tmp_path / "new", [f"test[{page}]" for page in old])
+    assert same == {"test[same]", "test[divided]"}
 
 
 def test_the_complete_form_of_a_test_is_no_repeat(tmp_path):

@@ -51,17 +51,15 @@ def frozen_list(repository: Path, release: Release, following: Release, moved: d
 
 
 def same_pages(root: Path, next_root: Path, cases: list[str]) -> set[str]:
-    """Returns the cases whose page has the same blocks in both trees, and no check that reads its other text."""
+    """Returns the cases whose page has blocks, if the next release has each of them on a page in `cases`."""
 
-    def blocks(tree: Path, page: str) -> list[str]:
+    def blocks(tree: Path, case: str) -> set[str]:
+        page = case.partition("[")[2].removesuffix("]")
         file = tree / "pykbroker" / "manual" / f"{page}.md"
-        return _BLOCK.findall(file.read_text("utf-8")) if file.exists() else []
+        return set(_BLOCK.findall(file.read_text("utf-8"))) if file.exists() else set()
 
-    def is_same(page: str) -> bool:
-        checks = (root / _PAGE_TESTS).with_name("checks.py").read_text("utf-8")
-        return f'"{page}":' not in checks and blocks(root, page) == blocks(next_root, page) != []
-
-    return {case for case in cases if is_same(case.partition("[")[2].removesuffix("]"))}
+    followed = {block for case in cases for block in blocks(next_root, case)}
+    return {case for case in cases if set() < blocks(root, case) <= followed}
 
 
 def _whole_tests(release: Release, root: Path) -> Covered:

@@ -37,6 +37,7 @@ def test_the_package_uses_no_code_loading_or_url_fetching_modules() -> None:
 
 
 def dangers(path: Path) -> Iterator[str]:
+    forbidden = FORBIDDEN - ALLOWED.get(path.relative_to(PACKAGE).as_posix(), set())
     for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
         modules: set[str] = set()
         if isinstance(node, ast.Import):
@@ -46,4 +47,4 @@ def dangers(path: Path) -> Iterator[str]:
             modules = {name.split(".")[0] for name in names if not name.startswith(HARMLESS)}
         elif isinstance(node, ast.Call) and isinstance(node.func, ast.Name):
             modules = {node.func.id} & CALLS
-        yield from (modules & FORBIDDEN) - ALLOWED.get(path.relative_to(PACKAGE).as_posix(), set())
+        yield from modules & forbidden

@@ -21,10 +21,10 @@ from tests.support.waiting import eventually
 
 PARTITIONS = 6
 TIMEOUT_SECONDS = 120.0
-PAUSE = 0.02  # seconds between two records of a producer for each partition
+PAUSE = 0.04  # seconds between two records of a producer for each partition
 # With this many records of a partition in flight, librdkafka sends no more, and its thread spins if any are queued.
 MAX_IN_FLIGHT = 5
-CONFIGS = {"min.insync.replicas": "2", "internal.segment.bytes": "200000", "index.interval.bytes": "2000"}
+CONFIGS = {"min.insync.replicas": "2", "internal.segment.bytes": "100000", "index.interval.bytes": "2000"}
 QUICK: Final[dict[str, Any]] = {
     "socket.timeout.ms": 5000,
     "reconnect.backoff.ms": 20,

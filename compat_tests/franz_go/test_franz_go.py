@@ -23,6 +23,7 @@ def test_go_application_succeeds(program: Path, bootstrap_without_delay: str, un
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.full
 @pytest.mark.timeout(400)
 @pytest.mark.parametrize("protocol", ["eager", "cooperative", "consumer"])
 def test_three_chained_groups_rebalance_concurrently(

@@ -62,6 +62,7 @@ def await_listing(container: Container, line: str, ending: str) -> None:
     eventually(lambda: container.run(line), lambda output: output.endswith(ending))
 
 
+@pytest.mark.full
 def test_three_brokers_replicate_and_keep_their_data_without_a_zookeeper_volume(create: Create) -> None:
     def start_three() -> list[Container]:
         replicated = {

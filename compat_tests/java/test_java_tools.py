@@ -40,6 +40,7 @@ def test_topics_are_created_altered_described_and_deleted(bootstrap: str, topic:
     assert topic not in topics(bootstrap, "--list").split()
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("codec", ["none", "gzip", "snappy", "lz4", "zstd"])
 def test_console_producer_and_consumer_round_trip_every_codec(
     bootstrap: str, topic: str, group: str, codec: str

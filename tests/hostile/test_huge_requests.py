@@ -63,7 +63,7 @@ LONG: list[tuple[Message, int]] = [
 ]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(("request_", "version"), LONG, ids=lambda value: type(value).__name__)
 def test_other_clients_are_served_during_a_long_request(request_: Message, version: int, broker: WatchedBroker) -> None:
     """Counts the responses that a second client gets meanwhile, instead of timing them."""

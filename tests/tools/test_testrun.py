@@ -66,11 +66,13 @@ LEAK = """
         cycle.append(cycle)
 """
 LEAKS_IN_A_TEST = f"{LEAK}\n    def test_leak(): leak()\n    def test_last(): pass"
+LEAKS_IN_A_TEARDOWN = f"{LEAK}\n    def teardown_module(): leak()\n    def test_last(): pass"
 LEAKS_AT_THE_END = f"{LEAK}\n    def test_leak(pytestconfig): pytestconfig.add_cleanup(leak)"
 
 
-def test_a_leaked_file_fails_the_run_under_xdist(run):
-    assert run(LEAKS_IN_A_TEST, "-n1", "-o", "filterwarnings=error").failed == ["test_sample.py::test_last"]
+@pytest.mark.parametrize("source", [LEAKS_IN_A_TEST, LEAKS_IN_A_TEARDOWN], ids=["test", "teardown"])
+def test_a_leaked_file_fails_the_run_under_xdist(run, source):
+    assert run(source, "-n1", "-o", "filterwarnings=error").failed == ["test_sample.py::test_last"]
 
 
 def test_the_summary_explains_a_process_that_fails_after_its_tests_have_passed(run):

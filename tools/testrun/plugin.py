@@ -67,10 +67,13 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
 
 
-def pytest_runtest_teardown(nextitem: pytest.Item | None) -> None:
-    """Fails the last test if a file has leaked, because xdist ignores what pytest's own last collection finds."""
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> None:
+    """Fails the last test if a file has leaked, because xdist ignores what pytest's own last collection finds.
+
+    The collection follows the teardown of all fixtures except the session's.
+    """
     if nextitem is None:
-        gc.collect()
+        item.session.addfinalizer(gc.collect)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

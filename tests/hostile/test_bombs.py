@@ -60,8 +60,11 @@ def test_decompression_bombs_are_rejected_within_the_memory_limit(
     assert broker.log() == []
 
 
-@pytest.mark.full
-@pytest.mark.parametrize("codec", [Codec.GZIP, Codec.SNAPPY, Codec.LZ4, Codec.ZSTD])
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "codec",
+    [*(pytest.param(codec, marks=pytest.mark.full) for codec in (Codec.GZIP, Codec.SNAPPY, Codec.LZ4)), Codec.ZSTD],
+)
 @pytest.mark.parametrize(
     ("size", "end", "code"),
     [

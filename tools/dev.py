@@ -250,7 +250,11 @@ def draw_first_seed() -> str:
 def quick_tests_on_unusual_machine(options: list[str]) -> Summary:
     if not unusual_machine.is_possible():
         return Summary(skipped=Counter(["the unusual machine: it needs root on Debian"]))
-    return Summary(failed=["the quick tests on an unusual machine"] if unusual_machine.run_tests(options) else [])
+    try:
+        code = unusual_machine.run_tests(options)
+    except subprocess.CalledProcessError as error:  # the slow tests must still run
+        return Summary(failed=[f"preparing the unusual machine: {error}"])
+    return Summary(failed=["the quick tests on an unusual machine"] if code else [])
 
 
 def quick_tests_on_image_python(options: list[str]) -> Summary:

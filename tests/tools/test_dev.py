@@ -3,6 +3,7 @@
 import ast
 import os
 import runpy
+import subprocess
 import sys
 import threading
 from collections import Counter
@@ -107,6 +108,13 @@ def test_other_systems_are_checked_only_in_a_full_run(runs, monkeypatch, failing
     monkeypatch.setattr(dev, "step", fails_with(failing))
     monkeypatch.setattr(dev.unusual_machine, "run_tests", lambda _: int(failing == "the unusual machine"))
     assert dev.main(["test", flag]) == code
+
+
+def test_the_slow_tests_run_although_the_unusual_machine_cannot_be_prepared(runs, monkeypatch, capsys):
+    monkeypatch.setattr(dev.unusual_machine, "run_tests", lambda _: subprocess.check_call([sys.executable, "--wrong"]))
+    assert dev.main(["test", "--full"]) == 1
+    assert "preparing the unusual machine" in capsys.readouterr().out
+    assert any("--part=full" in options for _, options in runs)
 
 
 def test_only_a_full_run_draws_new_seeds_and_prints_them(runs, monkeypatch, capsys):

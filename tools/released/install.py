@@ -45,7 +45,9 @@ class Install:
 
     def variables(self, tree: Path) -> dict[str, str]:
         path = f"{self.python.parent}{os.pathsep}{os.environ['PATH']}"
-        return {"MAVEN_OPTS": " ".join(SMALL)} | child_variables(root=tree) | {"PATH": path}
+        # A page that installs pykbroker uses few of its modules, so pip need not compile them all.
+        quick = {"MAVEN_OPTS": " ".join(SMALL), "PIP_COMPILE": "false"}
+        return quick | child_variables(root=tree) | {"PATH": path}
 
     def provide_moved_names(self, moved: dict[str, str]) -> None:
         """Makes internal names importable from their old modules, because a failed import loses a file's tests."""

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from tools.environment import ROOT
-from tools.released import freeze, gate, tables, tree
+from tools.released import freeze, gate, pages, tables, tree
 from tools.released.plan import MayFail, Release, frozen_fields, read_releases
 from tools.released.plugin import Results
 from tools.released.repeats import Covered, Sources
@@ -279,11 +279,40 @@ def test_a_test_that_may_fail_does_not_cover_its_older_twin(tmp_path):
 def test_a_frozen_list_lacks_only_the_pages_that_the_next_release_follows_too(tmp_path):
     old = {"same": "a", "divided": "bc", "edited": "de", "gone": "f", "now_not_run": "g", "without_blocks": ""}
     new = {"same": "a", "divided": "b", "edited": "cd", "now_not_run": "", "not_run": "g", "without_blocks": ""}
-    for name, pages in ("old", old), ("new", new):
-        texts = {page: "".join(f"{name}\n```sh\n{each}\n```\n" for each in blocks) for page, blocks in pages.items()}
+    for name, manual in ("old", old), ("new", new):
+        texts = {page: "".join(f"{name}\n```sh\n{each}\n```\n" for each in blocks) for page, blocks in manual.items()}
         write_tree(tmp_path / name, {f"pykbroker/manual/{page}.md": text for page, text in texts.items()})
-    same = freeze.same_pages(tmp_path / "old", tmp_path / "new", [f"test[{page}]" for page in old])
+    same = pages.followed_by_next_release(tmp_path / "old", tmp_path / "new", [f"test[{page}]" for page in old])
     assert same == {"test[same]", "test[divided]"}
+
+
+NOT_RUN = 'NOT_RUN = (\n    NotRun(\n        "b",\n        "up",\n    ),\n)\n'
+MANUAL = {f"pykbroker/manual/{page}.md": "Prose.\n```sh\nup\n```\n" for page in ("a", "b", "checked")} | {
+    f"{pages.FOLDER}/checks.py": 'CHECKS = {"checked": check}',
+    f"{pages.FOLDER}/not_run.py": NOT_RUN,
+    f"{pages.FOLDER}/varying.py": "VARYING = {}",
+    pages.TESTS: "def test_the_instructions_of_a_page_work(): follow(ROOT / page)",
+}
+
+
+@pytest.mark.parametrize(
+    ("file", "text", "skipped"),
+    [
+        ("pykbroker/manual/a.md", "Other prose.\n```sh\nup\n```\n", "ab"),
+        ("pykbroker/manual/a.md", "```sh\ndown\n```\n", "b"),
+        (f"{pages.FOLDER}/not_run.py", NOT_RUN.replace('"up"', '"u"'), "a"),
+        (f"{pages.FOLDER}/not_run.py", NOT_RUN.replace('"b"', '"a"'), ""),
+        (f"{pages.FOLDER}/not_run.py", NOT_RUN + "NOT_RUN += MORE", ""),
+        (f"{pages.FOLDER}/varying.py", "VARYING = {'a': '.*'}", ""),
+        (f"{pages.FOLDER}/conftest.py", "collect_ignore = ['test_pages.py']", ""),
+    ],
+)
+def test_a_page_is_skipped_only_if_todays_suite_follows_it_in_the_same_way(tmp_path, file, text, skipped):
+    root, today = write_tree(tmp_path / "old", MANUAL), write_tree(tmp_path / "today", MANUAL | {file: text})
+    [job] = gate.without_repeats(today, gate.plan_jobs(Release("v1"), root, [pages.TEST]))
+    assert job.left_out == [f"{pages.TEST}[{page}]" for page in skipped]
+    only_a = gate.plan_jobs(Release("v1"), root, [f"{pages.TEST}[a]"])
+    assert bool(gate.without_repeats(today, only_a)) == ("a" not in skipped)
 
 
 def test_the_complete_form_of_a_test_is_no_repeat(tmp_path):

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from tools.released import install, tables, tree
+from tools.released import install, pages, tables, tree
 from tools.released.plan import Release
 from tools.released.plugin import Results, covers
 from tools.released.repeats import Covered, Sources
@@ -116,7 +116,7 @@ def plan_jobs(release: Release, root: Path, names: list[str]) -> list[Job]:
 
 
 def without_repeats(repository: Path, jobs: list[Job]) -> list[Job]:
-    """Leaves out each test function that today's suite has too, or that a newer release runs.
+    """Leaves out each test function and page that today's suite has too, or that a newer release runs.
 
     A helper that has changed since the newest release runs in all its tests, because the change may hide a break.
     A frozen release has passed that check, so it keeps only one test that refers to the helper.
@@ -129,6 +129,7 @@ def without_repeats(repository: Path, jobs: list[Job]) -> list[Job]:
     count = 0
     for job in reversed([job for job in jobs if job.part is None]):
         selected, repeats = [], []
+        same_pages = pages.followed_today(job.root, repository) if job.folder == pages.FOLDER else []
         for name in job.selected:
             tests = {
                 test: fingerprint
@@ -140,10 +141,10 @@ def without_repeats(repository: Path, jobs: list[Job]) -> list[Job]:
                     repeats.append(test)
                 elif job.release.must_pass_whole(test):
                     covered.add(fingerprint)
-            selected += [] if tests and set(tests).issubset(repeats) else [name]
+            selected += [] if name in same_pages or (tests and set(tests).issubset(repeats)) else [name]
         count += len(repeats)
         if selected:
-            result.append(replace(job, selected=selected, left_out=job.left_out + repeats))
+            result.append(replace(job, selected=selected, left_out=job.left_out + repeats + same_pages))
     print(f"Not repeating {count} test functions that today's suite or a newer release has too", flush=True)
     return result
 

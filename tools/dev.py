@@ -55,6 +55,12 @@ WORKERS = {
 }
 # The value of these pytest options may look like the path of a test.
 OPTIONS_WITH_VALUE = ("-k", "-m", "--ignore", "--ignore-glob", "--deselect")
+# `test --full` does not repeat these on the image's Python. Their subjects use little of the standard library, and
+# the tests of the image run them on that Python.
+ENGINE_TESTS = [
+    f"tests/{name}"
+    for name in ("controller", "controller_link", "coordinator", "handlers", "hostile", "raft", "replica", "share")
+]
 # The tests that `newest` runs. They exercise sockets, TLS, codecs and Avro.
 DEPENDENCY_TESTS = {
     "tests": ["tests/record", "tests/network", "tests/serde/test_avro.py"],
@@ -224,10 +230,13 @@ def test(arguments: argparse.Namespace) -> int:
         run.stage(f"the Python clients on Python {image_python.version()}", clients)
         run.stage(f"unit tests on Python {image_python.version()}", unit_tests)
     elif not paths and arguments.full and not image_python.is_running():
-        # The quick tests take minutes, so they run there instead of here. CI and the unusual machine repeat them.
-        if not unusual_machine.is_possible():  # that machine runs both checks
+        # The quick tests take minutes, so they run there instead of here.
+        if unusual_machine.is_possible():  # it runs ruff, mypy and all quick tests
+            ignored = [f"--ignore={path}" for path in ENGINE_TESTS]
+        else:
+            ignored = []
             run.stage("ruff and mypy", lambda: run_steps(CHECKS))
-        run.stage("the image's Python", lambda: quick_tests_on_image_python(options))
+        run.stage("the image's Python", lambda: quick_tests_on_image_python([*ignored, *options]))
     elif not paths and not arguments.slow:
         run.stage("ruff, mypy and the Python clients", lambda: run_steps(CHECKS), clients)
         run.stage("unit tests", unit_tests)

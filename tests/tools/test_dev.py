@@ -188,8 +188,19 @@ def test_a_full_run_has_its_quick_tests_on_the_images_python(runs, monkeypatch, 
     repeated = []
     monkeypatch.setattr(dev.image_python, "run_again", lambda arguments: repeated.append(arguments) or code)
     monkeypatch.setattr(dev.image_python, "is_running", lambda: False)
+    monkeypatch.setattr(dev.unusual_machine, "is_possible", lambda: False)
     assert (dev.main(["test", "--full"]), repeated) == (code, [["test", "--image-python"]])
     assert not any("--part=quick" in options for _, options in runs)
+
+
+def test_the_images_python_leaves_the_engine_to_the_unusual_machine(runs, monkeypatch):
+    on_image, on_unusual = [], []
+    monkeypatch.setattr(dev.image_python, "run_again", lambda arguments: on_image.extend(arguments) or 0)
+    monkeypatch.setattr(dev.image_python, "is_running", lambda: False)
+    monkeypatch.setattr(dev.unusual_machine, "run_tests", lambda options: on_unusual.append(options) or 0)
+    assert dev.main(["test", "--full"]) == 0
+    assert ("--ignore=tests/handlers" in on_image, on_unusual) == (True, [[]])
+    assert all((dev.ROOT / path).is_dir() for path in dev.ENGINE_TESTS)
 
 
 @pytest.mark.parametrize("has_unusual_machine", [True, False])

@@ -229,19 +229,11 @@ def test(arguments: argparse.Namespace) -> int:
     if not paths and arguments.image_python:
         run.stage(f"the Python clients on Python {image_python.version()}", clients)
         run.stage(f"unit tests on Python {image_python.version()}", unit_tests)
-    elif not paths and arguments.full and not image_python.is_running():
-        # The quick tests take minutes, so they run there instead of here.
-        if unusual_machine.is_possible():  # it runs ruff, mypy and all quick tests
-            ignored = [f"--ignore={path}" for path in ENGINE_TESTS]
-        else:
-            ignored = []
-            run.stage("ruff and mypy", lambda: run_steps(CHECKS))
-        run.stage("the image's Python", lambda: quick_tests_on_image_python([*ignored, *options]))
-    elif not paths and not arguments.slow:
+    elif not paths and not arguments.slow and (not arguments.full or image_python.is_running()):
         run.stage("ruff, mypy and the Python clients", lambda: run_steps(CHECKS), clients)
         run.stage("unit tests", unit_tests)
     if not paths and arguments.full:
-        run.stage("an unusual machine", lambda: quick_tests_on_unusual_machine(options))
+        run.stage("quick tests in other environments", *quick_steps_elsewhere(options))
     if not paths and (arguments.slow or arguments.full):
         run.summary.left_for_full.clear()
         run.stage("downloads and builds", partial(prepare_programs, is_full=arguments.full), download)
@@ -254,6 +246,18 @@ def draw_first_seed() -> str:
     """Gives the simulations new seeds, because fixed ones find no new bugs. Returns how to replay them."""
     first = os.environ.setdefault(FIRST_SEED_VARIABLE, str(random.randrange(10**6, 10**9)))
     return f"To run the simulations with the same seeds again, set {FIRST_SEED_VARIABLE}={first}"
+
+
+def quick_steps_elsewhere(options: list[str]) -> list[Callable[[], Summary]]:
+    """Returns the quick steps of a full run. They take minutes, so they do not also run on the developer's Python."""
+    unusual = partial(quick_tests_on_unusual_machine, options)  # it runs ruff, mypy and all quick tests
+    if image_python.is_running():
+        return [unusual]
+    if not unusual_machine.is_possible():
+        return [unusual, partial(run_steps, CHECKS), partial(quick_tests_on_image_python, options)]
+    # One process needs less CPU time than several workers, and the unusual machine uses the other cores.
+    reduced = ["-n", "0", *(f"--ignore={path}" for path in ENGINE_TESTS)]
+    return [unusual, partial(quick_tests_on_image_python, [*reduced, *options])]
 
 
 def quick_tests_on_unusual_machine(options: list[str]) -> Summary:

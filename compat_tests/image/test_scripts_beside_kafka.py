@@ -19,7 +19,7 @@ from pykbroker.image import scripts
 from pykbroker.image.scripts import users
 from tests.support.brokers import oracle, pykbroker
 
-pytestmark = [pytest.mark.java, pytest.mark.since_4_4, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.full, pytest.mark.java, pytest.mark.since_4_4, pytest.mark.timeout(300)]
 CLASSES = {
     "acls": "AclCommand",
     "broker-api-versions": "BrokerApiVersionsCommand",
@@ -156,7 +156,6 @@ def test_each_tool_reads_the_offsets_that_the_other_exports(ours: Run, theirs: R
     ]
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_an_active_group_is_described_but_not_modified(protocol: str, ours: Run, theirs: Run, address: str) -> None:
     name = f"active-{protocol}"

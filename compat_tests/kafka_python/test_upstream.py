@@ -96,6 +96,7 @@ def address(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
 
 
 @pytest.mark.timeout(400)
+@pytest.mark.full
 def test_integration_suite_passes(address: str, source: Path, request: pytest.FixtureRequest) -> None:
     command = [
         sys.executable,

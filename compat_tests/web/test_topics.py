@@ -233,6 +233,7 @@ def test_topic_with_ten_million_records_can_be_browsed_and_searched(page, large)
     page.unroute_all(behavior="ignoreErrors")
 
 
+@pytest.mark.full
 def test_ten_thousand_topics_are_paged_and_filtered(page, large):
     admin = AdminClient({"bootstrap.servers": large.bootstrap, "log_level": 0})
     for first in range(0, 10_000, 2000):

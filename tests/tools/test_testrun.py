@@ -75,6 +75,11 @@ def test_a_leaked_file_fails_the_run_under_xdist(run, source):
     assert run(source, "-n1", "-o", "filterwarnings=error").failed == ["test_sample.py::test_last"]
 
 
+def test_a_run_whose_only_test_is_skipped_has_no_failure(run):
+    summary = run("import pytest\n@pytest.mark.skip(reason='no Java')\ndef test_it(): pass")
+    assert (summary.failed, summary.skipped) == ([], {"no Java": 1})
+
+
 def test_the_summary_explains_a_process_that_fails_after_its_tests_have_passed(run):
     summary = run(LEAKS_AT_THE_END, "-o", "filterwarnings=error")
     (failure,) = summary.failed

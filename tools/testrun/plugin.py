@@ -18,6 +18,7 @@ from tools.testrun.summary import Summary, used_cpu_seconds
 _NOT_QUICK = ("full", "windows", *programs.MARKERS, "slow")  # the first marker decides
 # With Python's defaults, about a tenth of the time goes to scanning pytest's own objects again and again.
 _GC_THRESHOLDS = (20_000, 20, 50)
+_WILL_COLLECT = pytest.StashKey[bool]()
 _BLOCKERS = pytest.StashKey[Path]()
 _STDERR = pytest.StashKey[int]()  # a copy that pytest does not capture
 
@@ -67,12 +68,14 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
 
 
-def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> None:
-    """Fails the last test if a file has leaked, because xdist ignores what pytest's own last collection finds.
+@pytest.hookimpl(trylast=True)  # a skipped test does not get here, and has no session to add a finalizer to
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Collects garbage in the last test's teardown, because xdist ignores the leaks that pytest finds after that.
 
-    The collection follows the teardown of all fixtures except the session's.
+    This misses what the first test's session fixtures leak, and the values of the last test's fixtures.
     """
-    if nextitem is None:
+    if _WILL_COLLECT not in item.session.stash:
+        item.session.stash[_WILL_COLLECT] = True
         item.session.addfinalizer(gc.collect)
 
 

@@ -303,6 +303,7 @@ MANUAL = {f"pykbroker/manual/{page}.md": "Prose.\n```sh\nup\n```\n" for page in 
         (f"{pages.FOLDER}/not_run.py", NOT_RUN.replace('"up"', '"u"'), "a"),
         (f"{pages.FOLDER}/not_run.py", NOT_RUN.replace('"b"', '"a"'), ""),
         (f"{pages.FOLDER}/not_run.py", NOT_RUN + "NOT_RUN += MORE", ""),
+        (f"{pages.FOLDER}/not_run.py", NOT_RUN.replace("),\n", '),\n    # why\n    NotRun("a", "up"),\n'), "b"),
         (f"{pages.FOLDER}/varying.py", "VARYING = {'a': '.*'}", ""),
         (f"{pages.FOLDER}/conftest.py", "collect_ignore = ['test_pages.py']", ""),
     ],

@@ -1,6 +1,8 @@
 """Finds the pages of a release's manual whose instructions another tree follows too."""
 
+import ast
 import re
+from collections import defaultdict
 from pathlib import Path
 
 FOLDER = "compat_tests/manual"
@@ -8,7 +10,6 @@ TESTS = f"{FOLDER}/test_pages.py"
 TEST = f"{TESTS}::test_the_instructions_of_a_page_work"
 # Not the parser in compat_tests/manual, which drops some lines, and which the unit tests of this file must not import.
 _BLOCK = re.compile(r"^ *```.*?^ *```$", re.MULTILINE | re.DOTALL)
-_NOT_RUN_ENTRY = re.compile(r'^    NotRun\(\s*"([\w-]+)",.*?\),\n(?=    NotRun|\))', re.MULTILINE | re.DOTALL)
 
 
 def followed_by_next_release(root: Path, next_root: Path, cases: list[str]) -> set[str]:
@@ -19,20 +20,20 @@ def followed_by_next_release(root: Path, next_root: Path, cases: list[str]) -> s
 
 
 def followed_today(root: Path, today: Path) -> list[str]:
-    """Returns the cases that today's suite runs with the same blocks, the same exceptions and the same code.
+    """Returns the cases that today's suite runs with the same blocks, the same exceptions and the same code in FOLDER.
 
     A page with an entry in checks.py is never among them, because that check reads its other text.
     """
     code = _code(root)
     if not code or code != _code(today):
         return []
-    checks = _read(root, "checks.py")
+    checks, not_run, not_run_today = _read(root, "checks.py"), _not_run(root), _not_run(today)
     return [
         f"{TEST}[{page}]"
         for page in sorted(file.stem for file in root.glob("pykbroker/manual/*.md"))
         if f'"{page}":' not in checks
         and _blocks(root, page) == _blocks(today, page) != []
-        and _not_run(root, page) == _not_run(today, page)
+        and not_run[page] == not_run_today[page]
     ]
 
 
@@ -42,14 +43,23 @@ def _blocks(tree: Path, page: str) -> list[str]:
 
 
 def _code(tree: Path) -> dict[str, str]:
-    """Returns the code that applies to every page, by file name."""
+    """Returns the code in FOLDER that applies to every page, by file name."""
     names = [file.name for file in (tree / FOLDER).glob("*.py")]
     names = [name for name in names if name == "test_pages.py" or not name.startswith(("test_", "checks."))]
-    return {name: _NOT_RUN_ENTRY.sub("", _read(tree, name)) for name in names}
+    return {name: _not_run(tree)[""] if name == "not_run.py" else _read(tree, name) for name in names}
 
 
-def _not_run(tree: Path, page: str) -> list[str]:
-    return [entry[0] for entry in _NOT_RUN_ENTRY.finditer(_read(tree, "not_run.py")) if entry[1] == page]
+def _not_run(tree: Path) -> dict[str, str]:
+    """Returns the code of the entries in not_run.py by page. The page "" has the rest of that file."""
+    module, code = ast.parse(_read(tree, "not_run.py")), defaultdict[str, str](str)
+    for entries in [node for node in ast.walk(module) if isinstance(node, ast.Tuple)]:
+        for entry in list(entries.elts):
+            match entry:
+                case ast.Call(func=ast.Name(id="NotRun"), args=[ast.Constant(value=str(page)), *_]):
+                    code[page] += ast.dump(entry)
+                    entries.elts.remove(entry)
+    code[""] += ast.dump(module)
+    return code
 
 
 def _read(tree: Path, name: str) -> str:

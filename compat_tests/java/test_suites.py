@@ -36,9 +36,10 @@ REQUESTS = (
     "WriteTxnMarkersRequestTest",
 )
 TOOLS = ("ClusterToolTest", "DeleteRecordsCommandTest", "GetOffsetShellTest#testTopicPartitions*", "GroupsCommandTest")
+# testDescribeQuorumRequestToControllers is left to `dev.py suites`, because it has a race. If Java's admin client asks
+# for the controllers during the election, it gets no active one, and does not ask again before its call times out.
 QUORUM = (
     "KRaftClusterTest#testControllerFailover",
-    "KRaftClusterTest#testDescribeQuorumRequestToControllers",
     "ReconfigurableQuorumIntegrationTest#testNewVoterAutoRemovesAndAdds",
     "ReconfigurableQuorumIntegrationTest#testRemoveAndAddVoterWithValidClusterId",
 )

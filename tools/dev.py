@@ -417,7 +417,7 @@ def main(argv: list[str] | None = None) -> int:
         parsers[function].set_defaults(function=function)
     part = parsers[test].add_mutually_exclusive_group()
     part.add_argument("--full", action="store_true", help="run every test, including those that CI leaves out")
-    part.add_argument("--slow", action="store_true", help="run only the slow tests of CI")
+    part.add_argument("--slow", action="store_true", help="run only what CI adds to the quick tests")
     part.add_argument("--image-python", action="store_true", help="run the quick tests on the image's Python version")
     part.add_argument(
         "--unusual-machine", action="store_true", help="run the quick tests with another user, Python, path and locale"

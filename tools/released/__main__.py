@@ -19,11 +19,11 @@ def main(argv: list[str] | None = None) -> int:
         metavar="PATH",
         help=f"run only this folder, file or test of the releases. `{tables.NAME}` compares their piped tables",
     )
-    parser.add_argument("--all", action="store_true", help="run all black-box tests, not only those that CI runs")
+    parser.add_argument("--all", action="store_true", help="also run the lists that CI leaves out")
     parser.add_argument(
         "--freeze", action="store_true", help="generate the list of the oldest release that has hand-written ones"
     )
-    parser.add_argument("--release", choices=releases, help="run only the tests of this release")
+    parser.add_argument("--release", choices=releases, help="run only the tests of the release at this commit")
     parser.add_argument(
         "--workers", type=int, metavar="N", help="run N folders at a time (default: 2, or 4 with --all)"
     )

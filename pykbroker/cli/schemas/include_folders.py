@@ -27,6 +27,10 @@ def read_as_project(options: Namespace, names: list[str], read: Callable[[ProtoP
         return read(ProtoPath(options.proto_path or ()))
     if not all(project_root(Path(name), search) for name in names):
         return with_include_folders(options, names, read)
+    return _read_with_project(search, read)
+
+
+def _read_with_project(search: ProtoPath, read: Callable[[ProtoPath], T]) -> T:
     try:
         return read(search)
     except FileError as error:
@@ -40,12 +44,13 @@ def read_as_project(options: Namespace, names: list[str], read: Callable[[ProtoP
 
 def with_include_folders(options: Namespace, names: Iterable[str], read: Callable[[ProtoPath], T]) -> T:
     """Uses the project's `proto_path` only for files that fail without it, so that a type keeps its meaning."""
+    if options.proto_path:
+        return read(ProtoPath(options.proto_path))
     try:
-        return read(ProtoPath(options.proto_path or ()))
+        return read(ProtoPath(tries_output=False))  # a stale copy must not hide a source in the project's folders
     except FileError:
-        if options.proto_path or not (search := _project_search(names)):
-            raise
-    return read(ProtoPath(search.folders))
+        search = _project_search(names)
+    return _read_with_project(ProtoPath(search.folders), read) if search and search.folders else read(ProtoPath())
 
 
 def _project_search(names: Iterable[str]) -> ProtoPath | None:

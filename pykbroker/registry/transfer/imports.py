@@ -5,6 +5,7 @@ Every problem is a FileError that names the file. An import is searched
 1. in the root, and beside the importing file. The root is the given folder, or see root_of().
 2. in the include folders of the ProtoPath. For Protobuf they come first, as with protoc.
 3. in the folders above the importing file, the nearest first.
+4. in build output, which may be stale. Steps 2 and 3 skip it when they search for a declared name.
 
 Protobuf imports a path, Avro a name that a file declares, and JSON Schema either of them.
 A Protobuf import that is not found is left out if none of its types is used, as when it only declares options.
@@ -147,6 +148,7 @@ class Folder:
         self.targets: dict[str, dict[str, str]] = {}  # file → name of an import → the imported file
         self.schemas: dict[str, Schema | None] = {}  # by file name
         self._unreadable: list[FileError] = []
+        self._needed_by: dict[str, Path] = {}  # build output that the search fell back on → the source that needs it
         self._declared_below: dict[tuple[Path, _Listing, str, str], _Declarations] = {}
         self.skipped_links: list[Path] = []  # to folders
         with blaming(root):
@@ -219,8 +221,10 @@ class Folder:
             return
         targets: dict[str, str] = {}
         for imported in file.imports:
-            if (target := self._find(file, imported)) is None:
+            if (target := self._find(file, imported) or self._find_in_output(file, imported)) is None:
                 raise self._not_in_folder(file, imported)
+            if name in self._needed_by and self._search.is_build_output(self.paths[target]):
+                self._needed_by[target] = self._needed_by[name]
             if target == name and file.type == JSON:
                 problem = f"it refers to itself as {imported[:200]!r}, but a registry does not know a file's name"
                 raise FileError(file.path, f'{problem}. Start each such $ref with "#"')
@@ -327,18 +331,37 @@ class Folder:
         yield self._declaring(file, imported, self._declarations)
         if file.type == JSON and (relative := _RELATIVE_FILE_URL.fullmatch(imported)):
             yield self._find(file, relative[1])
-        path, related, search = unquote(imported), related_folders(file.path), self._search
+        path, search = unquote(imported), self._search
         yield self._above(file, path, [file.path.parent])
         yield self._included(file, path)
         for folder in search.folders:
             yield self._declaring(file, imported, self._declarations_below(real(folder), file, search.sources_in_named))
-        yield self._above(file, path, related)
-        # A generated or downloaded schema may import others of its kind.
-        listing = search.all_in if search.is_build_output(file.path) else search.sources_in
+        yield self._above(file, path, related_folders(file.path))
+        # A generated or downloaded schema may import others of its kind. But if the search only fell back on it,
+        # its neighbours must not hide a source.
+        start = self._needed_by.get(file.name, file.path)
+        related, listing = related_folders(start), search.all_in if search.is_build_output(start) else search.sources_in
         for folder in related:
             yield self._declaring(file, imported, self._declarations_below(folder, file, listing))
         for folder in (*map(real, search.folders), *related):
             yield self._declaring(file, imported, self._declarations_below(folder, file, tracked_sources))
+
+    def _find_in_output(self, file: SourceFile, imported: str) -> str | None:
+        """Returns the name of the file that declares an import which no source declares, and warns of it."""
+        search, unreadable = self._search, self._unreadable_advice()
+        with blaming(file.path):
+            for folder in (*map(real, search.folders), *related_folders(file.path)) if search.tries_output else ():
+                if name := self._declaring(file, imported, self._declarations_below(folder, file, search.all_in)):
+                    self._needed_by[name] = file.path
+                    self._warnings[file.name].append(
+                        f"{file.path} uses {imported[:200]!r}, which is only in build output or an ignored file, and "
+                        f"may be stale: {self.paths[name]}. If you mean that file, {_PROTO_PATH_ADVICE}{unreadable}"
+                    )
+                    return name
+        return None
+
+    def _unreadable_advice(self) -> str:
+        return f". Perhaps it is in a file that cannot be read: {self._unreadable[0]}" if self._unreadable else ""
 
     def _declaring(self, file: SourceFile, imported: str, declarations: _Declarations) -> str | None:
         """Returns the name of the file that declares an Avro type or a `$id`. Raises FileError if several do."""
@@ -356,11 +379,7 @@ class Folder:
         return declaring[0].name if declaring else None
 
     def _not_in_folder(self, file: SourceFile, imported: str) -> FileError:
-        advice = f"Correct the name, or {_PROTO_PATH_ADVICE}"
-        if file.type != PROTOBUF:
-            advice += ". In other folders, the search skips build output and what .gitignore lists"
-        if self._unreadable:
-            advice += f". Perhaps it is in a file that cannot be read: {self._unreadable[0]}"
+        advice = f"Correct the name, or {_PROTO_PATH_ADVICE}{self._unreadable_advice()}"
         folder = self.root if self.root.name else self.root.absolute()
         return FileError(file.path, f"it uses {imported[:200]!r}, which is in no file of {folder}. {advice}")
 

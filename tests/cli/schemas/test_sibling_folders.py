@@ -9,7 +9,6 @@ import pytest
 from pykbroker.admin.project import cache
 from pykbroker.admin.project.preparing import prepare
 from pykbroker.cli.main import main
-from pykbroker.config.errors import ConfigError
 from pykbroker.project.reader import read_project
 from pykbroker.registry.transfer.files import FileError, read
 from pykbroker.registry.transfer.proto_path import ProtoPath
@@ -35,6 +34,11 @@ def subjects(given, *folders):
     """Returns the file of each subject."""
     entries = read([Path(given)], lambda _: None, search=ProtoPath(folders))
     return {entry.subject: entry.path.resolve().relative_to(Path.cwd()).as_posix() for entry in entries}
+
+
+def warnings_of(given, *folders):
+    read([Path(given)], (warnings := []).append, search=ProtoPath(folders))
+    return [warning for warning in warnings if "build output" in warning]
 
 
 @pytest.fixture(autouse=True)
@@ -104,13 +108,15 @@ def test_the_search_does_not_reach_unrelated_folders(boundary, monkeypatch):
     ],
 )
 @pytest.mark.parametrize("top", [".git", "pykbroker.toml"])
-def test_a_renamed_type_is_not_found_in_build_output(stale, files, top):
+def test_build_output_is_searched_last_and_with_a_warning(stale, files, top):
     Path(".git").rename(top)
     write({"a/shop/order.avsc": ORDER, "a/shop/money.avsc": record("Cash"), f"{stale}/money.avsc": MONEY, **files})
     for arguments in (["a/shop"], ["a/shop/order.avsc"], ["a/shop", "."], ["a/shop", "not/built"]):
-        with pytest.raises(FileError, match=r"uses 'Money'.*--proto-path.*build output"):
-            subjects(*arguments)
+        assert str(Path(stale, "money.avsc")) in warnings_of(*arguments)[0]
     assert subjects("a/shop", stale)["Money"] == f"{stale}/money.avsc"
+    assert not warnings_of("a/shop", stale)
+    write({"far/money.avsc": MONEY, "far/.gitignore": "!*"})
+    assert subjects("a/shop")["Money"] == "far/money.avsc"
 
 
 @pytest.mark.parametrize(
@@ -128,13 +134,15 @@ def test_a_renamed_type_is_not_found_in_build_output(stale, files, top):
 def test_sources_are_not_taken_for_build_output(source, files):
     write({"shop/order.avsc": ORDER, f"{source}/money.avsc": MONEY, **files})
     assert subjects("shop")["Money"] == f"{source}/money.avsc"
+    assert not warnings_of("shop")
 
 
 @pytest.mark.parametrize("files", [{".gitignore": "target", "common/pom.xml": ""}, {"common/.gitignore": "/target"}])
-def test_a_named_module_without_sources_does_not_offer_its_build_output(files):
+def test_the_build_output_of_a_named_module_comes_last_too(files):
     write({"shop/order.avsc": ORDER, "common/target/money.avsc": MONEY, **files})
-    with pytest.raises(FileError, match="uses 'Money'"):
-        subjects("shop", "common")
+    assert "uses 'Money'" in warnings_of("shop", "common")[0]
+    write({"far/money.avsc": MONEY})
+    assert subjects("shop", "common")["Money"] == "far/money.avsc"
 
 
 @pytest.mark.parametrize(
@@ -143,16 +151,43 @@ def test_a_named_module_without_sources_does_not_offer_its_build_output(files):
 def test_a_named_folder_is_searched_although_it_is_ignored(files):
     write({"shop/order.avsc": ORDER, "vendor/own/a.avsc": record("A"), "vendor/deep/money.avsc": MONEY, **files})
     assert subjects("shop", "vendor")["Money"] == "vendor/deep/money.avsc"
+    assert not warnings_of("shop", "vendor")
 
 
 def test_build_output_may_import_other_build_output():
     write({".gitignore": "vendor/*", "vendor/a/order.avsc": ORDER, "vendor/deep/money.avsc": MONEY})
     assert subjects("vendor/a")["Money"] == "vendor/deep/money.avsc"
+    assert not warnings_of("vendor/a")
 
 
-def warnings_of(given):
-    read([Path(given)], (warnings := []).append)
-    return [warning for warning in warnings if "build output" in warning]
+@pytest.mark.parametrize(
+    ("suffix", "order", "money", "unit"),
+    [
+        ("avsc", ORDER, record("Money", "Unit"), record("Unit")),
+        ("json", refers_to("urn:money"), '{"$id": "urn:money", "not": {"$ref": "urn:unit"}}', '{"$id": "urn:unit"}'),
+    ],
+)
+def test_build_output_that_the_search_has_found_imports_sources_first(suffix, order, money, unit):
+    texts = {"shop/order": order, "out/money": money, "out/unit": unit, "common/unit": unit}
+    write({".gitignore": "out"} | {f"{name}.{suffix}": text for name, text in texts.items()})
+    assert list(subjects("shop").values()) == [
+        f"{name}.{suffix}" for name in ("common/unit", "out/money", "shop/order")
+    ]
+
+
+def test_the_warning_of_build_output_names_a_source_that_cannot_be_read():
+    write({".gitignore": "out", "shop/order.avsc": ORDER, "out/money.avsc": MONEY, "common/money.avsc": "{"})
+    assert str(Path("common/money.avsc")) in warnings_of("shop")[0]
+
+
+def test_a_command_tries_the_include_folders_of_a_project_before_build_output(kafka, capfd):
+    write({".gitignore": "out", "shop/order.avsc": ORDER, "out/money.avsc": MONEY, "../vendor/money.avsc": MONEY})
+    for project, used in (("", "out"), ('proto_path = "../vendor"', "vendor")):
+        write({"pykbroker.toml": project})
+        assert main(["schemas", "check", "shop", "--registry", kafka.schema_registry_url]) == 0
+        output = capfd.readouterr()
+        assert str(Path(used, "money.avsc")) in output.out
+        assert ("may be stale" in output.err) == (used == "out")
 
 
 @pytest.mark.parametrize("files", [{"m/pom.xml": ""}, {"m/.gitignore": "target"}])
@@ -172,13 +207,11 @@ def test_an_ignored_file_that_git_tracks_is_a_source(monkeypatch):
     write({".gitignore": "lib\ntarget", "lib/untracked.avsc": record("Money", "long")})
     assert subjects("shop")["Money"] == "lib/money.avsc"
     write({"other/a.avsc": record("A", "Old")})
-    with pytest.raises(FileError, match="uses 'Old'"):
-        subjects("other")
+    assert "uses 'Old'" in warnings_of("other")[0]
     Path("lib/untracked.avsc").unlink()
     assert f"{Path('target/old.avsc')}. Name" in warnings_of(".")[0]
     monkeypatch.setenv("PATH", "")
-    with pytest.raises(FileError, match="uses 'Money'"):
-        subjects("shop")
+    assert "uses 'Money'" in warnings_of("shop")[0]
 
 
 def test_the_caches_of_a_project_see_a_new_and_a_changed_gitignore(monkeypatch):
@@ -187,9 +220,21 @@ def test_the_caches_of_a_project_see_a_new_and_a_changed_gitignore(monkeypatch):
     for _ in range(2):
         assert prepare(read_project("pykbroker.toml"), {}, pytest.fail).cached
         write({".gitignore": "out"})
-        with pytest.raises(ConfigError, match="uses 'Money'"):
-            prepare(read_project("pykbroker.toml"), {}, pytest.fail)
+        for _ in ("checked", "cached"):
+            assert prepare(read_project("pykbroker.toml"), {}, (warnings := []).append).cached
+            assert "may be stale" in warnings[0]
         write({".gitignore": "other"})
+
+
+def test_the_caches_of_a_project_see_new_build_output_and_a_source_that_replaces_it(monkeypatch):
+    monkeypatch.setattr(cache, "MIN_FILES", 0)
+    write({"pykbroker.toml": 'schemas = "shop"', ".gitignore": "out", "shop/order.avsc": ORDER, "common/README": ""})
+    for folder, kind in (("out", "int"), ("out", "string"), ("common", "boolean")):
+        write({f"{folder}/money.avsc": record("Money", kind)})
+        state = prepare(read_project("pykbroker.toml"), {}, lambda _: None)
+        assert state.cached
+        assert kind in state.schemas.entries[0].content.text
+        assert bool(state.warnings) == (folder == "out")
 
 
 @pytest.mark.parametrize(("given", "text"), [("shop", "{}"), ("shop/order.json", '{"password": "x"}')])

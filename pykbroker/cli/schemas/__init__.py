@@ -1,16 +1,17 @@
 """The schema handling of the commands. All modules except `location` work with any schema registry.
 
-location      finds the registry and its credentials
-same_cluster  whether --bootstrap names the cluster of the --config file
-rest          a blocking client of Confluent's REST API
-retries       decides when it repeats a request
-paging        reads a list to its end
-sources       parsed schemas from that API, or from the topic _schemas
-saved         the registry of pykbroker save and load
-checking      checks whether the registry would accept schema files
-command       pykbroker schemas
-types         --key-type and --value-type, and the types of the broker's project
-encoding      pykbroker produce --schema
-spool         keeps the records that it has encoded while checking a file
-decoding      pykbroker consume --decode and --where
+location         finds the registry and its credentials
+same_cluster     whether --bootstrap names the cluster of the --config file
+rest             a blocking client of Confluent's REST API
+retries          decides when it repeats a request
+paging           reads a list to its end
+sources          parsed schemas from that API, or from the topic _schemas
+saved            the registry of pykbroker save and load
+checking         checks whether the registry would accept schema files
+former_subjects  the subjects that files got without their project
+command          pykbroker schemas
+types            --key-type and --value-type, and the types of the broker's project
+encoding         pykbroker produce --schema
+spool            keeps the records that it has encoded while checking a file
+decoding         pykbroker consume --decode and --where
 """

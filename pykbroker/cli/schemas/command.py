@@ -13,13 +13,14 @@ from pykbroker.cli.client import client_config
 from pykbroker.cli.client.screen import Failure, UsageError, confirm, missing, remark, result, table
 from pykbroker.cli.client.values import GivenSeconds
 from pykbroker.cli.output import as_json, is_coloured
-from pykbroker.cli.schemas import checking, location
-from pykbroker.cli.schemas.include_folders import read_as_project
-from pykbroker.cli.schemas.rest import Client
+from pykbroker.cli.schemas import checking, former_subjects, location
+from pykbroker.cli.schemas.include_folders import read_as_project, with_include_folders
+from pykbroker.cli.schemas.rest import Client, Denied
 from pykbroker.cli.schemas.retries import MAX_WAIT_SECONDS
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
 from pykbroker.registry.transfer import files, registration
+from pykbroker.registry.transfer.proto_path import real
 from pykbroker.registry.transfer.responses import expect, expect_list, saved_schema, sentences
 from pykbroker.schemas.difference import ADDED, REMOVED, SAME, difference, lines_of
 from pykbroker.serde.saved_schema import SavedSchema
@@ -142,13 +143,27 @@ def _harmless(line: str) -> str:
     return escape_text(line) if sys.stdout.isatty() else line
 
 
-def _entries(options: Namespace) -> list[files.Entry]:
+def _entries(client: Client, options: Namespace) -> list[files.Entry]:
     """Reads all files before the first is sent."""
     first, *others = options.names
     if len(others) == 1 and not Path(first).suffix and not os.path.lexists(first):
         raise UsageError(f"there is no file {first}; a subject is given with --subject {words.name(first)}")
-    read = partial(files.read, list(map(Path, options.names)), _warn, options.subject)
-    return read_as_project(options, options.names, read)
+    paths = list(map(Path, options.names))
+    read = partial(files.read, paths, cache(_warn), options.subject)  # each attempt repeats the warnings
+    entries, search = read_as_project(options, options.names, lambda search: (read(search), search))
+    if not search.roots or (not search.folders and set(map(real, paths)) == set(map(real, search.roots))):
+        return entries  # the project has changed nothing
+    read_silently = partial(files.read, paths, lambda _: None, options.subject)
+    try:
+        without_project = with_include_folders(options, options.names, read_silently)
+    except files.FileError:  # so they cannot have been registered that way
+        return entries
+    former = former_subjects.by_subject(entries, without_project, search.roots)
+    try:
+        return former_subjects.continued(client.call, entries, former, _warn) if former else entries
+    except Denied as error:  # the user may have access only to the project's subjects
+        _warn(f"cannot find out whether the files are registered as {words.names(former.values())}: {error}")
+        return entries
 
 
 def _warn(warning: str) -> None:
@@ -156,7 +171,7 @@ def _warn(warning: str) -> None:
 
 
 def _register(client: Client, options: Namespace) -> None:
-    for entry, version, is_new in registration.register(client.call, _entries(options), _warn):
+    for entry, version, is_new in registration.register(client.call, _entries(client, options), _warn):
         place = f"{words.name(entry.subject)} version {version.version}, id {version.id}"
         text = f"Registered {entry.path} as {place}." if is_new else f"{entry.path} is already {place}."
         result(options, text, **_report(version), file=str(entry.path), new=is_new)
@@ -165,7 +180,7 @@ def _register(client: Client, options: Namespace) -> None:
 def _check(client: Client, options: Namespace) -> None:
     rejected = new = 0
     known = cache(partial(_subjects, client))
-    for verdict in checking.check(client, _entries(options), _warn):
+    for verdict in checking.check(client, _entries(client, options), _warn):
         entry, problems = verdict.entry, sentences(verdict.problems)
         rejected += bool(problems)
         new += verdict.is_new_subject

@@ -1,0 +1,59 @@
+"""Continues the subjects that files got when they were registered without their project, as up to release 0.8.0.
+
+Some subjects are paths. In a project they start at its folder of schemas, and otherwise at the given folder. So
+`schemas/avro` has either `avro/v2/order.avsc` or `v2/order.avsc`. The latter is used if the registry has only that.
+"""
+
+import os
+from collections.abc import Callable
+from pathlib import Path
+
+from pykbroker.registry.rest import path_of
+from pykbroker.registry.transfer.calls import Call
+from pykbroker.registry.transfer.files import Entry
+from pykbroker.registry.transfer.proto_path import real
+from pykbroker.registry.transfer.responses import expect_list, saved_schema
+from pykbroker.text import words
+
+
+def by_subject(entries: list[Entry], without_project: list[Entry], roots: list[Path]) -> dict[str, str]:
+    """Returns the former subject for each that differs, unless it is the path of another file of the project."""
+    current, former = ({entry.subject for entry in each} for each in (entries, without_project))
+    by_file = {
+        real(entry.path): entry.subject
+        for entry in without_project
+        if entry.subject not in current and not any(os.path.isfile(root / entry.subject) for root in roots)
+    }
+    changed = (entry for entry in entries if entry.subject not in former)
+    return {entry.subject: subject for entry in changed if (subject := by_file.get(real(entry.path)))}
+
+
+def continued(call: Call, entries: list[Entry], former: dict[str, str], warn: Callable[[str], None]) -> list[Entry]:
+    """Returns the entries with those former subjects that the registry has instead. Raises RegistryError."""
+    known = set(expect_list(call("GET", "/subjects"), str))
+    chosen = {entry.subject: entry.subject for entry in entries}
+    for entry in reversed(entries):  # importers first
+        if (subject := former.get(entry.subject)) is None or subject not in known:
+            continue
+        # A name such as common.json may belong to any other schema, so an importer must already refer to it.
+        importers = [chosen[other.subject] for other in entries if entry.subject in other.references.values()]
+        if importers and not any(_refers_to(call, importer, subject) for importer in importers if importer in known):
+            continue
+        own, other = words.name(entry.subject), words.name(subject)
+        if entry.subject in known:
+            warn(f"{entry.path} has the subject {own} in its project, so the registry's {other} is not used")
+        else:
+            warn(f"{entry.path} keeps the registry's subject {other}, although its project names it {own}")
+            chosen[entry.subject] = subject
+    return [
+        entry._replace(
+            subject=chosen[entry.subject],
+            references={name: chosen[subject] for name, subject in entry.references.items()},
+        )
+        for entry in entries
+    ]
+
+
+def _refers_to(call: Call, importer: str, subject: str) -> bool:
+    latest = saved_schema(call("GET", path_of("subjects", importer, "versions", "latest")))
+    return any(target == subject for _, target, _ in latest.references)

@@ -21,9 +21,10 @@ class FixtureProject:
         self._config = config
         self._choice = of_session if (choice := options.get("project", True)) is True else choice
         self._in_child = wants_process(options.get("process"))
+        self._path: str | None = None
         self._files: list[str] = []  # includes the folders in which a new file may matter
         self._read: list[str] = []
-        self._watched: tuple[str | None, object] = None, None  # the variable, and the stamps of the files to read
+        self._watched: tuple[str | None, set[object]] = None, set()  # the variable, and the stamps of `_read`
         self._checked_inputs: object = None
 
     def resolve(self, notify: Callable[[str], object]) -> str | None:
@@ -42,13 +43,16 @@ class FixtureProject:
         if self._inputs() == self._checked_inputs:  # the search would call the test's mocks of the file system
             return False
         variable, stamps = self._watched
+        # If pytest's own variable is gone too, a fixture has cleared the environment, which chooses no project.
+        if self._choice is True and variable and not os.environ.keys() & {PROJECT_VARIABLE, "PYTEST_CURRENT_TEST"}:
+            return False
         try:
             path = find_file(self._config, self._choice, in_child=self._in_child)
         except ConfigError:
             # A fixture that only leaves the directory of a relative name has chosen no project. A later one may.
             if os.environ.get(PROJECT_VARIABLE) == variable:
                 return False
-            self._checked_inputs = self._inputs()
+            self._path, self._checked_inputs = None, self._inputs()
             return True
         try:
             self._check(path)
@@ -58,7 +62,12 @@ class FixtureProject:
             self._checked_inputs = self._inputs()
         return set(map(_stamp, self._read)) != stamps
 
+    def has_same_file(self) -> bool:
+        """Returns whether has_changed() has found the project file as it was, so only records or schemas differ."""
+        return self._path is not None and _stamp(self._path) in self._watched[1]
+
     def _check(self, path: str | None) -> list[str]:
+        self._path = path
         result = run_query(check_project, path, in_child=self._in_child) if path else ([], [], [])
         notices, self._files, self._read = result
         return notices

@@ -357,6 +357,77 @@ class TestRemedy:
     assert "shop" in line
 
 
+@pytest.mark.usefixtures("projects")
+def test_a_created_topic_or_a_cleared_environment_keeps_the_kit_unless_a_fixture_chooses_a_project(
+    run, pytester, monkeypatch
+):
+    pytester.makefile(".toml", bills="[topics.bills]\nrecords = 'bills.jsonl'")
+    pytester.makefile(".jsonl", bills="1")
+    monkeypatch.setenv("PYKBROKER_PROJECT", "bills.toml")
+    module = """
+from pathlib import Path
+from unittest.mock import patch
+
+@pytest.fixture
+def created():
+    Producer({"bootstrap.servers": os.environ["SERVERS"]}).list_topics("own", timeout=30)
+
+@pytest.fixture
+def rewritten():
+    Path("bills.jsonl").write_text("22")
+
+@pytest.fixture
+def cleared():
+    with patch.dict(os.environ, {"SERVERS": os.environ["SERVERS"]}, clear=True):
+        yield
+
+@pytest.fixture
+def unset(monkeypatch):
+    monkeypatch.delenv("PYKBROKER_PROJECT")
+
+def test_rewritten(created, rewritten, kafka):
+    assert any(request.topics == ["own"] for request in kafka.requests())
+
+def test_cleared(cleared, kafka):
+    assert kafka.topics() == ["bills"]
+
+def test_chosen(created, cleared, choice, kafka):
+    assert kafka.topics() == ["orders"]
+
+def test_unset(unset, kafka):
+    assert kafka.topics() == []
+"""
+    result = run(test_it=USED + VARIABLE.format(autouse=False) + module)
+    result.assert_outcomes(passed=4)
+    [notice] = (line for line in result.outlines if "pykbroker notice" in line)
+    assert "the fixture `rewritten` has changed the project" in notice
+
+
+@pytest.mark.usefixtures("projects")
+def test_an_override_may_reach_its_original_through_other_fixtures(run):
+    module = """
+@pytest.fixture
+def app(choice):
+    connect()
+    yield "original"
+    connect()
+
+@pytest.fixture
+def inner(app): return app + " inner"
+
+@pytest.fixture
+def outer(inner): return inner + " outer"
+
+class TestOverridden:
+    @pytest.fixture
+    def app(self, inner, outer): return outer + " override"
+
+    def test_it(self, app, kafka):
+        assert (app, kafka.topics()) == ("original inner outer override", ["orders"])
+"""
+    run(test_it=VARIABLE.format(autouse=False) + module).assert_outcomes(passed=1)
+
+
 def test_a_marker_restarts_a_used_kit_and_a_notice_says_so(run):
     module = """
 def test_unused(choice, seed, kafka):

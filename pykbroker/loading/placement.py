@@ -70,10 +70,10 @@ class Placement:
 
     @cached_property
     def _kept_keys(self) -> KeyCheck | None:
-        """Returns the check of the keys that keep their partitions. A restore needs none if the topic shows nothing."""
+        """Returns the check of the keys that keep their partitions. A restore needs one only for a known hash."""
         if shown := self.target.shown:
             return KeyCheck(self._partitions, (shown,))
-        if self._is_restore:
+        if self._is_restore and not self._named:
             return None
         return KeyCheck(self._partitions, (self._named,) if self._named else partitioners.PARTITIONERS)
 
@@ -141,7 +141,8 @@ class Placement:
         elif self._keeps_partitions and self._may_split():
             yield (
                 f"the records keep their partition numbers, but producers may send the same keys to others of the "
-                f"{self._partitions} partitions of {topic}, {_HARM}; {by_key} chooses each partition by the key"
+                f"{self._partitions} partitions of {topic}, {_HARM}; {by_key} chooses each partition by the key. "
+                "Delete these records before you load them again"
             )
         if self.target.problem and self._places:
             yield f"cannot check in which partitions {topic} already has the keys: {self.target.problem}"

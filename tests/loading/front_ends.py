@@ -90,7 +90,7 @@ def plain_kit(kafka, path, _):
     kafka.fill(TOPIC, path)
 
 
-def outcome_of(front_end, path: Path, *, partitions=None, options=(), version=None, prepare=None):
+def outcome_of(front_end, path: Path, *, partitions=None, options=(), version=None, prepare=None, project=None):
     """Loads into a topic with `partitions` partitions, or lets the front end create it. `prepare` gets the kit.
 
     `options` lists switches, or maps options to their values."""
@@ -104,7 +104,7 @@ def outcome_of(front_end, path: Path, *, partitions=None, options=(), version=No
                     project = _cloned(project, version)
                 kafka = stack.enter_context(KafkaBroker(project=project, version=version, settings=SETTINGS))
             else:
-                kafka = stack.enter_context(KafkaBroker(version=version, settings=SETTINGS))
+                kafka = stack.enter_context(KafkaBroker(project=project, version=version, settings=SETTINGS))
                 if partitions:
                     kafka.create_topic(TOPIC, partitions)
                 if prepare:

@@ -174,6 +174,15 @@ def test_a_key_from_two_partitions_ends_with_its_newest_record(saved, front_end)
     assert "merged by their timestamps" in outcome.said
 
 
+@pytest.mark.parametrize("front_end", APPENDING)
+def test_a_restore_against_the_declared_partitioner_gets_advice_that_works(saved, tmp_path, front_end):
+    (project := tmp_path / "pykbroker.toml").write_text('[topics.t]\npartitions = 6\npartitioner = "librdkafka"')
+    kept = outcome_of(front_end, path := saved(keyed(6), 6), project=project)
+    assert (places(kept.records), "by-key" in kept.said.replace("_", "-")) == (places(keyed(6)), True)
+    advised = outcome_of(front_end, path, options=["by_key"], project=project)
+    assert (places(advised.records), "keys" in advised.said) == (places(keyed(6, CRC32)), False)
+
+
 def test_a_user_who_may_not_read_the_topic_can_load(saved):
     def deny_reading(kafka):
         having(keyed(6, CRC32)[:1])(kafka)

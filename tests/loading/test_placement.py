@@ -107,10 +107,11 @@ def test_kept_partitions_are_compared_with_the_partitioner_of_the_topic():
     assert (places, "producers may send the same keys" in warnings) == (hashed(MURMUR2, KEYS[30:]), True)
 
 
-def test_kept_partitions_are_compared_with_the_declared_partitioner_except_in_a_restore():
-    assert place(hashed(MURMUR2), declared="librdkafka") == (hashed(MURMUR2), "")
-    assert place(hashed(CRC32), declared="librdkafka", topic="other") == (hashed(CRC32), "")
-    places, warnings = place(hashed(MURMUR2), declared="librdkafka", topic="other")
+@pytest.mark.parametrize("target", [{}, {"topic": "other"}, {"after": None}], ids=["same", "other", "new"])
+def test_kept_partitions_are_compared_with_the_declared_partitioner(target):
+    for healthy in (hashed(CRC32), hashed(CRC32, KEYS[:1]), [(None, 1), (b"", 2)]):
+        assert place(healthy, declared="librdkafka", **target) == (healthy, "")
+    places, warnings = place(hashed(MURMUR2), declared="librdkafka", **target)
     assert (places, "--by-key chooses each partition by the key" in warnings) == (hashed(MURMUR2), True)
 
 

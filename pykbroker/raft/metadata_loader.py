@@ -40,7 +40,7 @@ class MetadataLoader:
         Raises ReplayError, MalformedFrame, KafkaError or OSError, all of them fatal.
         """
         last: LoadedBatch | None = None
-        before = self._publisher.newest.offset
+        before = self._publisher.newest
         for batch in self._log.committed():
             if batch.is_snapshot:
                 self._replace(batch)
@@ -53,7 +53,7 @@ class MetadataLoader:
         if last is not None and self._delta is not None and not self._delta.in_transaction:
             delta, self._delta = self._delta, None
             self._publisher.publish(delta, delta.apply(last.last_offset, last.epoch))
-        return self._publisher.newest.offset > before
+        return self._publisher.newest is not before
 
     def _replace(self, snapshot: "LoadedBatch") -> None:
         self._delta = None

@@ -154,6 +154,7 @@ class ReplicatedLog(MetadataLog):
         self.snapshot_written(snapshot_id)
         self._log.truncate_fully_and_start_at(snapshot_id.end_offset)
         self._forget_from(0)
+        self.applied = 0  # the applied records may be another log's, even if they end where the snapshot does
         self._note_snapshot(snapshot_id, snapshot.read_quorum(self.snapshot_path(snapshot_id)))
         self._raise_high_watermark(snapshot_id.end_offset)
 

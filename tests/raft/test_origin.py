@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from pykbroker.ids import Uuid
+from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.fetch import EpochEndOffset, FetchResponse, SnapshotId
 from pykbroker.protocol.metadata_records import frame_record
@@ -15,7 +16,7 @@ from pykbroker.raft.quorum import quorum_state
 from pykbroker.raft.quorum.origin import SplitCluster
 from pykbroker.raft.replicated_log import MetadataLost
 from pykbroker.record.builder import SimpleRecord, build_batch
-from tests.raft.test_observer import ObserverNode, batch, fetched, partition_of
+from tests.raft.test_observer import SNAPSHOT, WANTED, ObserverNode, batch, fetched, partition_of, piece
 from tests.support.metadata_logs import config
 
 COMMITTED = batch(1, "b", epoch=2)
@@ -35,7 +36,7 @@ def test_probe_is_sent_at_the_start_and_after_a_failure(node: ObserverNode) -> N
     assert partition_of(node.answer(fetched(COMMITTED, epoch=4))).fetch_offset == 1
     node.answer(fetched(diverging_epoch=EpochEndOffset(2, 2), epoch=4))
     assert partition_of(node.fail()).fetch_offset == 2
-    assert node.ask().is_probe
+    assert node.ask().probe
 
 
 @pytest.mark.parametrize(
@@ -57,8 +58,8 @@ def test_leader_without_the_committed_batch_is_fatal(node: ObserverNode, respons
 
 def test_leader_that_has_not_committed_is_probed_again(node: ObserverNode) -> None:
     node.answer(fetched(high_watermark=-1, epoch=4))
-    assert not node.answer(fetched(batch(4, "e", epoch=4), high_watermark=5, epoch=4)).is_probe
-    assert (node.log.end_offset, node.ask().is_probe) == (4, True)
+    assert not node.answer(fetched(batch(4, "e", epoch=4), high_watermark=5, epoch=4)).probe
+    assert (node.log.end_offset, node.ask().probe.offset) == (4, 1)
 
 
 def test_uncommitted_log_with_another_first_batch_is_not_continued(tmp_path: Path) -> None:
@@ -67,7 +68,7 @@ def test_uncommitted_log_with_another_first_batch_is_not_continued(tmp_path: Pat
     before.answer(fetched(batch(0, "a", epoch=2), batch(1, "b", epoch=3), epoch=3, high_watermark=0))
     before.log.close()
     node = ObserverNode(tmp_path, checks_origin=True)
-    assert node.answer(fetched(batch(0, "other", epoch=1), epoch=3)).is_probe
+    assert node.answer(fetched(batch(0, "other", epoch=1), epoch=3)).probe
     assert partition_of(node.ask()).fetch_offset == 0
     node.log.close()
 
@@ -79,8 +80,8 @@ def test_two_leaders_in_one_epoch_are_fatal(node: ObserverNode) -> None:
 
 
 def test_metadata_that_cannot_be_compared_is_saved_and_can_be_restored(node: ObserverNode, tmp_path: Path) -> None:
-    node.answer(fetched(snapshot_id=SnapshotId(50, 2), epoch=4))
-    assert not node.ask().is_probe
+    node.answer(fetched(snapshot_id=SnapshotId(50, 2), log_start_offset=50, epoch=4))
+    assert not node.ask().probe
     [archive] = Path(node.log.directory).glob("saved-*.zip")
     shutil.unpack_archive(archive, tmp_path / "restored" / archive.parent.relative_to(tmp_path))
     restored = ObserverNode(tmp_path / "restored")
@@ -110,4 +111,60 @@ def test_a_stored_partition_proves_that_its_metadata_was_committed(tmp_path: Pat
     else:
         node.answer(diverging)
     assert node.log.end_offset == (2 if is_stored else 1)
+    node.log.close()
+
+
+def copies_of(node: ObserverNode) -> list[Path]:
+    return list(Path(node.log.directory).glob("saved-*.zip"))
+
+
+def test_log_that_ends_inside_another_log_of_the_same_epoch_is_fatal(node: ObserverNode) -> None:
+    node.answer(fetched(snapshot_id=SnapshotId(50, 3), log_start_offset=3, epoch=4))
+    with pytest.raises(SplitCluster, match=r"another origin.*offset 3"):
+        node.answer(fetched(batch(3, "other", epoch=3), epoch=4))
+    assert node.log.end_offset == 4
+
+
+def test_log_with_an_equal_later_batch_is_continued_without_a_copy(node: ObserverNode) -> None:
+    node.answer(fetched(snapshot_id=SnapshotId(50, 3), log_start_offset=3, epoch=4))
+    assert partition_of(node.answer(fetched(batch(3, "d", epoch=3), epoch=4))).fetch_offset == 3
+    assert (node.ask().probe, partition_of(node.ask()).fetch_offset, copies_of(node)) == (None, 4, [])
+
+
+def test_log_whose_later_batch_has_another_epoch_is_saved_and_replaced(node: ObserverNode) -> None:
+    node.answer(fetched(snapshot_id=SnapshotId(50, 4), log_start_offset=3, epoch=4))
+    node.answer(fetched(batch(3, "other", epoch=4), epoch=4))
+    assert (node.ask().api_key, len(copies_of(node))) == (ApiKey.FETCH_SNAPSHOT, 1)
+
+
+@pytest.mark.parametrize(("snapshot_end", "third_probe"), [(2, (2, 2)), (50, (3, 4))])
+def test_logs_are_compared_if_kafka_sends_a_snapshot_for_its_log_start(node, snapshot_end, third_probe) -> None:
+    for _ in range(2):
+        node.answer(fetched(snapshot_id=SnapshotId(snapshot_end, 2), log_start_offset=2, epoch=4))
+    asked = partition_of(node.ask())
+    assert node.ask().probe
+    assert (asked.fetch_offset, asked.last_fetched_epoch) == third_probe
+
+
+def test_running_node_at_the_end_of_the_leaders_snapshot_reloads(tmp_path: Path) -> None:
+    node = ObserverNode(tmp_path, checks_origin=True)
+    node.answer(fetched(batch(0, *["own"] * 40, epoch=3), epoch=3, high_watermark=40))
+    node.fail()
+    node.answer(fetched(snapshot_id=WANTED, log_start_offset=40, epoch=3))
+    node.answer(piece(0, SNAPSHOT))
+    assert (node.settings(), len(copies_of(node))) == (["s", "t"], 1)
+    node.answer(fetched(batch(40, "u", epoch=3), epoch=3, high_watermark=41))
+    assert node.settings() == ["s", "t", "u"]
+    node.log.close()
+
+
+def test_node_whose_committed_batch_is_only_in_its_snapshot_compares_the_next(tmp_path: Path) -> None:
+    node = ObserverNode(tmp_path, checks_origin=True)
+    node.answer(fetched(snapshot_id=WANTED, epoch=3))
+    node.answer(piece(0, SNAPSHOT))
+    node.answer(fetched(batch(40, "own", epoch=3), epoch=3, high_watermark=40))
+    node.fail()
+    node.answer(fetched(batch(39, "other", epoch=3), epoch=3))
+    with pytest.raises(SplitCluster, match="offset 40"):
+        node.answer(fetched(batch(40, "other", epoch=3), epoch=3))
     node.log.close()

@@ -25,7 +25,7 @@ from pykbroker.protocol.messages.fetch import (
     ReplicaState,
 )
 from pykbroker.raft.quorum import quorum_state
-from pykbroker.raft.quorum.origin import Advice, OriginCheck, SplitCluster
+from pykbroker.raft.quorum.origin import Advice, OriginCheck, Probe, SplitCluster
 from pykbroker.raft.quorum.quorum_state import QuorumState
 from pykbroker.raft.quorum.quorum_view import NO_LEADER, QuorumView
 from pykbroker.raft.quorum.voter_set import Address
@@ -60,7 +60,7 @@ class RaftRequest(NamedTuple):
     message: "Message"
     timeout: float
     node_id: int = -1
-    is_probe: bool = False
+    probe: Probe | None = None
 
 
 class WrongCluster(Exception):
@@ -184,8 +184,8 @@ class Observer:
         if now < self._retry_at:
             return None
         timeout = self._config.controller_quorum_request_timeout_ms / 1000
-        if self._origin is not None and (offset := self._origin.probe_offset()) is not None:
-            return RaftRequest(self._fetch_target(), ApiKey.FETCH, self._probe(offset), timeout, is_probe=True)
+        if self._origin is not None and (probe := self._origin.due_probe()) is not None:
+            return RaftRequest(self._fetch_target(), ApiKey.FETCH, self._probe(probe), timeout, probe=probe)
         if self._download is not None and self.leader is not None and not self._failures:
             return RaftRequest(self.leader, ApiKey.FETCH_SNAPSHOT, self._fetch_snapshot(self._download), timeout)
         return RaftRequest(self._fetch_target(), ApiKey.FETCH, self._fetch(), timeout)
@@ -260,12 +260,13 @@ class Observer:
             topics=[FetchTopic(topic_id=METADATA_TOPIC_ID, partitions=[partition])],
         )
 
-    def _probe(self, offset: int) -> FetchRequest:
+    def _probe(self, probe: Probe) -> FetchRequest:
         """Builds a fetch that acknowledges nothing. With the leader's own epoch, any offset in its log is valid."""
         request = self._fetch()
         request.replica_state, request.max_wait_ms = ReplicaState(), 0
         partition = request.topics[0].partitions[0]
-        partition.fetch_offset, partition.last_fetched_epoch = offset, self.epoch
+        partition.fetch_offset = probe.offset
+        partition.last_fetched_epoch = self.epoch if probe.last_fetched_epoch is None else probe.last_fetched_epoch
         return request
 
     def _fetch_snapshot(self, download: SnapshotDownload) -> "FetchSnapshotRequest":
@@ -309,8 +310,10 @@ class Observer:
             return self._failed(f"{_text(where)}: Fetch returned {error_of(entry.error_code).name}", now)
         if entry.current_leader.leader_epoch < self.epoch or self.leader is None:
             return self._failed(f"{_text(where)}: response from stale epoch {entry.current_leader.leader_epoch}", now)
-        if self._origin is not None and request.is_probe:
-            self._origin.on_probe(entry)
+        if self._origin is not None and request.probe is not None:
+            # News of a leader has restarted the check if another probe is due.
+            if request.probe == self._origin.due_probe() and (replacement := self._origin.on_probe(entry)):
+                self._start_download(replacement)
             self._failures = 0
         elif self._origin is None or self._origin.admits(entry, is_broker=self._is_broker):
             self._follow(entry, now)
@@ -351,6 +354,8 @@ class Observer:
         if download.position == entry.size:
             self._download = None
             download.finish()
+            if self._origin is not None:
+                self._origin.on_snapshot_installed()
             LOG.info(
                 "Downloaded a metadata snapshot up to offset %d (%d bytes)", download.snapshot_id.end_offset, entry.size
             )

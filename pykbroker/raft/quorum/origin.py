@@ -2,12 +2,13 @@
 
 Raft compares logs by epoch and offset alone. Empty nodes that begin a second log under the same cluster id use the same
 epochs and offsets again. A follower therefore fetches one of its committed batches from the leader, and compares them.
-If that is not possible, it saves its metadata first, and node/saved_metadata.py decides whether the copy is needed.
+If either log has that batch only in a snapshot, it compares the first batch that both logs have. If there is none, it
+saves its metadata and replaces it with the leader's snapshot. node/saved_metadata.py decides whether the copy is kept.
 """
 
 import os
 from collections.abc import Collection, Iterator, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.isolation.kit import get_logger
 from pykbroker.log.directory.saved_copies import CopyKind, SavedCopy, save_copy
@@ -18,6 +19,7 @@ from pykbroker.raft.formatting import METADATA_DIRECTORY
 from pykbroker.raft.quorum.voter_set import as_initial_controllers
 from pykbroker.raft.replicated_log import MetadataLost, ReplicatedLog
 from pykbroker.raft.snapshots import snapshot
+from pykbroker.raft.snapshots.snapshot import SnapshotId
 from pykbroker.record.batch import BatchHeader, iterate_batches, parse_header
 
 if TYPE_CHECKING:
@@ -124,8 +126,15 @@ class Advice:
         )
 
 
+class Probe(NamedTuple):
+    """A Fetch without a replica id, which acknowledges nothing. Its last fetched epoch is by default the leader's."""
+
+    offset: int
+    last_fetched_epoch: int | None = None
+
+
 class OriginCheck:
-    """Decides when a follower sends a probe, which is a Fetch without a replica id, and judges the response.
+    """Decides when a follower sends a probe, and judges the response.
 
     `has_new_copy` is set when it saves the metadata.
     """
@@ -133,46 +142,84 @@ class OriginCheck:
     def __init__(self, log: ReplicatedLog, log_dirs: Sequence[str]) -> None:
         self._log = log
         self._log_dirs = log_dirs
-        self._saved_end = 0
+        self._saved_end = 0  # the committed offset at the last copy, while the log has not been replaced
         self.has_new_copy = False
         self.repeat()
 
     def repeat(self) -> None:
         """Requires a new probe, because the next response may come from another process."""
         self._is_due, self._is_postponed = self._log.end_offset > 0, False
+        self._later_probe: Probe | None = None
+        self._leader_snapshot: SnapshotId | None = None
 
-    def probe_offset(self) -> int | None:
-        """Returns the offset to fetch, or None if no probe is due."""
-        return self._offset() if self._is_due else None
+    def due_probe(self) -> Probe | None:
+        return self._probe() if self._is_due else None
 
-    def _offset(self) -> int:
+    def _probe(self) -> Probe:
+        return self._later_probe or Probe(self._committed_offset())
+
+    def _committed_offset(self) -> int:
         return max(self._log.known_commit()[0] - 1, 0)
 
-    def on_probe(self, entry: "PartitionData") -> None:
-        """Raises SplitCluster, OSError. A leader that has deleted the offset responds with a snapshot."""
-        has_snapshot = entry.snapshot_id.end_offset >= 0
-        if entry.records:
-            if not self._matches(theirs := parse_header(entry.records, 0)):
-                raise self._error(entry)
-            if not self._log.known_commit()[0] and self._log.header_at(0) not in (None, theirs):
-                # The logs differ from their first batch on. Equal epochs later on would hide that from a fetch.
-                self._log.truncate(0, 0)
-                LOG.info("Emptied the metadata log, which has nothing committed and begins unlike the leader's")
-        elif has_snapshot:
-            self._on_snapshot(entry)
-        elif entry.high_watermark >= 0 or entry.diverging_epoch.end_offset >= 0:
-            raise self._error(entry)
-        # A leader of release 0.4 returns no records before its first commit, for which it needs this node's fetch.
-        self._is_due, self._is_postponed = False, not (entry.records or has_snapshot)
+    def on_probe(self, entry: "PartitionData") -> SnapshotId | None:
+        """Returns the leader's snapshot if it must replace this node's log. Raises SplitCluster, OSError."""
+        self._is_due = False
+        if entry.snapshot_id.end_offset >= 0:
+            return self._on_snapshot(entry)
+        theirs = parse_header(entry.records, 0) if entry.records else None
+        if theirs is None and entry.high_watermark < 0 and entry.diverging_epoch.end_offset < 0:
+            # A leader of release 0.4 returns no records before its first commit, for which it needs this node's fetch.
+            self._is_postponed = True
+        elif self._probe().offset > self._committed_offset():
+            return self._compare_later_batch(theirs, entry)
+        else:
+            self._compare_committed_batch(theirs, entry)
+        return None
 
-    def _on_snapshot(self, entry: "PartitionData") -> None:
-        """Saves this node's metadata, because nothing in a snapshot proves that it continues this log."""
-        end, epoch = self._log.known_commit()
-        if entry.snapshot_id.end_offset >= end and entry.snapshot_id.epoch < epoch:  # epochs never fall within a log
+    def on_snapshot_installed(self) -> None:
+        self._saved_end = 0
+
+    def _compare_committed_batch(self, theirs: BatchHeader | None, entry: "PartitionData") -> None:
+        if theirs is None or not self._matches(theirs):
             raise self._error(entry)
-        if end > self._saved_end:
-            self._save(f"The leader has offset {self._offset()} only in a snapshot")
+        self._leader_snapshot = None
+        if (own := self._log.header_at(self._committed_offset())) is None:
+            self._probe_again(Probe(self._committed_offset() + 1))  # a snapshot's header is weak evidence
+        elif own != theirs:
+            # The logs differ from their first batch on. Equal epochs later on would hide that from a fetch.
+            self._log.truncate(0, 0)
+            LOG.info("Emptied the metadata log, which has nothing committed and begins unlike the leader's")
+
+    def _compare_later_batch(self, theirs: BatchHeader | None, entry: "PartitionData") -> SnapshotId | None:
+        if (own := self._log.header_at(self._probe().offset)) == theirs:
+            return None
+        if own and theirs and own.partition_leader_epoch == theirs.partition_leader_epoch:
+            raise self._error(entry)
+        return self._prepare_replacement()  # a batch that the leader lacks is not committed, so a voter may drop it
+
+    def _on_snapshot(self, entry: "PartitionData") -> SnapshotId | None:
+        """Looks for a batch that both logs have, because nothing in a snapshot proves that it continues this log."""
+        theirs = self._leader_snapshot = SnapshotId(entry.snapshot_id.end_offset, entry.snapshot_id.epoch)
+        end, epoch = self._log.known_commit()
+        if theirs.end_offset >= end and theirs.epoch < epoch:  # epochs never fall within a log
+            raise self._error(entry)
+        if (probe := self._probe()) == Probe(theirs.end_offset):
+            # Kafka serves its log start offset only after the epoch of the snapshot that ends there.
+            self._probe_again(Probe(probe.offset, theirs.epoch))
+        else:
+            self._probe_again(Probe(max(probe.offset + 1, entry.log_start_offset)))
+        return None if self._is_due else self._prepare_replacement()
+
+    def _probe_again(self, probe: Probe) -> None:
+        if probe.offset < self._log.end_offset:
+            self._is_due, self._later_probe = True, probe
+
+    def _prepare_replacement(self) -> SnapshotId | None:
+        """Returns the snapshot that the leader has offered, if any, after saving this node's metadata."""
+        if self._leader_snapshot is not None and (end := self._log.known_commit()[0]) > self._saved_end:
+            self._save(f"The leader has offset {self._committed_offset()} only in a snapshot")
             self._saved_end = end
+        return self._leader_snapshot
 
     def _save(self, cause: str) -> None:
         log = self._log
@@ -206,7 +253,7 @@ class OriginCheck:
     def _matches(self, theirs: BatchHeader) -> bool:
         log = self._log
         end, epoch = log.known_commit()
-        if (own := log.header_at(self._offset())) is not None:
+        if (own := log.header_at(self._committed_offset())) is not None:
             # A batch that is not committed may have been replaced, but only in another epoch.
             return theirs == own or (not end and theirs.partition_leader_epoch != own.partition_leader_epoch)
         # Only a snapshot holds the offset. Its header has the time of its last batch, or that of a later batch.
@@ -216,7 +263,7 @@ class OriginCheck:
     def _error(self, entry: "PartitionData") -> SplitCluster:
         return SplitCluster(
             f"The metadata log of the leader, node {entry.current_leader.leader_id}, has another origin than this "
-            f"node's: it lacks this node's record at offset {self._offset()}"
+            f"node's: it lacks this node's record at offset {self._probe().offset}"
         )
 
 

@@ -44,13 +44,6 @@ class ElectedByEmptiedVoter(KnownLimit):
     """
 
 
-class ContinuedByAnotherLog(KnownLimit):
-    """A node's log ends at the offset and the epoch at which a leader's other log begins after a snapshot.
-
-    The node cannot compare the logs, so it saves its metadata. Raft then takes the leader's log for its continuation.
-    """
-
-
 class AheadOfLeader(KnownLimit):
     """Nodes that are no voters have a higher epoch from another log. They wait until their leader reaches it."""
 
@@ -113,15 +106,6 @@ class MemberProcess(ControllerProcess):
             emptied = electors & self._cluster.emptied
             if emptied and 2 * len(electors - emptied) <= len(self.state.voters):
                 raise ElectedByEmptiedVoter(str(error)) from error
-            raise
-
-    def _apply(self) -> None:
-        try:
-            super()._apply()
-        except Violation as error:
-            leader = self._cluster.network.running.get(self.raft.leader_id)
-            if self.observer.has_new_copy and isinstance(leader, MemberProcess) and leader.history is not self.history:
-                raise ContinuedByAnotherLog(str(error)) from error
             raise
 
     def _response(self, api_key: int, request: Any) -> Any:

@@ -138,7 +138,10 @@ class Process:
         if log.high_watermark < self.applied.offset:
             raise Violation(f"the high watermark went back: node {self.id} has {log.high_watermark}")
         newest, committed = log.latest_snapshot(), history.committed
-        if newest is not None and newest.end_offset > self.applied.offset:
+        # A snapshot that has replaced the log can end exactly at the applied offset.
+        if newest is not None and (
+            newest.end_offset > self.applied.offset or 0 < self.applied.offset == log.start_offset
+        ):
             self._checksum = int(snapshot.read(log.snapshot_path(newest)).values[0])
             self.applied = Position(newest.epoch, newest.end_offset)
         while self.applied.offset < log.high_watermark:

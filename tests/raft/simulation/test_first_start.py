@@ -11,7 +11,6 @@ from pykbroker.raft.quorum import observer
 from tests.raft.simulation.cluster import run_seeds
 from tests.raft.simulation.first_start import (
     AheadOfLeader,
-    ContinuedByAnotherLog,
     ElectedByEmptiedVoter,
     FirstStart,
     KnownLimit,
@@ -39,7 +38,6 @@ KNOWN_FAILURES = {
     **dict.fromkeys([35, 777, 1001, 1004, 1039], (ElectedByEmptiedVoter, "a committed record is lost")),
     775: (ElectedByEmptiedVoter, "two leaders in one epoch"),
     **dict.fromkeys([695, 5000692], (AheadOfLeader, "the nodes do not form one quorum")),
-    5000669: (ContinuedByAnotherLog, "logs differ below the high watermark"),
 }
 
 
@@ -69,6 +67,12 @@ def test_known_failure_still_fails(seed: int) -> None:
     cause, text = KNOWN_FAILURES[seed]
     with pytest.raises(cause, match=text):
         run_seeds([seed], kind=FirstStart)
+
+
+def test_log_that_ends_where_another_begins_is_not_continued() -> None:
+    counts: Counter[str] = Counter()
+    run_seeds([5000669], counts=counts, kind=FirstStart)
+    assert counts["logs saved for a leader that has the offset only in a snapshot"]
 
 
 def test_fault_among_several_logs_is_caught(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -207,6 +207,8 @@ def test_partition_changes_match_kafka_in_random_cases():
         if change is not None and "directories" in change:
             change["directories"] = list(map(uuid, change["directories"]))
         expected = None if change is None else record(**change)
+        if expected and (before.leader, expected.isr, before.last_known_elr) == (-1, [], ()):
+            expected.last_known_elr = [before.isr[0]]  # Kafka forgets a leader that was lost before ELR was enabled
         replicas, kafkas_elr = replicas_and_elr(before, expected)
         if case["elr_enabled"] and not kafkas_elr <= replicas:  # Kafka keeps a removed replica in the ELR
             assert replicas_and_elr(before, found) == (replicas, kafkas_elr & replicas), case
@@ -297,3 +299,10 @@ def test_repeated_partition_changes_converge(situation):
         before = merge(before, found)
         target = before.isr
     raise AssertionError(before)
+
+
+def test_leader_that_was_killed_before_elr_was_enabled_is_elected_again():
+    leaderless = partition(isr=(2,), leader=-1)
+    registered = merge(leaderless, change(leaderless, isr=(), up=(), unclean=(2,)))
+    assert change(registered, up=(1,)) is None
+    assert change(registered, up=(1, 2)).leader == 2

@@ -201,6 +201,9 @@ def _set_last_known_leader(record: "PartitionChangeRecord", partition: Partition
         return
     if record.leader == NO_LEADER and not partition.last_known_elr:
         record.last_known_elr = [partition.leader]
+    elif record.isr == [] and not partition.last_known_elr:
+        # The leader was lost before ELR was enabled, so it has stayed in the ISR. Kafka forgets it here.
+        record.last_known_elr = [partition.isr[0]]
     elif record.leader >= 0 and partition.last_known_elr:
         record.last_known_elr = []
 

@@ -1,6 +1,7 @@
 """A schema registry with Confluent's REST API, whose state is the replay of the topic `_schemas`.
 
-service_loop   the running registry, which reads and writes the topic through a store; the other modules do no I/O
+service_loop   the running registry, which reads and writes the topic through a store
+saved_copies   reads the ids in a saved copy of the topic; the modules below do no I/O
 store          the interface to the topic
 rest           finds the function for a method and a path; call has its argument and its result
 queries        the calls that only read

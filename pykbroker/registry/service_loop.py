@@ -185,15 +185,16 @@ class Registry:
                 raise self._store_error("write to", error) from error
 
     async def _write_at(self, basis: TailPosition, decision: Decision, deadline: float) -> bool:
-        """Writes the decision if the topic ends at `basis`. Returns whether it does."""
+        """Writes the decision if the topic ends at `basis` and no ids must be reserved first. Returns whether it has."""
         async with self._lock:
             if self._position == basis:
                 await self._prepare_write(deadline)
             if self._position != basis:
                 return False
+            reservation = self._state.reservation(await self._store.reserved_ids())
             with trio.CancelScope(shield=True):  # the next call must know the outcome
-                is_written = await self._write(decision)
-        return is_written
+                is_written = await self._write(Decision(None, reservation) if reservation else decision)
+        return is_written and not reservation
 
     async def _refresh(self, deadline: float) -> None:
         """Catches up with the topic, or sets `_doubt`. Only the first load waits for a leader."""

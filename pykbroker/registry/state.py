@@ -115,6 +115,11 @@ class State:
                 ids[version.context] = max(ids.get(version.context, 0), version.id)
         return [] if ids == self._max_deleted_ids else [records.deleted_ids_record(ids)]
 
+    def reservation(self, max_ids: dict[str, int]) -> list[RegistryRecord]:
+        """Returns the record that makes each context's new ids higher than `max_ids`, unless they are already."""
+        higher = {context: number for context, number in max_ids.items() if number > self.max_ids.get(context, 0)}
+        return [records.deleted_ids_record(self._max_deleted_ids | higher)] if higher else []
+
     def _note_deleted(self, context: str, schema_id: int) -> None:
         for highest in self.max_ids, self._max_deleted_ids:
             highest[context] = max(highest.get(context, 0), schema_id)

@@ -107,8 +107,11 @@ class Store(Protocol[TargetT, BatchT_contra]):
     async def target(self) -> TargetT | None:
         """Returns None if the topic does not exist."""
 
+    async def reserved_ids(self) -> dict[str, int]:
+        """Returns by context the highest id that the topic has dropped. Raises RegistryError if it must not change."""
+
     async def send(self, target: TargetT, batch: BatchT_contra) -> Appended:
-        """Writes a batch with acks=all. Raises RegistryError if the topic must not change."""
+        """Writes a batch with acks=all."""
 
     async def report_hazards(self, hazards: Sequence[SchemaHazard]) -> None:
         """Raises nothing, because the schema is already stored."""

@@ -82,7 +82,7 @@ async def test_a_replica_that_has_fetched_its_records_again_has_lost_nothing(tmp
         replica = node.replicas.find("_schemas", 0)
         await run_tasks_until(lambda: replica.log.log_end_offset == 3 and OTHER_BROKER in replica.image.isr)
         assert paths_in(str(path.parent))
-        assert await copies_not_in_log(SimpleNamespace(broker=node)) == []
+        assert await copies_not_in_log(SimpleNamespace(broker=node)) == {}
         view = node.why.view()
         view.saved_copies = await node.why._saved_copies()
         view.saved_extents = {copy.path: extent_of(copy) for copy in view.saved_copies}

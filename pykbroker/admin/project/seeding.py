@@ -23,9 +23,9 @@ async def seed(cluster: Cluster, records: Sequence[NewRecord], warn: Warn) -> bo
     await ensure_compacted(cluster, SCHEMAS_TOPIC, warn)
     if await end_offsets(cluster, SCHEMAS_TOPIC) != [0]:
         return False
-    from pykbroker.admin.records.schemas_topic import copies_of_lost_schemas
+    from pykbroker.admin.records.schemas_topic import copies_not_in_topic
 
-    if await copies_of_lost_schemas(cluster):
+    if await copies_not_in_topic(cluster):
         return False
     topic, start = await target(cluster, SCHEMAS_TOPIC), TailPosition(await identity_of(cluster, SCHEMAS_TOPIC), 0, 0)
     limit = min(topic.max_message_bytes, topic.segment_bytes)

@@ -124,10 +124,16 @@ class ClusterStore:
         with _as_store_error():
             return await self._cluster.brokers.call_any(target_of, TOPIC)
 
+    async def reserved_ids(self) -> dict[str, int]:
+        ids: dict[str, int] = {}
+        for path, max_ids in (await copies_not_in_topic(self._cluster)).items():
+            if max_ids is None:
+                message = f"The topic {TOPIC} has lost the records in the file {path}. {LOST_SCHEMAS_ADVICE}"
+                raise RegistryError(Code.NOT_PERMITTED, message)
+            ids |= {context: max(number, ids.get(context, 0)) for context, number in max_ids.items()}
+        return ids
+
     async def send(self, target: Target, batch: Batch) -> Appended:
-        if paths := await copies_of_lost_schemas(self._cluster):
-            message = f"The topic {TOPIC} has lost the records in the file {paths[0]}. {LOST_SCHEMAS_ADVICE}"
-            raise RegistryError(Code.NOT_PERMITTED, message)
         with _as_store_error():
             if not self._is_shared or batch.offset is None:
                 return await send(self._cluster, target, batch)
@@ -156,9 +162,10 @@ class ClusterStore:
             log_hazards(hazards)
 
 
-async def copies_of_lost_schemas(cluster: Cluster) -> list[str]:
-    """Returns the saved copies whose records the topic lacks. Separately started brokers are not asked."""
-    return [path for paths in (await cluster.brokers.call_all(copies_not_in_log)).values() for path in paths]
+async def copies_not_in_topic(cluster: Cluster) -> dict[str, dict[str, int] | None]:
+    """Joins copies_not_in_log() of all brokers. Separately started brokers are not asked."""
+    by_broker = await cluster.brokers.call_all(copies_not_in_log)
+    return {path: max_ids for copies in by_broker.values() for path, max_ids in copies.items()}
 
 
 def log_hazards(hazards: Sequence[SchemaHazard]) -> None:
@@ -201,18 +208,27 @@ async def read_tail(local: LocalBroker, position: TailPosition) -> TopicView:
 
 
 @broker_call
-async def copies_not_in_log(local: LocalBroker) -> list[str]:
-    """Returns this replica's saved copies whose records it lacks although it is in sync. Raises OSError."""
+async def copies_not_in_log(local: LocalBroker) -> dict[str, dict[str, int] | None]:
+    """Returns the paths of this replica's saved copies whose records it lacks. Raises OSError.
+
+    The copy of an interrupted write has its highest schema ids by context, and the copy of a loss has None.
+    """
     from pykbroker.log.directory.saved_copies import copies_in, paths_in
 
     replica = local.broker.replicas.find(TOPIC, 0)
-    if replica is None or local.broker.node_id not in replica.image.isr or not paths_in(replica.log.directory):
-        return []
+    if replica is None or not paths_in(replica.log.directory):
+        return {}
     from pykbroker.log.inspection.copy_content import extent_of
+    from pykbroker.registry.saved_copies import is_interrupted_write, max_ids_in
 
-    copies = await in_thread(partial(copies_in, replica.log.directory))
-    extents = {copy.path: await in_thread(partial(extent_of, copy)) for copy in copies if not copy.is_backup}
-    return [path for path, extent in extents.items() if not (extent and extent.last.is_in(replica.log))]
+    missing = {}
+    for copy in await in_thread(partial(copies_in, replica.log.directory)):
+        if copy.is_backup or ((extent := await in_thread(partial(extent_of, copy))) and extent.last.is_in(replica.log)):
+            continue
+        max_ids = await in_thread(partial(max_ids_in, copy)) if is_interrupted_write(copy, replica.log) else None
+        if max_ids is not None or local.broker.node_id in replica.image.isr:  # otherwise it may fetch them again
+            missing[copy.path] = max_ids
+    return missing
 
 
 @broker_call

@@ -53,6 +53,9 @@ class KafkaStore:
     async def view(self, position: TailPosition, *, for_write: bool) -> TopicView:
         return await self._run(partial(self._client.retry, partial(self._view, position, for_write=for_write)))
 
+    async def reserved_ids(self) -> dict[str, int]:
+        return {}  # a client cannot see the brokers' saved copies
+
     async def other_registry(self) -> str | None:
         return None if await self._run(self._lock.renew) else self._lock.group
 

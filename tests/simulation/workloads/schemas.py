@@ -16,6 +16,7 @@ from pykbroker.log.directory.saved_copies import copies_in
 from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
 from pykbroker.node.advanceable_clock import AdvanceableClock
 from pykbroker.registry.errors import LOST_SCHEMAS_ADVICE, Code, RegistryError
+from pykbroker.registry.saved_copies import is_interrupted_write
 from tests.simulation.cluster import CLIENT_PORT, Node
 from tests.simulation.workloads.workload import Workload
 
@@ -148,6 +149,8 @@ class Schemas(Workload):
         """
         replica = broker.replicas.find(SCHEMAS_TOPIC, 0)
         for copy in copies_in(replica.log.directory) if replica else []:
+            if is_interrupted_write(copy, replica.log):
+                continue
             if not (copy.is_unconfirmed or node.has_lost_power):
                 return False
             self.simulation.note(f"schemas: the operator deletes {copy.path}")

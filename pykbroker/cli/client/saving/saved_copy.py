@@ -6,7 +6,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.log.directory.saved_copies import copy_at, partition_of
 from pykbroker.log.inspection.batches import BadBytes, FoundBatch
 from pykbroker.log.inspection.copy_content import batches_of
-from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC
+from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC, SCHEMAS_TOPIC
 from pykbroker.record.reader import iterate_records
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_topic import SavedTopic
@@ -28,6 +28,8 @@ def read_copy(path: str, target: str | None, warn: Callable[[str], object]) -> S
     records = _Records(path, index, warn)
     if tp is None:
         warn(f"{path} is not in its partition's directory, so the records may get other partitions")
+    elif name == SCHEMAS_TOPIC and target in (None, name) and copy_at(path).is_unconfirmed:
+        warn(f"{path}: its schemas replace any that have got the same subject and version since the crash")
     return SavedTopic(name, (index or 0) + 1, {}, records, is_dump=True)
 
 

@@ -7,11 +7,17 @@ from pykbroker.log.inspection.copy_content import Extent
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC, SCHEMAS_TOPIC
 from pykbroker.registry.errors import LOST_SCHEMAS_ADVICE
+from pykbroker.registry.saved_copies import is_interrupted_write
 from pykbroker.text import words
 
 _TIME_TO_CATCH_UP = 10.0  # seconds. A node that has caught up removes a redundant copy of its metadata.
 _DELETE = "Delete the file when you no longer need it."
 _MAY_REPEAT = "Check first that the topic lacks them, because a producer without an acknowledgement sends them again. "
+_INTERRUPTED_WRITE = (
+    "They are from a change of the registry that a crash has interrupted, unless you have forced an election or a "
+    "broker has lost its disk. The registry goes on with higher ids. Register the schemas again if you need them, "
+    "and delete the file after the registry's next change."
+)
 
 
 class SavedRecords(Rule):
@@ -39,7 +45,7 @@ class SavedRecords(Rule):
 
 def _advice(copy: SavedCopy, topic: str | None, extent: Extent | None, log: UnifiedLog | None) -> str:
     if topic == SCHEMAS_TOPIC and log is not None and not (extent and extent.last.is_in(log)):
-        return f"{LOST_SCHEMAS_ADVICE}."
+        return _INTERRUPTED_WRITE if extent and is_interrupted_write(copy, log) else f"{LOST_SCHEMAS_ADVICE}."
     if extent is None or extent.first.epoch is None:  # no record can be read
         return _DELETE
     if log is not None and extent.last.is_in(log):

@@ -5,6 +5,7 @@ import faulthandler
 import json
 import os
 import resource
+import shutil
 import signal
 import sys
 import tempfile
@@ -39,7 +40,8 @@ def _seeds(words: list[str]) -> list[int]:
 def _run_in_fork(seed: int, options: argparse.Namespace) -> dict:
     from tests.simulation.simulation import Simulation
 
-    place = options.keep or (_MEMORY if os.access(_MEMORY, os.W_OK) else None)
+    # --keep only copies the result, because a relative path or another file system would change the seed's course.
+    place = (_MEMORY if os.access(_MEMORY, os.W_OK) else Path(tempfile.gettempdir())).resolve()
     folder = tempfile.TemporaryDirectory(prefix=f"seed-{seed}-", dir=place)
     with tempfile.TemporaryFile("w+", encoding="utf-8") as file:
         if not (pid := os.fork()):
@@ -56,7 +58,7 @@ def _run_in_fork(seed: int, options: argparse.Namespace) -> dict:
         file.seek(0)
         result = json.loads(file.read() or '{"failure": "the simulation hung or died", "history": [], "counts": {}}')
     if options.keep:
-        Path(folder.name).rename(options.keep / f"seed-{seed}")
+        shutil.copytree(folder.name, options.keep / f"seed-{seed}")
     folder.cleanup()
     result["counts"]["CPU seconds"] = usage.ru_utime + usage.ru_stime
     return result

@@ -1,5 +1,6 @@
 """Runs about two minutes of seeds, and checks that the simulation replays and can fail."""
 
+import os
 import subprocess
 import sys
 
@@ -26,8 +27,10 @@ def test_no_seed_fails(five):
 
 
 @pytest.mark.full
-def test_a_seed_replays_exactly():
-    first, second = (simulate("7", "--history").stdout.splitlines()[:-1] for _ in range(2))
+def test_a_seed_replays_exactly_even_if_its_directories_are_kept(tmp_path):
+    keep = "--keep", os.path.relpath(tmp_path, ROOT)
+    first, second = (simulate("10100030", "--history", *options).stdout.splitlines()[:-1] for options in ((), keep))
+    assert list(tmp_path.glob("seed-10100030/**/meta.properties"))
     assert any("FAULT" in line for line in first)
     assert first == second
 

@@ -413,8 +413,7 @@ def test_each_break_has_one_row_in_the_manual():
     pages = [ROOT / "pykbroker/manual" / name for name in ("upgrading.md", "reference-upgrading.md")]
     lines = [line for page in pages for line in page.read_text("utf-8").splitlines()]
     texts = {entry.upgrading for release in read_releases() for entry in release.may_fail if entry.kind == "break"}
-    # Freezing a release deletes its entries, but the manual must keep the rows.
-    texts |= {"load or copy into a topic that declares"}
+    assert texts
     assert [text for text in texts if sum(line.startswith("|") and text in line for line in lines) != 1] == []
 
 

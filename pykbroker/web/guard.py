@@ -9,9 +9,10 @@ from pykbroker.web.messages import JSON, HttpError, Request
 # These paths need no token. They reveal no data, and address bars and health checks cannot send one.
 _PUBLIC = re.compile(r"/+(|page/[\w/.-]+|health|ready)")
 _SCRIPT = re.compile(r"/+page/[\w/-]+\.js")
-# Docker and Podman give the host these names. No website can own them, because public DNS lacks their domains.
+# Container tools give the host these names. No website can own them, because public DNS lacks their domains.
 _OWN_NAMES = re.compile(
-    r"localhost|(host|gateway)\.docker\.internal|host\.containers\.internal"
+    r"localhost|gateway\.docker\.internal"
+    r"|host\.(docker|containers|testcontainers|minikube|k3d|lima|orb|rancher-desktop)\.internal"
     r"|docker\.for\.(mac|win)\.(localhost|host\.internal)"
 )
 

@@ -149,6 +149,16 @@ def test_origin_host_type_and_size_checks_apply_to_the_registry(url):
     assert send(url, "GET /nothing") == (404, {"error_code": 404, "message": "HTTP 404 Not Found"})
 
 
+def test_the_host_names_of_container_tools_are_accepted(url):
+    for tool in ("testcontainers", "minikube", "k3d", "lima", "orb", "rancher-desktop"):
+        host = f"host.{tool}.internal:8081"
+        assert send(url, "GET /subjects", Host=host)[0] == 200
+        assert send(url, "GET /subjects", Host=host, Origin="http://example.invalid")[0] == 403
+        assert send(url, "GET /subjects", Origin=f"http://{host}")[0] == 403
+    for host in ("host.other.internal", "host.lima.internal.invalid", "my-host.orb.internal", "gateway.k3d.internal"):
+        assert send(url, "GET /subjects", Host=host)[0] == 403
+
+
 def test_an_unknown_host_is_logged_once(tmp_path):
     with (tmp_path / "log").open("w") as log, served(stderr=log) as api:
         hosts = ["host.docker.internal:9080", "0.0.0.0:9080", "kafka:9080", "kafka:9080", "other"]

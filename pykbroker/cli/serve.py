@@ -93,6 +93,7 @@ def serve(
 
 def _with_owner(taken: "BindError") -> "BindError":
     """Adds how to stop or use the broker that has the port, if it is one of this user's."""
+    from pykbroker.cli.background.finding import stop_command
     from pykbroker.discovery.projects import broker_with_port
     from pykbroker.network.listener import BindError
     from pykbroker.system.terminal import for_shell
@@ -106,7 +107,7 @@ def _with_owner(taken: "BindError") -> "BindError":
         )
         return BindError(taken.errno, taken.cause, advice, taken.port, taken.option)
     owner = f"the project in {for_shell(broker.folder)}" if broker.folder else "no project"
-    advice = f"stop it with `{broker.stop_command}`, or choose another port, such as --port 0"
+    advice = f"stop it with `{stop_command(broker)}`, or choose another port, such as --port 0"
     return BindError(taken.errno, f"{taken.cause}, for {owner}", advice, taken.port, taken.option)
 
 

@@ -41,12 +41,7 @@ class BrokerProcess(NamedTuple):
         return self.identity == identity_of(folder) if self.identity else self.folder == folder
 
     @property
-    def stop_command(self) -> str:
-        """A command that stops it from any directory."""
-        if self.is_owned and not self.folder:
-            return "pykbroker down --no-project"
-        if self.is_owned and self.serves(self.folder):
-            return f"pykbroker down --project {terminal.for_shell(self.folder)}"
+    def kill_command(self) -> str:
         return f"{terminal.KILL_COMMAND} {self.pid}"
 
 

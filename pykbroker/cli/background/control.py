@@ -8,6 +8,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 
 from pykbroker.cli.background import code_copy, last_stop, log_file
+from pykbroker.cli.background.finding import orphan_of
 from pykbroker.cli.background.folder import POLL_INTERVAL, Folder, State, is_locked
 from pykbroker.cli.background.last_stop import Cause, FailedStart
 from pykbroker.cli.background.remembered import Remembered, describe
@@ -15,7 +16,7 @@ from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.directories import shown
 from pykbroker.cli.progress import shown_if_slow
 from pykbroker.config.redaction import HIDDEN
-from pykbroker.discovery.projects import BrokerProcess, broker_processes
+from pykbroker.discovery.projects import BrokerProcess
 from pykbroker.system import background
 
 _CHILD = "pykbroker.cli.background.child"
@@ -171,12 +172,9 @@ def stop(folder: Folder) -> None:
 
 def stop_orphan(folder: Folder) -> bool:
     """Stops a broker whose folder was deleted while it ran, as by `git clean`. Returns whether there was one."""
-    for broker in broker_processes():
-        is_own = broker.is_owned and broker.folder and broker.serves(folder.parent)
-        if is_own and not folder.is_running() and is_locked(broker.lock):
-            _stop(broker.lock, partial(_pid_while_locked, broker))
-            return True
-    return False
+    if (broker := orphan_of(folder)) is not None:
+        _stop(broker.lock, partial(_pid_while_locked, broker))
+    return broker is not None
 
 
 def _pid_while_locked(broker: BrokerProcess) -> int | None:

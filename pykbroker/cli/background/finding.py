@@ -1,14 +1,15 @@
-"""Finds the project's own broker for the commands that are given no address."""
+"""Finds the project's own broker for the commands that are given no address, and the command that stops a broker."""
 
 import sys
 import time
 from collections.abc import Sequence
 from functools import cache
 
-from pykbroker.cli.background.folder import POLL_INTERVAL, Folder, find_folder
+from pykbroker.cli.background.folder import POLL_INTERVAL, Folder, find_folder, is_locked
 from pykbroker.cli.directories import own_directory, shown
 from pykbroker.config.errors import ConfigError
-from pykbroker.discovery.projects import project_brokers
+from pykbroker.discovery.projects import BrokerProcess, broker_processes, project_brokers
+from pykbroker.system.terminal import for_shell
 from pykbroker.text import words
 from pykbroker.text.escaping import one_line
 
@@ -80,6 +81,27 @@ def cluster_directory() -> str | None:
     if state is not None and state.is_cluster and state.directories:
         return folder.absolute(state.directories[0])
     return own_directory(folder.checkout, is_cluster=True)
+
+
+def orphan_of(folder: Folder) -> BrokerProcess | None:
+    """Returns the checkout's broker whose folder was deleted while it ran, as by `git clean`. Raises OSError."""
+    for broker in broker_processes():
+        is_own = broker.is_owned and broker.folder and broker.serves(folder.parent)
+        if is_own and not folder.is_running() and is_locked(broker.lock):
+            return broker
+    return None
+
+
+def stop_command(broker: BrokerProcess) -> str:
+    """Returns a command that stops the broker from any directory. That is `down` only if `down` would find it."""
+    try:
+        folder = find_folder(broker.folder or False)
+        found = orphan_of(folder) or folder.state()
+    except (ConfigError, OSError):  # `down` would fail with the same error
+        found = None
+    if found is None or found.pid != broker.pid:
+        return broker.kill_command
+    return f"pykbroker down --project {for_shell(broker.folder)}" if broker.folder else "pykbroker down --no-project"
 
 
 @cache  # a command can look for its broker more than once

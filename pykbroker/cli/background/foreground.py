@@ -60,7 +60,7 @@ def _in_container(broker: BrokerProcess, command: str) -> str:
 
 
 def _on_host(folder: Folder, brokers: list[BrokerProcess], command: str) -> str:
-    stop = f"with Ctrl-C or {words.listed([f'`{each.stop_command}`' for each in brokers])}"
+    stop = f"with Ctrl-C or {words.listed([f'`{each.kill_command}`' for each in brokers])}"
     data = "" if folder.is_default else ", which has data of its own"
     switch = f"To use a background broker instead{data}, stop this one {stop}, and then run `{folder.command('up')}`."
     return {

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from pykbroker import __version__
 from pykbroker.cli.background import foreground, last_stop, remembered
+from pykbroker.cli.background.finding import stop_command
 from pykbroker.cli.background.folder import Folder, State, hash_of
 from pykbroker.cli.background.last_stop import Cause, LastStop
 from pykbroker.cli.client.screen import Failure, remark, table
@@ -66,7 +67,7 @@ def others(folder: Folder) -> str:
     """Returns sentences about other running brokers that the user may mean, or an empty text."""
     text = ""
     for broker in broker_processes() if not folder.is_default else ():
-        command = "`docker stop CONTAINER` on the host" if broker.is_container_service else f"`{broker.stop_command}`"
+        command = "`docker stop CONTAINER` on the host" if broker.is_container_service else f"`{stop_command(broker)}`"
         stop = f"at {broker.addresses[0] if broker.addresses else 'no address yet'}: {command} stops it."
         if broker.is_owned and not broker.folder:
             text += f" The background broker without a project runs {stop}"
@@ -243,7 +244,7 @@ def _warn_if_frozen(process: BrokerProcess) -> None:
         remark(f"Whether the broker with pid {process.pid} responds was not checked: {error.strerror}.")
         return
     if state is not None and state.pid == process.pid and (problem := why_frozen(state)):
-        remark(f"The broker with pid {process.pid} is not ready: {problem}. `{process.stop_command}` stops it.")
+        remark(f"The broker with pid {process.pid} is not ready: {problem}. `{stop_command(process)}` stops it.")
 
 
 def _row(process: BrokerProcess) -> dict[str, Any]:
@@ -252,7 +253,7 @@ def _row(process: BrokerProcess) -> dict[str, Any]:
         "pid": process.pid,
         "version": process.version,
         "data_directories": list(process.directories),
-        "stop_command": process.stop_command,
+        "stop_command": stop_command(process),
         "bootstrap_servers": ",".join(process.addresses) or None,
     }
 

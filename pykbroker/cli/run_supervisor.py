@@ -4,7 +4,7 @@ import logging
 import os
 import sys
 from argparse import Namespace
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import cache, partial
 from typing import TYPE_CHECKING
@@ -30,6 +30,7 @@ from pykbroker.config.directories import log_directories
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given, load
 from pykbroker.config.sources.environment import SETTINGS_REPORTED_VARIABLE, cluster_id
+from pykbroker.config.sources.setting import Setting, escaped
 from pykbroker.log.descriptors import raise_limit
 from pykbroker.network.listener import BindError, bind
 from pykbroker.node.loop_clock import LoopClock
@@ -42,13 +43,13 @@ from pykbroker.supervisor.predecessors_loop import is_served
 from pykbroker.supervisor.supervisor_loop import SupervisorLoop
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.system.processes import uses_linux_features
+from pykbroker.text import words
 from pykbroker.text.addresses import split_address
 from pykbroker.web.diagnostics.private_port import open_private_port
 from pykbroker.web.port import HttpPort, Page
 
 if TYPE_CHECKING:
     from pykbroker.node.secured import Secured
-    from pykbroker.project.model import Project
     from pykbroker.protocol.releases.release import Release
     from pykbroker.supervisor.cluster_loop import SupervisedCluster
 
@@ -65,32 +66,43 @@ def run(start: Start, default_port: int) -> int:
     ):
         port = default_port if options.port is None else options.port
         plan = Plan(directory, options.brokers, options.host or "localhost", port, kept_ports=start.kept_ports)
-        settings = (*_project_settings(project, options), *options.settings)
-        command_line = CommandLine(options.config, settings, options.log_level, options.log_format)
+        quiet = {**os.environ, SETTINGS_REPORTED_VARIABLE: "yes"}
+        declared = () if project is None else project.as_settings()
+        merged = given(options.config, quiet, options.settings, project=declared)
+        settings = (*_project_settings(declared, merged), *options.settings)
+        command_line = CommandLine(
+            options.config, settings, options.log_level, options.log_format, "metadata.log.dir" in merged
+        )
         _check(plan, command_line)
         _check_ports(plan)
         secured = secured_by(options)
-        quiet = {**os.environ, SETTINGS_REPORTED_VARIABLE: "yes"}
         config = cache(partial(load, options.config, quiet, command_line.controller(plan)))
         step = start_step(options, project, config)
         if secured is not None:
             plan = _secure(plan, command_line, secured)
+        _warn_of_dropped(plan, merged)
         before_ready = BeforeReady(step, upgrades_features=options.upgrade_features)
         before_ready.describe_project(start, config, presence.holder)
         return presence.exits_with(_run(plan, command_line, options, secured, before_ready, presence))
 
 
-def _project_settings(project: "Project | None", options: Namespace) -> list[str]:
+def _project_settings(declared: Sequence[Setting], merged: Mapping[str, Setting]) -> list[str]:
     """Returns the project's settings that no other source replaces. The brokers do not read the file themselves."""
-    if project is None:
-        return []
-    own, quiet = project.as_settings(), {**os.environ, SETTINGS_REPORTED_VARIABLE: "yes"}
-    merged = given(options.config, quiet, options.settings, project=own)
     return [
         f"{name}={value}"
-        for name, value, source in own
+        for name, value, source in declared
         if name in merged and merged[name].source == source and name not in OWN_SETTINGS
     ]
+
+
+def _warn_of_dropped(plan: Plan, merged: Mapping[str, Setting]) -> None:
+    """Logs each setting that the cluster ignores. The values are left out, because some are passwords."""
+    for name, replacements in plan.dropped(merged).items():
+        advice = f"use {words.listed(replacements)} instead" if replacements else "it sets this for each node"
+        if "--user" in replacements and plan.protocol == "PLAINTEXT":
+            advice += ". The brokers now accept clients without a password or TLS"
+        message = f"{merged[name].source}: --brokers ignores {name}; {advice}"
+        logging.getLogger("pykbroker.config").warning("%s", escaped(message))
 
 
 def _secure(plan: Plan, command_line: CommandLine, secured: "Secured") -> Plan:

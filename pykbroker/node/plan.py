@@ -1,7 +1,7 @@
 """The settings that make a controller and its brokers one cluster, for the supervisor and the test kit. No I/O."""
 
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -12,25 +12,25 @@ CONTROLLER_ID = 100
 MAX_BROKERS = CONTROLLER_ID - 1
 # The default replication factor, as for Kafka's internal topics.
 MAX_REPLICAS = 3
-# Settings that the plan sets for each node, and that the user must not set.
-OWN_SETTINGS = frozenset(
-    {
-        "advertised.listeners",
-        "broker.id",
-        "controller.listener.names",
-        "controller.quorum.bootstrap.servers",
-        "controller.quorum.voters",
-        "inter.broker.listener.name",
-        "listener.security.protocol.map",
-        "listeners",
-        "log.dir",
-        "log.dirs",
-        "metadata.log.dir",
-        "node.id",
-        "process.roles",
-        "security.inter.broker.protocol",
-    }
-)
+_ADDRESS, _SECURITY, _DATA = ("--host", "--port"), ("--tls", "--user"), ("--data-dir",)
+# Settings that the plan sets for each node, with the options of `pykbroker serve` that replace each.
+_REPLACING_OPTIONS: Mapping[str, tuple[str, ...]] = {
+    "advertised.listeners": _ADDRESS,
+    "broker.id": (),
+    "controller.listener.names": (),
+    "controller.quorum.bootstrap.servers": (),
+    "controller.quorum.voters": (),
+    "inter.broker.listener.name": _SECURITY,
+    "listener.security.protocol.map": _SECURITY,
+    "listeners": _ADDRESS + _SECURITY,
+    "log.dir": _DATA,
+    "log.dirs": _DATA,
+    "metadata.log.dir": _DATA,
+    "node.id": (),
+    "process.roles": (),
+    "security.inter.broker.protocol": _SECURITY,
+}
+OWN_SETTINGS = frozenset(_REPLACING_OPTIONS)
 _REPLICATION_FACTORS = (
     "default.replication.factor",
     "offsets.topic.replication.factor",
@@ -95,6 +95,15 @@ class Plan(NamedTuple):
             "listener.security.protocol.map": f"{CONTROLLER}:{self.protocol},{self.protocol}:{self.protocol}",
             "security.inter.broker.protocol": self.protocol,
             **self.security,
+        }
+
+    def dropped(self, names: Iterable[str]) -> dict[str, tuple[str, ...]]:
+        """Returns the user's settings that this cluster ignores, each with the options that replace it, if any."""
+        opened = tuple(f"listener.name.{listener.lower()}." for listener in (CONTROLLER, self.protocol))
+        return {
+            name: _REPLACING_OPTIONS.get(name, _SECURITY)
+            for name in names
+            if name in OWN_SETTINGS or (name.startswith("listener.name.") and not name.lower().startswith(opened))
         }
 
     def defaults(self) -> dict[str, str]:

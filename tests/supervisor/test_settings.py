@@ -87,3 +87,8 @@ def test_node_specific_environment_variables_are_overridden() -> None:
     assert broker.listeners == broker.advertised_listeners == ["PLAINTEXT://localhost:9093"]
     assert broker.controller_quorum_voters == ["100@127.0.0.1:4711"]
     assert broker.num_partitions == 6
+
+
+def test_the_settings_of_a_listener_are_dropped_only_with_that_listener() -> None:
+    names = [f"listener.name.{listener}.ssl.client.auth" for listener in ("ssl", "controller", "ssl2")]
+    assert plan(protocol="SSL").dropped([*names, "num.partitions"]) == {names[2]: ("--tls", "--user")}

@@ -1,6 +1,6 @@
 """Coordinator records ↔ record batches of an internal topic (CoordinatorRecordSerde, CoordinatorLoaderImpl)."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
 from pykbroker.coordinator.shard import CoordinatorRecord, Producer, Shard
@@ -80,6 +80,17 @@ def encode_batch(
     # Kafka's coordinators begin every batch with sequence 0, whether or not it has a producer.
     pack_fields(out, 0, -1, attributes, count - 1, now_ms, now_ms, producer_id, producer_epoch, 0, count)
     return out
+
+
+def batch_sizes(parts: Iterable[Sequence[CoordinatorRecord]], frame: FrameRecord) -> Iterator[int]:
+    """Yields the size of one uncompressed batch after each part is added. Raises ValueError as encode_batch does."""
+    size, count = HEADER_SIZE, 0
+    for records in parts:
+        payload = bytearray()
+        for offset_delta, (key, value, version) in enumerate(records, count):
+            append_record(payload, (*frame(key, value, version), (), 0), offset_delta, 0)
+        size, count = size + len(payload), count + len(records)
+        yield size
 
 
 def decode_batches(folder: str, buffer: bytes) -> Iterator[LogEntry]:

@@ -30,6 +30,9 @@ ONLY = os.environ.get("PYKBROKER_FLOOD_APIS", "")
 TOPICS = frames.FULL_TOPICS if IS_FULL else frames.TOPICS
 # In one pass of the loop. A line takes about 0.07 µs, so these limits are about 50 ms and 17 ms.
 MAX_LINES = 750_000 if IS_FULL else 250_000
+# The one exception: an OffsetCommit that fits into one batch is atomic, so it is stored in one pass. Each offset takes
+# about 175 lines. The measured stall is 45 to 95 ms for 5,000 offsets, and 0.25 s for a full batch of about 15,000.
+MAX_COMMIT_LINES = 200 * (16_000 if IS_FULL else frames.ROWS)
 # Objects in reference cycles that all requests together may leave. The garbage collector blocks the loop for about
 # a microsecond for each.
 MAX_GARBAGE = 20_000
@@ -104,5 +107,7 @@ async def test_no_large_request_holds_the_loop(tmp_path: Path, meter: LoopMeter)
                 for index, data in enumerate(frames.frames(api, version, contents, IS_FULL)):
                     passes[f"{api} {index}"] = await longest_pass(meter, address, data)
         garbage = collected_objects() - collected_before
-    assert too_long(passes) == {}
+    excessive = too_long(passes)
+    allowed = {name for name in excessive if name.startswith("OffsetCommit ") and passes[name] <= MAX_COMMIT_LINES}
+    assert excessive.keys() == allowed
     assert garbage <= MAX_GARBAGE

@@ -79,6 +79,7 @@ class GroupShard:
         "classic",
         "commit_offsets",
         "commit_plain_offsets",
+        "commit_records",
         "commit_transactional_offsets",
         "fetch_offsets",
         "groups",
@@ -133,6 +134,7 @@ class GroupShard:
         )
         self.commit_offsets = self._writer.commit
         self.commit_plain_offsets = self._writer.commit_plain
+        self.commit_records = self._writer.records_of
         self.commit_transactional_offsets = self._writer.commit_transactional
         self.fetch_offsets = OffsetReader(self.groups, self.offsets).fetch
         self._emptied: EmptiedGroups | None = None

@@ -16,6 +16,7 @@ from pykbroker.coordinator.group.error_responses import (
 )
 from pykbroker.coordinator.group.member_history import note_commit
 from pykbroker.coordinator.group.offset.repeats import without_repeats
+from pykbroker.coordinator.log_records import batch_sizes
 from pykbroker.coordinator.runtime_loop import CoordinatorRuntime
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
@@ -332,6 +333,11 @@ class GroupCoordinatorService:
             return commit_error(request, code)
 
         return self._run_and_respond(request.group_id, commit, rejected)
+
+    def commit_sizes(self, group_id: str, parts: "Iterable[OffsetCommitRequest]") -> Iterator[int]:
+        """Yields the size of a commit's batch after each part is added. Raises KafkaError or ValueError."""
+        shard = self.runtime.shard(self.partition_for(group_id))
+        return batch_sizes(map(shard.commit_records, parts), frame_group_record)
 
     def offset_commit_plain(
         self, ctx: "RequestContext", committer: "Committer", entries: "list[PartitionCommit]", response: bytearray

@@ -2,11 +2,13 @@
 
 from typing import Any
 
+from pykbroker.coordinator.errors import client_error
 from pykbroker.coordinator.group.error_responses import commit_error
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import may, require
-from pykbroker.handlers.large_messages import in_pieces
-from pykbroker.ids import ZERO_UUID, Uuid
+from pykbroker.handlers.large_messages import in_pieces, with_entries
+from pykbroker.ids import ZERO_UUID, TopicPartition, Uuid
+from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.metadata.topics import TopicImage
 from pykbroker.pending import NowOrLater, eventually, give_way
 from pykbroker.protocol.enums import AclOperation, ResourceType
@@ -33,12 +35,26 @@ Rows = dict[str | Uuid, OffsetCommitResponseTopic]
 
 def handle(broker: Services, ctx: RequestContext, request: OffsetCommitRequest) -> NowOrLater[OffsetCommitResponse]:
     """Raises KafkaError."""
+    entries: Rows = {}
+    known = _known_topics(broker, ctx, request, entries)
+    if not known:
+        return OffsetCommitResponse(topics=list(entries.values()))
+    request.topics = known
+    committed = broker.groups.offset_commit(ctx, request)
+    if not entries and len(known) == 1:
+        return committed  # there are no error entries to merge into the response
+    return _merge_all(entries, ctx.api_version >= FIRST_VERSION_WITH_TOPIC_IDS, committed)
+
+
+def _known_topics(
+    broker: Services, ctx: RequestContext, request: OffsetCommitRequest, entries: Rows
+) -> list[OffsetCommitRequestTopic]:
+    """Returns what the client may commit, and adds an error to `entries` for the rest. Raises KafkaError."""
     is_guarded = broker.authorizer is not None
     if is_guarded:
         require(broker, ctx, AclOperation.READ, ResourceType.GROUP, request.group_id)
     use_ids = ctx.api_version >= FIRST_VERSION_WITH_TOPIC_IDS
     unknown = ErrorCode.UNKNOWN_TOPIC_ID if use_ids else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    entries: Rows = {}
     known = []
     topics = broker.image.topics
     for topic in request.topics:
@@ -55,13 +71,7 @@ def handle(broker: Services, ctx: RequestContext, request: OffsetCommitRequest) 
         topic.partitions = _existing_partitions(entries, use_ids, topic, image)
         if topic.partitions:
             known.append(topic)
-    if not known:
-        return OffsetCommitResponse(topics=list(entries.values()))
-    request.topics = known
-    committed = broker.groups.offset_commit(ctx, request)
-    if not entries and len(known) == 1:
-        return committed  # there are no error entries to merge into the response
-    return _merge_all(entries, use_ids, committed)
+    return known
 
 
 def handle_frame(
@@ -91,16 +101,45 @@ def handle_frame(
 
 
 async def handle_large(broker: Services, ctx: RequestContext, request: OffsetCommitRequest) -> OffsetCommitResponse:
-    """Splits a large commit into several smaller ones and yields to other tasks between them.
+    """Stores a commit atomically if it fits into one batch, and otherwise in parts. Raises KafkaError.
 
     Kafka instead rejects a commit that exceeds the maximum batch size of __consumer_offsets.
     """
     entries: Rows = {}
+    pieces = []
     for piece in in_pieces(request, request.topics):
-        response = await eventually(handle(broker, ctx, piece))
+        if known := _known_topics(broker, ctx, piece, entries):
+            pieces.append(with_entries(piece, topics=known))
+        await give_way()
+    error = None
+    try:
+        if len(pieces) > 1 and await _fits_one_batch(broker, request.group_id, pieces):
+            pieces = [with_entries(request, topics=[topic for piece in pieces for topic in piece.topics])]
+    except KafkaError as raised:  # All parts must fail, even if the coordinator becomes ready between two of them.
+        error = client_error(raised.code)
+        if ctx.history is not None:
+            ctx.history.on_error(ctx.api_key, error)
+    for piece in pieces:
+        # handle() checks the topics again, because one may have been deleted in the meantime.
+        response = commit_error(piece, error) if error else await eventually(handle(broker, ctx, piece))
         _merge(entries, ctx.api_version >= FIRST_VERSION_WITH_TOPIC_IDS, response.topics)
         await give_way()
     return OffsetCommitResponse(topics=list(entries.values()))
+
+
+async def _fits_one_batch(broker: Services, group_id: str, pieces: list[OffsetCommitRequest]) -> bool:
+    """Returns whether the log accepts all pieces as one batch. Raises KafkaError if the coordinator is not ready."""
+    sizes = broker.groups.commit_sizes(group_id, pieces)
+    partition = TopicPartition(GROUP_METADATA_TOPIC, broker.groups.partition_for(group_id))
+    config = broker.replicas.partition(partition).log.config
+    try:
+        for size in sizes:
+            if size > min(config.max_message_bytes, config.segment_bytes):
+                return False
+            await give_way()
+    except ValueError:  # a string is too long for its record, which the commit of that piece reports
+        return False
+    return True
 
 
 async def _merge_all(entries: Rows, use_ids: bool, committed: NowOrLater[OffsetCommitResponse]) -> OffsetCommitResponse:

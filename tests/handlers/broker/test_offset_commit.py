@@ -6,7 +6,7 @@ import pytest
 
 from pykbroker.handlers import large_messages
 from pykbroker.handlers.broker import offset_commit
-from pykbroker.ids import ZERO_UUID, Uuid
+from pykbroker.ids import ZERO_UUID, TopicPartition, Uuid
 from pykbroker.pending import eventually
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.offset_commit import (
@@ -15,6 +15,7 @@ from pykbroker.protocol.messages.offset_commit import (
     OffsetCommitRequestTopic,
 )
 from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequestGroup
+from pykbroker.record.batch import iterate_batches
 from pykbroker.request import RequestContext
 from tests.support.memory_replicas import MemoryBroker
 
@@ -120,3 +121,41 @@ async def test_a_duplicate_topic_appears_once_in_the_response(broker: MemoryBrok
 async def test_a_commit_to_the_wrong_broker_returns_not_coordinator(stand: MemoryBroker) -> None:
     stand.create("t", 1)
     assert await commit(stand, BY_NAME, ("t", [0])) == [("t", [(0, ErrorCode.NOT_COORDINATOR)])]
+
+
+def stored_batches(broker: MemoryBroker, offset: int = 0) -> tuple[int, int]:
+    """Returns the number of batches in the offsets topic from `offset` on, and their size."""
+    data = broker.replicas.read_for_load(TopicPartition("__consumer_offsets", 0), offset, 1 << 24)
+    return len(list(iterate_batches(data))), len(data)
+
+
+@pytest.mark.parametrize(("group", "metadata"), [(1, 0), (1, 900), (900, 0)])
+async def test_a_large_commit_is_split_only_if_it_exceeds_one_batch(
+    broker: MemoryBroker, monkeypatch: pytest.MonkeyPatch, group: int, metadata: int
+) -> None:
+    monkeypatch.setattr(large_messages, "PIECE", 50)
+    broker.create("t", 2)
+
+    async def send(handle: Any) -> None:
+        # A third of the entries name an unknown partition, and take no room.
+        rows = [OffsetCommitRequestPartition(n % 3, n, committed_metadata="é" * metadata) for n in range(150)]
+        request = OffsetCommitRequest(group_id="g" * group, topics=[OffsetCommitRequestTopic("t", partitions=rows)])
+        [topic] = (await eventually(handle(broker, RequestContext(COMMIT, BY_NAME), request))).topics
+        assert [row.error_code for row in topic.partitions] == [NO_TOPIC] * 50 + [0] * 100
+
+    await send(offset_commit.handle)
+    _, size = stored_batches(broker)
+    for offset, limit, batches in ((100, size, 1), (200, size - 1, 3)):
+        broker.overrides["__consumer_offsets"] = {"max.message.bytes": str(limit)}
+        broker.partition("__consumer_offsets").log.config = broker.config_for("__consumer_offsets")
+        await send(offset_commit.handle_large)
+        assert stored_batches(broker, offset)[0] == batches
+
+
+async def test_a_large_commit_to_the_wrong_broker_fails_in_every_part(
+    stand: MemoryBroker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(large_messages, "PIECE", 1)
+    topic_id, wrong = stand.create("t", 2), ErrorCode.NOT_COORDINATOR
+    rows = await commit(stand, BY_ID, (topic_id, [7, 0, 1]), handle=offset_commit.handle_large)
+    assert rows == [(topic_id, [(7, NO_TOPIC), (0, wrong), (1, wrong)])]

@@ -108,6 +108,16 @@ class OffsetWriter:
         Raises KafkaError for an error that applies to the whole group.
         """
         self._validate(api_version, request, self._written(request))
+        out = self._offset_records(request)
+        if not out.records:
+            self._create_group(request.group_id, out)
+        return out
+
+    def records_of(self, request: OffsetCommitRequest) -> list[CoordinatorRecord]:
+        """Returns the offset records that `commit` would write. Changes nothing, and does not check the member."""
+        return self._offset_records(request).records
+
+    def _offset_records(self, request: OffsetCommitRequest) -> Outcome[OffsetCommitResponse]:
         now_ms = self._clock.wall_ms()
         expires = NO_EXPIRATION
         if request.retention_time_ms != DEFAULT_RETENTION:
@@ -116,8 +126,6 @@ class OffsetWriter:
         out.response = OffsetCommitResponse(
             topics=[self._commit_topic(request.group_id, topic, now_ms, expires, out) for topic in request.topics]
         )
-        if not out.records:
-            self._create_group(request.group_id, out)
         return out
 
     def _create_group(self, group_id: str, out: Outcome[Any]) -> None:

@@ -185,7 +185,7 @@ class Registry:
                 raise self._store_error("write to", error) from error
 
     async def _write_at(self, basis: TailPosition, decision: Decision, deadline: float) -> bool:
-        """Writes the decision if the topic ends at `basis` and no ids must be reserved first. Returns whether it has."""
+        """Writes the decision. Returns False instead if the topic has passed `basis`, or after reserving ids."""
         async with self._lock:
             if self._position == basis:
                 await self._prepare_write(deadline)

@@ -257,6 +257,11 @@ class MetadataLog:
         """Like read_committed(), but reads up to the log end."""
         return self._sound_bytes(position, max_bytes, self.end_offset) if position < self.end_offset else b""
 
+    def header_at(self, offset: int) -> "BatchHeader | None":
+        """Returns the header of the batch that holds `offset`, or None if the log has none."""
+        data = self.read_uncommitted(offset, 1) if offset >= self.start_offset else b""
+        return parse_header(data, 0) if data else None
+
     def _sound_bytes(self, position: int, max_bytes: int, upper_bound: int) -> bytes:
         """Checks the batches that the start has skipped. At damage, returns nothing and starts the log after them."""
         if not self.start_offset <= position < self._checked_from <= self.end_offset:

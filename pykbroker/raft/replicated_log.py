@@ -15,7 +15,7 @@ from pykbroker.protocol.metadata_records import FRAME_VERSION, parse_record
 from pykbroker.raft.metadata_log import LoadedBatch, MetadataLog
 from pykbroker.raft.snapshots import snapshot
 from pykbroker.raft.snapshots.snapshot import SnapshotId
-from pykbroker.record.batch import BatchHeader, iterate_batches, parse_header
+from pykbroker.record.batch import iterate_batches
 from pykbroker.record.reader import iterate_records
 
 if TYPE_CHECKING:
@@ -178,11 +178,6 @@ class ReplicatedLog(MetadataLog):
                 return first.next_offset, epoch
             epoch_end = start
         return end, committed_epoch
-
-    def header_at(self, offset: int) -> BatchHeader | None:
-        """Returns the header of the batch that holds `offset`, or None if the log has none."""
-        data = self.read_uncommitted(offset, 1) if offset >= self.start_offset else b""
-        return parse_header(data, 0) if data else None
 
     def committed(self) -> Iterator[LoadedBatch]:
         """Yields the batches committed since the last call. If some were deleted from the log, yields a snapshot first.

@@ -180,22 +180,38 @@ class OriginCheck:
         self._saved_end = 0
 
     def _compare_committed_batch(self, theirs: BatchHeader | None, entry: "PartitionData") -> None:
-        if theirs is None or not self._matches(theirs):
-            raise self._error(entry)
         self._leader_snapshot = None
+        if theirs is None:
+            raise self._error(entry)
         if (own := self._log.header_at(self._committed_offset())) is None:
-            self._probe_again(Probe(self._committed_offset() + 1))  # a snapshot's header is weak evidence
+            self._compare_own_snapshot(theirs, entry)
         elif own != theirs:
+            # A batch that is not committed may have been replaced, but only in another epoch.
+            if self._log.known_commit()[0] or own.partition_leader_epoch == theirs.partition_leader_epoch:
+                raise self._error(entry)
             # The logs differ from their first batch on. Equal epochs later on would hide that from a fetch.
             self._log.truncate(0, 0)
             LOG.info("Emptied the metadata log, which has nothing committed and begins unlike the leader's")
 
+    def _compare_own_snapshot(self, theirs: BatchHeader, entry: "PartitionData") -> None:
+        """Compares the time of the snapshot's last batch. Releases up to 0.8.1 could store that of a later batch."""
+        end, epoch = self._log.known_commit()
+        if theirs.partition_leader_epoch != epoch:
+            raise self._error(entry)
+        timestamp = snapshot.read_timestamp(self._log.snapshot_path(self._log.snapshots()[-1]))
+        their_times = (header.max_timestamp for header, _ in iterate_batches(entry.records or b""))
+        if timestamp > 0 and timestamp not in their_times:
+            self._probe_again(Probe(end))
+            if not self._is_due:
+                raise self._error(entry)
+
     def _compare_later_batch(self, theirs: BatchHeader | None, entry: "PartitionData") -> SnapshotId | None:
         if (own := self._log.header_at(self._probe().offset)) == theirs:
             return None
-        if own and theirs and own.partition_leader_epoch == theirs.partition_leader_epoch:
+        is_same_epoch = own and theirs and own.partition_leader_epoch == theirs.partition_leader_epoch
+        if is_same_epoch or self._leader_snapshot is None:
             raise self._error(entry)
-        return self._prepare_replacement()  # a batch that the leader lacks is not committed, so a voter may drop it
+        return self._replace_by(self._leader_snapshot)  # a batch that the leader lacks is not committed
 
     def _on_snapshot(self, entry: "PartitionData") -> SnapshotId | None:
         """Looks for a batch that both logs have, because nothing in a snapshot proves that it continues this log."""
@@ -208,18 +224,18 @@ class OriginCheck:
             self._probe_again(Probe(probe.offset, theirs.epoch))
         else:
             self._probe_again(Probe(max(probe.offset + 1, entry.log_start_offset)))
-        return None if self._is_due else self._prepare_replacement()
+        return None if self._is_due else self._replace_by(theirs)
 
     def _probe_again(self, probe: Probe) -> None:
         if probe.offset < self._log.end_offset:
             self._is_due, self._later_probe = True, probe
 
-    def _prepare_replacement(self) -> SnapshotId | None:
-        """Returns the snapshot that the leader has offered, if any, after saving this node's metadata."""
-        if self._leader_snapshot is not None and (end := self._log.known_commit()[0]) > self._saved_end:
+    def _replace_by(self, theirs: SnapshotId) -> SnapshotId:
+        """Returns the leader's snapshot, after saving this node's metadata."""
+        if (end := self._log.known_commit()[0]) > self._saved_end:
             self._save(f"The leader has offset {self._committed_offset()} only in a snapshot")
             self._saved_end = end
-        return self._leader_snapshot
+        return theirs
 
     def _save(self, cause: str) -> None:
         log = self._log
@@ -249,16 +265,6 @@ class OriginCheck:
                     f"The controllers have lost committed metadata: they lack the partition in {stored.path}, "
                     "which has records"
                 )
-
-    def _matches(self, theirs: BatchHeader) -> bool:
-        log = self._log
-        end, epoch = log.known_commit()
-        if (own := log.header_at(self._committed_offset())) is not None:
-            # A batch that is not committed may have been replaced, but only in another epoch.
-            return theirs == own or (not end and theirs.partition_leader_epoch != own.partition_leader_epoch)
-        # Only a snapshot holds the offset. Its header has the time of its last batch, or that of a later batch.
-        timestamp = snapshot.read_timestamp(log.snapshot_path(log.snapshots()[-1]))
-        return theirs.partition_leader_epoch == epoch and not 0 < timestamp < theirs.max_timestamp
 
     def _error(self, entry: "PartitionData") -> SplitCluster:
         return SplitCluster(

@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 def snapshot_job(image: MetadataImage, log: MetadataLog, now_ms: int) -> Callable[[], SnapshotId]:
     """Returns a function that writes the snapshot, to be run in a thread. That function raises OSError."""
     snapshot_id = SnapshotId(image.offset + 1, image.epoch)
-    timestamp, quorum = log.last_timestamp, log.quorum_at(image.offset)
+    last = log.header_at(image.offset)  # the log may have later batches, and OriginCheck compares this time
+    timestamp, quorum = last.max_timestamp if last else log.last_timestamp, log.quorum_at(image.offset)
 
     def job() -> SnapshotId:
         level = image.features.metadata_version

@@ -100,10 +100,13 @@ class Plan(NamedTuple):
     def dropped(self, names: Iterable[str]) -> dict[str, tuple[str, ...]]:
         """Returns the user's settings that this cluster ignores, each with the options that replace it, if any."""
         opened = tuple(f"listener.name.{listener.lower()}." for listener in (CONTROLLER, self.protocol))
+        # --tls and --user set their settings for each listener, which also hides the general ones.
+        secured = [name for name in self.security if name.startswith(opened)]
+        replaced = OWN_SETTINGS.union(secured, (name.split(".", 3)[3] for name in secured))
         return {
             name: _REPLACING_OPTIONS.get(name, _SECURITY)
             for name in names
-            if name in OWN_SETTINGS or (name.startswith("listener.name.") and not name.lower().startswith(opened))
+            if name in replaced or (name.startswith("listener.name.") and not name.lower().startswith(opened))
         }
 
     def defaults(self) -> dict[str, str]:

@@ -4,7 +4,10 @@ import re
 
 import pytest
 
+from pykbroker.node.plan import Plan
+
 pytestmark = pytest.mark.slow
+MECHANISMS = "sasl.enabled.mechanisms"
 
 
 def test_up_names_each_dropped_setting_of_each_source_once(cli, make_project, monkeypatch):
@@ -24,3 +27,10 @@ def test_up_names_each_dropped_setting_of_each_source_once(cli, make_project, mo
     ]
     assert not (shop / "records").exists()
     assert not (shop / "metadata").exists()
+
+
+def test_users_and_mechanisms_that_the_option_replaces_are_named():
+    users, mechanisms = (f"listener.name.sasl_plaintext.{name}" for name in ("plain.sasl.jaas.config", MECHANISMS))
+    security = dict.fromkeys((users, mechanisms, "super.users"), "")
+    plan = Plan("data", 2, "localhost", 0, protocol="SASL_PLAINTEXT", security=security)
+    assert list(plan.dropped([users, MECHANISMS, "super.users", "num.partitions"])) == [users, MECHANISMS]

@@ -1,9 +1,10 @@
 """Continues the subjects that files got when they were registered without their project, as up to release 0.8.0.
 
 Some subjects are paths. In a project they start at its folder of schemas, and otherwise at the given folder. So
-`schemas/avro` has either `avro/v2/order.avsc` or `v2/order.avsc`. The latter is used if the registry has only that.
+`schemas/avro` has either `avro/v2/order.avsc` or `v2/order.avsc`. The one with the newest schema is used.
 """
 
+import glob
 import os
 from collections.abc import Callable
 from pathlib import Path
@@ -13,6 +14,7 @@ from pykbroker.registry.transfer.calls import Call
 from pykbroker.registry.transfer.files import Entry
 from pykbroker.registry.transfer.proto_path import real
 from pykbroker.registry.transfer.responses import expect_list, saved_schema
+from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.text import words
 
 
@@ -28,7 +30,9 @@ def by_subject(entries: list[Entry], without_project: list[Entry], roots: list[P
     return {entry.subject: subject for entry in changed if (subject := by_file.get(real(entry.path)))}
 
 
-def continued(call: Call, entries: list[Entry], former: dict[str, str], warn: Callable[[str], None]) -> list[Entry]:
+def continued(
+    call: Call, entries: list[Entry], former: dict[str, str], roots: list[Path], warn: Callable[[str], None]
+) -> list[Entry]:
     """Returns the entries with those former subjects that the registry has instead. Raises RegistryError."""
     known = set(expect_list(call("GET", "/subjects"), str))
     chosen = {entry.subject: entry.subject for entry in entries}
@@ -40,7 +44,12 @@ def continued(call: Call, entries: list[Entry], former: dict[str, str], warn: Ca
         if importers and not any(_refers_to(call, importer, subject) for importer in importers if importer in known):
             continue
         own, other = words.name(entry.subject), words.name(subject)
-        if entry.subject in known:
+        if namesake := _namesake(entry.path, subject, roots):
+            warn(
+                f"the registry's subject {other} may belong to {entry.path} or to {namesake}, so it is not used. "
+                f"To use it, give its file alone, with --subject {other}"
+            )
+        elif entry.subject in known and _latest(call, entry.subject).id >= _latest(call, subject).id:
             warn(f"{entry.path} has the subject {own} in its project, so the registry's {other} is not used")
         else:
             warn(f"{entry.path} keeps the registry's subject {other}, although its project names it {own}")
@@ -54,6 +63,15 @@ def continued(call: Call, entries: list[Entry], former: dict[str, str], warn: Ca
     ]
 
 
+def _namesake(path: Path, subject: str, roots: list[Path]) -> Path | None:
+    """Returns another file of the project whose path ends with `subject`."""
+    paths = (other for root in roots for other in root.rglob(glob.escape(subject)))
+    return min((other for other in paths if other.is_file() and real(other) != real(path)), default=None)
+
+
+def _latest(call: Call, subject: str) -> SavedSchema:
+    return saved_schema(call("GET", path_of("subjects", subject, "versions", "latest")))
+
+
 def _refers_to(call: Call, importer: str, subject: str) -> bool:
-    latest = saved_schema(call("GET", path_of("subjects", importer, "versions", "latest")))
-    return any(target == subject for _, target, _ in latest.references)
+    return any(target == subject for _, target, _ in _latest(call, importer).references)

@@ -45,12 +45,22 @@ def test_a_subfolder_continues_either_subject(schemas, project, subject):
     assert schemas("register", "schemas/avro")[subject] == 2
 
 
-def test_the_subject_of_the_project_is_used_if_the_registry_has_both(schemas):
+def test_the_subject_with_the_newer_schema_is_used_if_the_registry_has_both(schemas):
     write(orders("schemas/avro", "int"))
     schemas("register", "schemas/avro")
     write(orders("schemas/avro", "string") | PROJECT)
     registered = schemas("register", "schemas")
     assert schemas("check", "schemas/avro", warning="is not used") == registered
+    write({"newer.avsc": record("Order", "long")})
+    schemas("register", "newer.avsc", "--subject", "v2/order.avsc")
+    assert "v2/order.avsc" in schemas("check", "schemas/avro", code=1)
+
+
+def test_a_subject_that_fits_the_files_of_two_folders_is_not_continued(schemas):
+    write(orders("schemas/shop", "int"))
+    schemas("register", "schemas/shop")
+    write(orders("schemas/billing", "string") | PROJECT)
+    assert "billing/v2/order.avsc" in schemas("register", "schemas/billing", warning="--subject v2/order.avsc")
 
 
 def test_an_import_keeps_the_subject_that_its_importer_refers_to(schemas):

@@ -29,6 +29,10 @@ LOG = get_logger("pykbroker.raft")
 _READ_BYTES = 2**20
 # The reason that is stored in a copy of the metadata.
 PRECAUTION = "This node followed a leader whose metadata log could not be shown to continue its own."
+_UNCONFIRMED = (
+    "This node follows the leader, but cannot confirm that its own metadata snapshot is from the leader's log. If "
+    "controllers have started with empty directories, it may mix two logs: then stop it, and move %s away"
+)
 _AFTER_RESTORE = (
     "If one node was restored from an old backup, stop all nodes. Move that node's data directories away, and on each "
     "node that has run with it move __cluster_metadata-0 away. Then start all nodes, the restored one last. What "
@@ -196,21 +200,22 @@ class OriginCheck:
     def _compare_own_snapshot(self, theirs: BatchHeader, entry: "PartitionData") -> None:
         """Compares the time of the snapshot's last batch. Releases up to 0.8.1 could store that of a later batch."""
         end, epoch = self._log.known_commit()
-        if theirs.partition_leader_epoch != epoch:
-            raise self._error(entry)
         timestamp = snapshot.read_timestamp(self._log.snapshot_path(self._log.snapshots()[-1]))
-        their_times = (header.max_timestamp for header, _ in iterate_batches(entry.records or b""))
-        if timestamp > 0 and timestamp not in their_times:
+        if theirs.partition_leader_epoch != epoch or 0 < timestamp < theirs.max_timestamp:
+            raise self._error(entry)
+        if all(header.max_timestamp != timestamp for header, _ in iterate_batches(entry.records or b"")):
             self._probe_again(Probe(end))
             if not self._is_due:
-                raise self._error(entry)
+                LOG.warning(_UNCONFIRMED, self._log.directory)
 
     def _compare_later_batch(self, theirs: BatchHeader | None, entry: "PartitionData") -> SnapshotId | None:
         if (own := self._log.header_at(self._probe().offset)) == theirs:
             return None
-        is_same_epoch = own and theirs and own.partition_leader_epoch == theirs.partition_leader_epoch
-        if is_same_epoch or self._leader_snapshot is None:
+        if own and theirs and own.partition_leader_epoch == theirs.partition_leader_epoch:
             raise self._error(entry)
+        if self._leader_snapshot is None:
+            LOG.warning(_UNCONFIRMED, self._log.directory)
+            return None
         return self._replace_by(self._leader_snapshot)  # a batch that the leader lacks is not committed
 
     def _on_snapshot(self, entry: "PartitionData") -> SnapshotId | None:

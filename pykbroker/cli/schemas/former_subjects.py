@@ -1,7 +1,7 @@
 """Continues the subjects that files got when they were registered without their project, as up to release 0.8.0.
 
 Some subjects are paths. In a project they start at its folder of schemas, and otherwise at the given folder. So
-`schemas/avro` has either `avro/v2/order.avsc` or `v2/order.avsc`. The one with the newest schema is used.
+`schemas/avro` has either `avro/v2/order.avsc` or `v2/order.avsc`. The latter is used only if it has the file's history.
 """
 
 import glob
@@ -49,7 +49,7 @@ def continued(
                 f"the registry's subject {other} may belong to {entry.path} or to {namesake}, so it is not used. "
                 f"To use it, give its file alone, with --subject {other}"
             )
-        elif entry.subject in known and _latest(call, entry.subject).id >= _latest(call, subject).id:
+        elif entry.subject in known and not _is_ahead(call, subject, entry.subject):
             warn(f"{entry.path} has the subject {own} in its project, so the registry's {other} is not used")
         else:
             warn(f"{entry.path} keeps the registry's subject {other}, although its project names it {own}")
@@ -69,9 +69,15 @@ def _namesake(path: Path, subject: str, roots: list[Path]) -> Path | None:
     return min((other for other in paths if other.is_file() and real(other) != real(path)), default=None)
 
 
-def _latest(call: Call, subject: str) -> SavedSchema:
-    return saved_schema(call("GET", path_of("subjects", subject, "versions", "latest")))
+def _is_ahead(call: Call, subject: str, other: str) -> bool:
+    """Returns whether `subject` has the latest schema of `other`, and a version after it."""
+    earlier = sorted(expect_list(call("GET", path_of("subjects", subject, "versions")), int))[:-1]
+    return _schema(call, other).id in (_schema(call, subject, str(number)).id for number in earlier)
+
+
+def _schema(call: Call, subject: str, version: str = "latest") -> SavedSchema:
+    return saved_schema(call("GET", path_of("subjects", subject, "versions", version)))
 
 
 def _refers_to(call: Call, importer: str, subject: str) -> bool:
-    return any(target == subject for _, target, _ in _latest(call, importer).references)
+    return any(target == subject for _, target, _ in _schema(call, importer).references)

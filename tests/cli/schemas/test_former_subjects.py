@@ -45,7 +45,7 @@ def test_a_subfolder_continues_either_subject(schemas, project, subject):
     assert schemas("register", "schemas/avro")[subject] == 2
 
 
-def test_the_subject_with_the_newer_schema_is_used_if_the_registry_has_both(schemas):
+def test_the_subject_of_the_project_is_used_if_the_registry_has_both(schemas):
     write(orders("schemas/avro", "int"))
     schemas("register", "schemas/avro")
     write(orders("schemas/avro", "string") | PROJECT)
@@ -53,6 +53,16 @@ def test_the_subject_with_the_newer_schema_is_used_if_the_registry_has_both(sche
     assert schemas("check", "schemas/avro", warning="is not used") == registered
     write({"newer.avsc": record("Order", "long")})
     schemas("register", "newer.avsc", "--subject", "v2/order.avsc")
+    assert schemas("check", "schemas/avro") == registered
+
+
+def test_the_former_subject_is_used_if_it_is_ahead_of_that_of_the_project(schemas):
+    for kind in ("int", "long"):
+        write(orders("schemas/avro", kind))
+        schemas("register", "schemas/avro")
+    write(orders("schemas/avro", "int") | PROJECT)
+    schemas("register", "schemas")
+    write(orders("schemas/avro", "string"))
     assert "v2/order.avsc" in schemas("check", "schemas/avro", code=1)
 
 

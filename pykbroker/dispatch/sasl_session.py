@@ -9,6 +9,7 @@ from pykbroker.dispatch.served import ServedApi
 from pykbroker.dispatch.session import HEADER, Session, SessionHost
 from pykbroker.errors import AuthenticationFailed, KafkaError, MalformedFrame
 from pykbroker.events.connections import MAX_NAME_LENGTH, CredentialsRejected, LoginMismatch
+from pykbroker.events.history import MAX_ID_LENGTH
 from pykbroker.events.journal import note
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -161,6 +162,7 @@ class SaslSession(Session):
 
     def _authentication_error(self, reason: str, response: Answer) -> AuthenticationFailed:
         if self.history is not None:
+            self.history.user = self.history.user or self._login.claimed_user[:MAX_ID_LENGTH]
             self.history.on_error(ApiKey.SASL_AUTHENTICATE, ErrorCode.SASL_AUTHENTICATION_FAILED)
         return AuthenticationFailed(reason, cast("bytearray | None", response), self._listener.failure_delay)
 

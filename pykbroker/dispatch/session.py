@@ -35,7 +35,7 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_request_header
 from pykbroker.protocol.message import Message
-from pykbroker.request import FIRST_VERSION_WITH_SOFTWARE, NODE, RawResponse, RequestContext
+from pykbroker.request import ANONYMOUS, FIRST_VERSION_WITH_SOFTWARE, NODE, RawResponse, RequestContext
 from pykbroker.services import Services
 
 if TYPE_CHECKING:
@@ -286,6 +286,8 @@ class Session:
         """Sets the principal of all later requests."""
         self.principal = principal
         self._identity = self.listener_name, self.security_protocol, principal, self.client_host, self._identity[-1]
+        if self.history is not None and principal != ANONYMOUS:
+            self.history.user = principal.removeprefix("User:")[:MAX_ID_LENGTH]
 
     def add_close_listener(self, listener: Callable[[], None]) -> None:
         """Calls `listener` when the connection has closed."""

@@ -143,12 +143,14 @@ class ConnectionHistory:
         "requests",
         "sought_groups",
         "transactional_id",
+        "user",
         "written",
     )
 
     def __init__(self, room: Room, host: str) -> None:
         self._room, self._entries = room, 0
         self.client, self.host = "", host
+        self.user = ""  # the name that has authenticated or tried to
         self.introduction: tuple[int, bytes] | None = None
         self.opened_at: float | None = None
         self.closed_at: float | None = None

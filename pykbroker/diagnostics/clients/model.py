@@ -101,6 +101,7 @@ class Connection(NamedTuple):
     """One connection to one broker. `written` and `acquired` have a topic, a partition and a number of records.
 
     `has_gaps`: the broker has forgotten a part of what this client did.
+    `user` is the name that has authenticated or tried to, if there is one.
     """
 
     broker: int
@@ -122,6 +123,7 @@ class Connection(NamedTuple):
     created: list[str]
     requests: dict[str, list[str]]
     errors: list[Failure]
+    user: str = ""
 
 
 class TopicWrite(NamedTuple):

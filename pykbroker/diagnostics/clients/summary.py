@@ -106,6 +106,7 @@ class Summary:
             created=list(history.created),
             requests={API_TABLE[key].name: list(names) for key, names in history.requests.items()},
             errors=[_failure(*error) for error in history.errors],
+            user=history.user,
         )
         self.result.connections.append(connection)
         for topic in {topic for topic, _ in (*history.written, *history.reads, *history.acquired)}:

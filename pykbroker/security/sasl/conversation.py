@@ -26,9 +26,13 @@ class Identity(NamedTuple):
 
 
 class Conversation(Protocol):
-    """One SASL exchange. `identity` is None until authentication succeeds."""
+    """One SASL exchange. `identity` is None until authentication succeeds.
+
+    `user` is the name that the client claims. It is empty until then, and if the mechanism has none.
+    """
 
     identity: Identity | None
+    user: str
 
     def respond(self, message: bytes) -> bytes:
         """Returns the response to the client's next SASL message. Raises Refused."""

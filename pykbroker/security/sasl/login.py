@@ -91,6 +91,11 @@ class Login:
     def mechanism(self) -> str:
         return self._mechanism
 
+    @property
+    def claimed_user(self) -> str:
+        """The name in an exchange that has not succeeded, or an empty text."""
+        return "" if self._conversation is None else self._conversation.user
+
     def may_renew(self, now: float) -> bool:
         """Returns whether a SaslHandshake may start re-authentication now.
 

@@ -50,6 +50,7 @@ class OAuthBearerServer:
         self._check = check
         self._token_error: BadToken | None = None
         self.identity: Identity | None = None
+        self.user = ""
 
     def respond(self, message: bytes) -> bytes:
         """Authenticates the client's token. Returns a JSON error for a bad token, after which the client may retry."""

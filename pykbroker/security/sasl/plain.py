@@ -16,6 +16,7 @@ class PlainServer:
     def __init__(self, passwords: Mapping[str, str]) -> None:
         self._passwords = passwords
         self.identity: Identity | None = None
+        self.user = ""
 
     def respond(self, message: bytes) -> bytes:
         parts = message.decode("utf-8", "replace").split("\0", 3)
@@ -23,6 +24,7 @@ class PlainServer:
             reason = f"Invalid SASL/PLAIN response: expected 3 tokens, got {len(parts)}"
             raise Refused(reason, reason)
         authorization_id, user, password = parts
+        self.user = user
         if not user:
             raise _rejection("username not specified")
         if not password:

@@ -63,7 +63,7 @@ class ScramServer:
         self._release = release
         self._account: Account | None = None
         self._unknown_user_reason = ""  # the failure reason if the user is unknown, raised only at the final message
-        self._transcript = self._user = ""
+        self._transcript = self.user = ""
         self._client_nonce = self._nonce = ""
         self.identity: Identity | None = None
 
@@ -77,7 +77,7 @@ class ScramServer:
         if match is None:
             raise Refused("Invalid SCRAM client first message")
         authorization_id, bare, name, nonce, extensions = match.groups()
-        user = _plain(name)
+        user = self.user = _plain(name)
         is_token = "tokenauth=true" in extensions.lower().split(",")
         account = self._find(user, is_token)
         if account is None:
@@ -88,7 +88,7 @@ class ScramServer:
             reason = "Client requested an authorization id that is different from username"
             raise Refused(reason, f"Authentication failed: {reason}")
         credential = account.credential
-        self._account, self._user = account, user
+        self._account = account
         self._client_nonce = nonce
         self._nonce = nonce + random_salt().decode()
         salt = base64.b64encode(credential.salt).decode()
@@ -107,7 +107,7 @@ class ScramServer:
         key = bytes(a ^ b for a, b in zip(_decoded(match[4], len(signature)), signature, strict=True))
         is_right = hmac.compare_digest(hashlib.new(hash_name, key).digest(), account.credential.stored_key)
         if self._unknown_user_reason or not is_right:
-            raise Refused(self._unknown_user_reason or f"the password of {self._user} is wrong")
+            raise Refused(self._unknown_user_reason or f"the password of {self.user} is wrong")
         self.identity = account.identity
         return b"v=" + base64.b64encode(hmac.digest(account.credential.server_key, signed, hash_name))
 

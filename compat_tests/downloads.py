@@ -13,6 +13,7 @@ from functools import partial
 from pathlib import Path
 
 from compat_tests import apple_python, conda_forge, free_threaded
+from compat_tests.diagnostics.every_client import programs as every_client
 from compat_tests.franz_go import programs as go_programs
 from compat_tests.install import test_upgrade
 from compat_tests.java.suites.build import ALL_JARS
@@ -109,6 +110,7 @@ def go(scratch: Path) -> None:
     module = shutil.copytree(go_programs.SOURCE, scratch / "module")
     run("go", "mod", "tidy", cwd=module)  # the manual's example runs this, which also needs the modules of tests
     go_programs.build(scratch)
+    every_client.build("sarama", scratch)
     run("go", "run", test_go.STATICCHECK, "-version", cwd=scratch)
     if shutil.which("micromamba"):  # without it, the test is skipped
         conda_forge.golangci_lint()

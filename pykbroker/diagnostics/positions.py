@@ -55,7 +55,9 @@ class PositionRule(Rule):
 
     def __init__(self) -> None:
         self._lookups: Recent[tuple[str, str, TopicPartition], _Lookup] = Recent(_MAX_ENTRIES)
-        self._listed: Recent[tuple[Peer, TopicPartition], dict[int, int]] = Recent(_MAX_ENTRIES)
+        # The offset and the time of each listed end, by client id and host, because a client may fetch on another
+        # connection.
+        self._listed: Recent[tuple[str, str, TopicPartition], dict[int, tuple[int, float]]] = Recent(_MAX_ENTRIES)
         self._fetching: RecentByClient[Peer, TopicPartition, Start | None] = RecentByClient(_MAX_FETCHED)
         self._connected: Recent[Peer, None] = Recent(_MAX_ENTRIES)
         self._closed_at: Recent[Peer, float] = Recent(_MAX_ENTRIES)
@@ -129,7 +131,7 @@ class PositionRule(Rule):
         if sampled.key == ApiKey.OFFSET_FETCH:
             self._note_lookups(sampled, view)
         elif sampled.key == ApiKey.LIST_OFFSETS:
-            self._note_listed(sampled)
+            self._note_listed(sampled, view)
         elif sampled.key == ApiKey.FETCH:
             for start, fetched in self._results(sampled, view):
                 if start.group:
@@ -150,7 +152,8 @@ class PositionRule(Rule):
         is_fresh = max(view.now - MAX_START_SECONDS, view.incomplete_at) < lookup.at
         return is_fresh and self.is_connected(lookup.peer, view.now)
 
-    def _note_listed(self, sampled: SampledResponse) -> None:
+    def _note_listed(self, sampled: SampledResponse, view: View) -> None:
+        peer = sampled.sampled_request.peer
         request, response = sampled.sampled_request.request, sampled.response
         if request is None or response is None:
             return
@@ -165,18 +168,26 @@ class PositionRule(Rule):
         ):
             timestamp = wanted.get((topic, entry.partition_index))
             if not entry.error_code and timestamp in (LATEST, EARLIEST):
-                key = sampled.sampled_request.peer, TopicPartition(topic, entry.partition_index)
-                self._listed[key] = {**self._listed.get(key, {}), timestamp: entry.offset}
+                key = peer.client, peer.host, TopicPartition(topic, entry.partition_index)
+                self._listed[key] = {**self._listed.get(key, {}), timestamp: (entry.offset, view.now)}
+
+    def _reset(self, peer: Peer, partition: TopicPartition, offset: int, view: View) -> int | None:
+        """Returns the end of the log that the client has just listed and now fetches from, or else None.
+
+        Some clients always list both ends. In an empty partition, their start counts as EARLIEST.
+        """
+        listed = self._listed.get((peer.client, peer.host, partition), {})
+        fitting = [end for end, (found, at) in listed.items() if found == offset and view.now - at < MAX_START_SECONDS]
+        for end in fitting:
+            del listed[end]
+        return min(fitting, default=None)
 
     def _start(self, peer: Peer, partition: TopicPartition, offset: int, view: View) -> Start | None:
-        listed = self._listed.pop((peer, partition), {})
         lookup = self._lookups.get((peer.client, peer.host, partition))
         topic = view.broker.image.topics.get(partition.topic)
         if topic is None:
             return None
-        # The start counts as an offset reset only if the client listed one offset and fetches from it. Any other client
-        # is assumed to seek manually.
-        reset = next(iter(listed)) if list(listed.values()) == [offset] else None
+        reset = self._reset(peer, partition, offset, view)
         if lookup is None or lookup.group is None or not self._is_current(lookup, view):
             is_stranger = view.is_cluster and GROUP_METADATA_TOPIC in view.broker.image.topics
             return Start("", peer, partition, topic.id, offset, reset) if is_stranger else None

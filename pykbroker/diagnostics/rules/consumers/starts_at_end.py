@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from math import inf
 
 from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS
-from pykbroker.diagnostics.positions import LATEST, Fetched, PositionRule, group_offsets
+from pykbroker.diagnostics.positions import EARLIEST, LATEST, Fetched, PositionRule, group_offsets
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.remote.facts import Ends, HasNewRecords
 from pykbroker.diagnostics.rule import Finding, Findings, Over
@@ -41,6 +41,8 @@ class StartsAtEnd(PositionRule):
     def started(self, start: Start, view: View) -> None:
         name, number = start.partition
         key, topic = (start.group, name), view.broker.image.topics.get(name)
+        if start.reset == EARLIEST and view.offsets(start.partition) == (start.offset, start.offset):
+            return  # the beginning of an empty partition is also its end
         if start.reset != LATEST:
             self._served[start.group, start.topic_id] = None
         elif topic is not None and len(topic.partitions) <= MAX_PARTITIONS:

@@ -20,6 +20,8 @@ MAX_GROUPS: Final = 5
 MAX_ID_LENGTH: Final = 500
 MAX_RANGES: Final = 4  # ranges of one partition that a consumer has left by a seek
 MAX_LOOKUPS: Final = 30
+MAX_ADDRESSES: Final = 10
+MAX_MEMBERS: Final = 10  # for which one producer sends offsets
 MAX_ERRORS: Final = 10
 MAX_PROTOCOL_BYTES: Final = 64 * 1024  # of a classic member's subscription or assignment
 _BYTES_PER_ENTRY: Final = 300
@@ -52,6 +54,7 @@ class PartitionRead:
         "seek_offset",
         "seeks_back",
         "seeks_forward",
+        "skipped_to",
         "start",
         "started_at",
         "topic_id",
@@ -66,6 +69,7 @@ class PartitionRead:
         # The fetch offset of the latest response that reached its size limit, and the file and position of its end.
         self.cut: tuple[int, str, int] | None = None
         self.seeks_back = self.seeks_forward = 0
+        self.skipped_to: tuple[int, ...] = ()  # the offsets of the latest seeks forward
 
 
 class Membership:
@@ -85,6 +89,8 @@ class Membership:
         "left_at",
         "member_id",
         "pattern",
+        "reassigned_at",
+        "sent_for",
         "stored",
         "subscription",
     )
@@ -96,10 +102,12 @@ class Membership:
         self.assignments = 0
         self.joined_at: float | None = None
         self.assigned_at: float | None = None  # the first time
+        self.reassigned_at: float | None = None  # the latest time
         self.left_at: float | None = None
         self.stored: dict[PartitionName, tuple[int, float]] = {}  # the first result of OffsetFetch, and its time
         self.committed: dict[PartitionName, int] = {}
         self.is_transactional = False  # whether a producer has committed these offsets for a consumer
+        self.sent_for: tuple[str, ...] = ()  # the member ids that the producer has named
 
     def on_join(self, now: float) -> None:
         self.left_at = None
@@ -107,6 +115,8 @@ class Membership:
             self.joined_at = now
 
     def on_assignment(self, assignment: dict[Uuid, list[int]] | bytes | None, now: float) -> None:
+        if self.assignment not in (None, {}):  # with the consumer protocol, a first assignment is often empty
+            self.reassigned_at = now
         self.assignment = assignment
         self.assignments += 1
         if self.assigned_at is None:
@@ -124,6 +134,7 @@ class ConnectionHistory:
         "_room",
         "aborts",
         "acquired",
+        "addresses",
         "client",
         "closed_at",
         "commits",
@@ -138,10 +149,12 @@ class ConnectionHistory:
         "is_read_committed",
         "lookups",
         "max_fetched",
+        "min_bytes",
         "opened_at",
         "reads",
         "requests",
         "sought_groups",
+        "times",
         "transactional_id",
         "user",
         "written",
@@ -166,16 +179,19 @@ class ConnectionHistory:
         self.reads: dict[PartitionName, PartitionRead] = {}
         self.acquired: dict[PartitionName, int] = {}  # the offsets that a share consumer has acquired
         self.max_fetched, self.is_read_committed = 0, False
+        self.min_bytes = 1
         self.fetched_at: float | None = None
         self.commits = self.aborts = 0  # of transactions
         self.errors: dict[tuple[int, int, str], None] = {}  # API key, error code, and the topic or an empty text
         self.lookups: dict[str, tuple[float, bool]] = {}  # the latest time, and whether the topic existed then
+        self.times: dict[str, tuple[int, bool]] = {}  # the latest lookup by time, and whether it found a record
+        self.addresses: dict[int, str] = {}  # by broker, if the client was sent elsewhere than it had connected to
         self.has_listed_topics = False
         self.created: tuple[str, ...] = ()  # the topics that a lookup has created
         self.sought_groups: tuple[str, ...] = ()  # the groups whose coordinator the client has looked up
         self.requests: dict[int, tuple[str, ...]] = {}  # the topics of other requests, by API key
         for membership in self.groups.values():
-            membership.stored, membership.committed = {}, {}
+            membership.stored, membership.committed, membership.reassigned_at = {}, {}, None
 
     def release(self) -> None:
         """Gives the room of the entries back, when the connection has closed."""
@@ -238,6 +254,7 @@ class ConnectionHistory:
             read.seeks_back += 1
         else:
             read.seeks_forward += 1
+            read.skipped_to = (*read.skipped_to, offset)[-MAX_RANGES:]
         read.first = read.seek_offset = offset
 
 

@@ -5,6 +5,7 @@ from contextvars import ContextVar
 from typing import NamedTuple
 
 from pykbroker.clock import Clock
+from pykbroker.events.wall_times import WallTimes
 
 MAX_EVENTS = 2000
 MAX_BYTES = 2 * 1024 * 1024
@@ -34,6 +35,7 @@ class Journal:
         self.incomplete_at = float("-inf")
         self.bugs: dict[str, Bug] = {}  # kept apart, so that a full queue hides no bug
         self.is_closed = False  # true once the rules no longer run
+        self.wall_times = WallTimes(clock.monotonic(), clock.wall_ms())
 
     def note(self, event: object, size: int = 0) -> None:
         """Adds an event, or drops it if the journal is full. `size` is the bytes of client data that it holds."""
@@ -41,6 +43,7 @@ class Journal:
         if len(self.entries) < MAX_EVENTS and self._size + size <= MAX_BYTES:
             self._size += size
             self.entries.append((now, event))
+            self.wall_times.observe(now, self._clock.wall_ms())
         else:
             self.incomplete_at = now
 
@@ -53,6 +56,7 @@ class Journal:
         return [self.bugs.pop(key) for key in list(self.bugs)]
 
     def take(self) -> deque[tuple[float, object]]:
+        self.wall_times.observe(self._clock.monotonic(), self._clock.wall_ms())
         taken, self.entries, self._size = self.entries, deque(), 0
         return taken
 

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
-from pykbroker.events.history import MAX_ENTRIES, MAX_ID_LENGTH, MAX_PROTOCOL_BYTES
+from pykbroker.events.history import MAX_ENTRIES, MAX_ID_LENGTH, MAX_MEMBERS, MAX_PROTOCOL_BYTES
 from pykbroker.request import RequestContext
 
 if TYPE_CHECKING:
@@ -81,6 +81,8 @@ def note_commit(ctx: RequestContext, request: Any, results: Iterable[Any], *, is
     membership = ctx.history.membership(request.group_id, "" if is_transactional else request.member_id)
     if is_transactional:
         membership.is_transactional = True
+        if 0 < len(request.member_id) <= MAX_ID_LENGTH and request.member_id not in membership.sent_for:
+            membership.sent_for = (*membership.sent_for, request.member_id)[-MAX_MEMBERS:]
         ctx.history.on_transaction(request.transactional_id)
     for topic, result in zip(request.topics, results, strict=True):
         for partition, entry in zip(topic.partitions, result.partitions, strict=True):

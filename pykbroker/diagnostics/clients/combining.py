@@ -5,6 +5,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from math import inf
 
 from pykbroker.diagnostics.clients import text
+from pykbroker.diagnostics.clients.addresses import Addresses
+from pykbroker.diagnostics.clients.fellows import Fellows
 from pykbroker.diagnostics.clients.identity import Client, find_clients
 from pykbroker.diagnostics.clients.model import (
     Account,
@@ -18,6 +20,7 @@ from pykbroker.diagnostics.clients.model import (
     RecentClient,
     RegistryError,
     Standing,
+    TimeLookup,
     TopicRead,
     TopicWrite,
     Transactions,
@@ -59,12 +62,13 @@ def _clients(
         for connection in part.connections
     )
     found = list(find_clients(connections))
-    producers = [each for client in found for each in client.working if each.transactions and each.groups]
+    fellows, addresses = Fellows(found), Addresses(found)
     by_name: dict[tuple[str, str], list[Client]] = defaultdict(list)
     for client in found:
         by_name[client.name].append(client)
     entries = [
-        _Entry(client, by_name[client.name], producers, counts, now).build(is_complete=is_complete) for client in found
+        _Entry(client, by_name[client.name], fellows, counts, now).build(addresses, is_complete=is_complete)
+        for client in found
     ]
     entries = [entry for entry in entries if (entry.left_at or inf) >= since and not _is_own_command(entry)]
     entries.sort(key=lambda entry: (entry.has_moved_records, -(entry.left_at or now), -entry.arrived_at))
@@ -89,17 +93,17 @@ def _without_repeats(entries: Iterable[RecentClient]) -> list[RecentClient]:
 
 
 class _Entry:
-    """`namesakes` have this client's id and host. `producers` are the connections that commit in transactions."""
+    """`namesakes` have this client's id and host."""
 
     def __init__(
         self,
         client: Client,
         namesakes: list[Client],
-        producers: list[Connection],
+        fellows: Fellows,
         counts: Mapping[str, int],
         now: float,
     ) -> None:
-        self._client, self._namesakes, self._producers = client, namesakes, producers
+        self._client, self._namesakes, self._fellows = client, namesakes, fellows
         self._counts, self._now = counts, now
         self._connections = sorted((*client.working, *client.others), key=lambda each: each.opened_at)
         self._created = {topic for connection in self._connections for topic in connection.created}
@@ -108,7 +112,7 @@ class _Entry:
         closings = [connection.closed_at or inf for connection in client.working or client.others]
         self._arrived_at, self._left_at = self._connections[0].opened_at, max(closings)
 
-    def build(self, *, is_complete: bool) -> RecentClient:
+    def build(self, addresses: Addresses, *, is_complete: bool) -> RecentClient:
         first, connections = self._connections[0], self._connections
         writes, reads, groups = list(self._writes()), [*self._topic_reads(), *self._acquired()], list(self._groups())
         used = {entry.topic for entries in (writes, reads) for entry in entries}
@@ -138,7 +142,15 @@ class _Entry:
             has_listed_topics=any(connection.has_listed_topics for connection in connections),
             requests=requests,
             errors=list(dict.fromkeys(error for connection in connections for error in connection.errors)),
+            fetch_min_bytes=max(connection.min_bytes for connection in connections),
+            time_lookups=self._time_lookups(),
+            unused_addresses=tuple(addresses.unused(self._client)) if is_complete else (),
         )
+
+    def _time_lookups(self) -> tuple[TimeLookup, ...]:
+        """Returns a lookup for each topic. It has found a record if it did so at any broker."""
+        lookups = (lookup for connection in self._connections for lookup in connection.time_lookups)
+        return tuple({lookup.topic: lookup for lookup in sorted(lookups)}.values())
 
     def _overlaps(self, connection: Connection) -> bool:
         return connection.opened_at < self._left_at and self._arrived_at < (connection.closed_at or inf)
@@ -174,6 +186,8 @@ class _Entry:
             # With gaps, the first remembered fetch may be one that continued.
             origins = {_origin(read, stored) for read in firsts if not (read.was_empty or self._has_gaps)}
             is_single = len(firsts) == 1
+            is_handover = self._fellows.is_handover(self._client, lasts[0], lasts[0].seek_offset)
+            kept = filter(self._still_has, lasts)
             yield TopicRead(
                 topic,
                 sorted(read.partition for read in firsts),
@@ -185,13 +199,14 @@ class _Entry:
                 skipped=Figure.total(read.skipped for read in firsts),
                 has_responses=any(read.has_responses for read in reads),
                 sent=self._at_least(Figure.total(read.sent for read in reads)),
-                unsent=Figure.total(read.unsent for read in lasts if self._still_has(read)),
+                unsent=Figure.total(self._fellows.unsent(self._client, read, self._left_at) for read in kept),
                 is_held_back=any(read.is_held_back for read in lasts),
                 seeks_back=sum(read.seeks_back for read in reads),
-                seeks_forward=sum(read.seeks_forward for read in reads),
-                seek_offset=lasts[0].seek_offset if is_single else None,
+                seeks_forward=sum(self._fellows.skips(self._client, read) for read in reads),
+                seek_offset=lasts[0].seek_offset if is_single and not is_handover else None,
                 is_created=topic in self._created,
                 is_replaced=any(read.is_replaced for read in lasts),
+                has_aborted=any(read.has_aborted for read in reads),
             )
 
     def _still_has(self, read: PartitionFacts) -> bool:
@@ -228,11 +243,13 @@ class _Entry:
         has_left = standing == "left"
         assigned = next((each.assigned for each in reversed(memberships) if each.assigned is not None), None)
         committed = {(topic, number): offset for each in memberships for topic, number, offset in each.committed}
-        is_transactional = any(each.is_transactional for each in memberships) or self._has_transactional_commits(name)
+        is_transactional = any(each.is_transactional for each in memberships)
+        is_transactional = is_transactional or self._fellows.has_producer(self._client, name)
+        subscribed = {topic for each in memberships for topic in each.subscribed}
         return GroupUse(
             name,
             standing,
-            sorted({topic for each in memberships for topic in each.subscribed}),
+            sorted(subscribed),
             next((each.pattern for each in memberships if each.pattern), ""),
             None if assigned is None or self._client.count > 1 else _numbers_by_topic(assigned),
             sum(each.assignments for each in memberships),
@@ -240,13 +257,8 @@ class _Entry:
             _offsets_by_topic(committed),
             None if is_transactional or self._client.count > 1 else self._uncommitted(memberships, committed),
             is_transactional,
-        )
-
-    def _has_transactional_commits(self, group: str) -> bool:
-        return any(
-            membership.is_transactional and membership.group == group and self._overlaps(connection)
-            for connection in self._producers
-            for membership in connection.groups
+            max((each.reassigned_at for each in memberships if each.reassigned_at), default=None),
+            tuple(sorted(self._fellows.subscribed(self._client, name) - subscribed)) if subscribed else (),
         )
 
     def _uncommitted(self, memberships: list[MembershipFacts], committed: Mapping[tuple[str, int], int]) -> int | None:
@@ -255,10 +267,13 @@ class _Entry:
         reads = [read for read in latest.values() if self._still_has(read)]
         if self._has_gaps or not reads or any(read.position is None or read.is_replaced for read in reads):
             return None
-        return sum(
-            max((read.position or 0) - committed.get((read.topic, read.partition), read.seek_offset), 0)
-            for read in reads
-        )
+        total = 0
+        for read in reads:
+            offset = committed.get((read.topic, read.partition), read.seek_offset)
+            if self._fellows.is_handover(self._client, read, read.seek_offset):
+                offset = max(offset, read.seek_offset)
+            total += max((read.position or 0) - offset, 0)
+        return total
 
     def _transactions(self) -> Transactions | None:
         own = [connection.transactions for connection in self._connections if connection.transactions]

@@ -42,6 +42,21 @@ class Lookup(NamedTuple):
     exists: bool
 
 
+class TimeLookup(NamedTuple):
+    """A client's latest request for a topic's offsets at `timestamp_ms`. `found`: a record was at least that recent."""
+
+    topic: str
+    timestamp_ms: int
+    found: bool
+
+
+class Address(NamedTuple):
+    """The host and port that were advertised to a client for a broker."""
+
+    broker: int
+    address: str
+
+
 class Transactions(NamedTuple):
     id: str
     committed: int
@@ -55,6 +70,8 @@ class PartitionFacts(NamedTuple):
     `was_empty`, `at_beginning` and `at_end` describe the offset `start`, and `skipped` has the records before it.
     `position` is the offset after the last record that was sent, and `unsent` has the records from there on.
     `is_replaced`: the topic has been deleted since, and may have been created again.
+    `sent_end` is the highest offset at which the last response may have ended. It could read up to `readable_end` now.
+    `skipped_to` has the offsets of the latest seeks forward. For `has_aborted`, see TopicRead.
     """
 
     topic: str
@@ -74,12 +91,17 @@ class PartitionFacts(NamedTuple):
     seeks_forward: int
     seek_offset: int
     is_replaced: bool
+    sent_end: int = 0
+    readable_end: int = 0
+    skipped_to: tuple[int, ...] = ()
+    has_aborted: bool = False
 
 
 class MembershipFacts(NamedTuple):
     """What one connection has done in a group. `assigned` is None if it is unknown.
 
     `stored` has the topic, partition, offset and time of each first OffsetFetch. `committed` has the latest commits.
+    `sent_for` has the member ids that a producer has named with its offsets.
     """
 
     group: str
@@ -95,6 +117,8 @@ class MembershipFacts(NamedTuple):
     left_at: float | None
     stored: list[tuple[str, int, int, float]]
     committed: list[tuple[str, int, int]]
+    reassigned_at: float | None = None
+    sent_for: tuple[str, ...] = ()
 
 
 class Connection(NamedTuple):
@@ -102,6 +126,7 @@ class Connection(NamedTuple):
 
     `has_gaps`: the broker has forgotten a part of what this client did.
     `user` is the name that has authenticated or tried to, if there is one.
+    `addresses` has the advertised addresses that differ from the one that the client had connected to.
     """
 
     broker: int
@@ -124,6 +149,9 @@ class Connection(NamedTuple):
     requests: dict[str, list[str]]
     errors: list[Failure]
     user: str = ""
+    min_bytes: int = 1
+    time_lookups: tuple[TimeLookup, ...] = ()
+    addresses: tuple[Address, ...] = ()
 
 
 class TopicWrite(NamedTuple):
@@ -144,6 +172,8 @@ class TopicRead(NamedTuple):
     `sent` counts a record once if one connection has fetched it again. `unsent` has the records that follow now.
     `is_held_back`: an open transaction keeps further records from this read_committed consumer.
     `seek_offset` is the offset of the latest seek, for one partition.
+    `unsent` and `seeks_forward` leave out the records that other members of its group have taken over.
+    `has_aborted`: this read_uncommitted consumer was sent records of an aborted transaction.
     `is_replaced`: the topic has been deleted since, and may have been created again.
     """
 
@@ -164,6 +194,7 @@ class TopicRead(NamedTuple):
     seek_offset: int | None = None
     is_created: bool = False
     is_replaced: bool = False
+    has_aborted: bool = False
 
 
 class GroupUse(NamedTuple):
@@ -172,6 +203,8 @@ class GroupUse(NamedTuple):
     `seconds` is the time from its first join until it left, or until now. `committed` has its latest commits by topic
     and partition. `uncommitted` is the number of offsets that it was sent after those, or None if that is unknown.
     `is_transactional`: a producer's transactions have committed the offsets.
+    `rebalanced_at` is when a rebalance last replaced its assignment.
+    `others_subscribed` has the topics to which only other members have subscribed.
     """
 
     group: str
@@ -184,6 +217,8 @@ class GroupUse(NamedTuple):
     committed: dict[str, dict[int, int]]
     uncommitted: int | None
     is_transactional: bool
+    rebalanced_at: float | None = None
+    others_subscribed: tuple[str, ...] = ()
 
 
 class RecentClient(NamedTuple):
@@ -194,6 +229,7 @@ class RecentClient(NamedTuple):
     `is_complete` is false if the client may have done more, for example at a broker that was not asked.
     `may_be_another`: it has only looked things up, so it may be a further connection of another client with this id.
     `lookups` has only the topics that it has neither written nor read. `requests` has the topics of other APIs.
+    `unused_addresses` were advertised to it, but it has not written, fetched or joined a group at those brokers.
     """
 
     name: str
@@ -217,6 +253,9 @@ class RecentClient(NamedTuple):
     times: int = 1
     presence: str = ""
     text: str = ""
+    fetch_min_bytes: int = 1
+    time_lookups: tuple[TimeLookup, ...] = ()
+    unused_addresses: tuple[Address, ...] = ()
 
     @property
     def has_moved_records(self) -> bool:
@@ -226,6 +265,7 @@ class RecentClient(NamedTuple):
     def topics(self) -> set[str]:
         return {
             *(entry.topic for entries in (self.writes, self.reads, self.lookups, self.errors) for entry in entries),
+            *(lookup.topic for lookup in self.time_lookups),
             *(topic for use in self.groups for topic in (*use.subscribed, *use.committed)),
             *(topic for topics in self.requests.values() for topic in topics),
         } - {""}

@@ -72,7 +72,9 @@ class ReadCounter:
         least = records(*((first, end) for first, end, _ in ends)).least
         most = records(*((first, end) for first, _, end in ends)).most
         _, earliest_end, latest_end = ends[-1] if ends else (read.start,) * 3
-        unsent, is_held_back = Figure(), False
+        has_aborted = least != most and not history.is_read_committed
+        has_aborted = has_aborted and any(_begins_abort(as_read, first, end) for first, end, _ in ends)
+        unsent, is_held_back, end = Figure(), False, 0
         if log is not None:
             end = log.last_stable_offset if history.is_read_committed else log.high_watermark
             start = log.log_start_offset
@@ -97,6 +99,10 @@ class ReadCounter:
             seeks_forward=read.seeks_forward,
             seek_offset=read.seek_offset,
             is_replaced=is_replaced,
+            sent_end=latest_end,
+            readable_end=end,
+            skipped_to=read.skipped_to,
+            has_aborted=has_aborted,
         )
 
     def _end_of(self, log: "UnifiedLog | None", response: Response) -> Range:
@@ -138,6 +144,16 @@ def _has_aborts(log: "UnifiedLog", first: int, end: int) -> bool:
         return any(aborted.first_offset < end for aborted in log.aborted_transactions(first, end))
     except OSError:  # the figure stays a range; fetches report the error
         return True
+
+
+def _begins_abort(log: "UnifiedLog | None", first: int, end: int) -> bool:
+    """Returns whether a range has the first record of an aborted transaction. The index shows none of the others."""
+    if log is None or (first := max(first, log.log_start_offset)) >= end:
+        return False
+    try:
+        return any(first <= aborted.first_offset < end for aborted in log.aborted_transactions(first, end))
+    except OSError:  # fetches report the error
+        return False
 
 
 def _after_last_record(log: "UnifiedLog | None", end: int, history: ConnectionHistory) -> int:

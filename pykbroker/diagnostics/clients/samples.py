@@ -3,13 +3,15 @@
 from itertools import islice
 from typing import Any, Final
 
+from pykbroker.config.sources.hosts import is_localhost
 from pykbroker.diagnostics.error_rows import error_rows
 from pykbroker.diagnostics.requests import SampledResponse
 from pykbroker.diagnostics.view import View
-from pykbroker.events.history import MAX_GROUPS, MAX_ID_LENGTH, MAX_LOOKUPS, ConnectionHistory
+from pykbroker.events.history import MAX_ADDRESSES, MAX_GROUPS, MAX_ID_LENGTH, MAX_LOOKUPS, ConnectionHistory
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import CoordinatorType
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text.addresses import host_and_port
 
 _MAX_REQUESTS: Final = 10
 _MAX_TOPICS: Final = 3  # of one other request
@@ -45,9 +47,16 @@ def note_sample(sampled: SampledResponse, view: View) -> None:
     for entry in error_rows(sampled):
         if (key, entry.code) not in _STEPS:
             history.on_error(key, entry.code, entry.topic(view))
-    if key in _ROUTINE:
-        return
-    request = sampled.sampled_request.request
+    if key == ApiKey.LIST_OFFSETS:
+        _note_times(history, sampled)
+    elif key in (ApiKey.METADATA, ApiKey.FIND_COORDINATOR) and sampled.response is not None:
+        _note_addresses(history, sampled, view)
+    if key not in _ROUTINE:
+        _note_request(history, sampled, view)
+
+
+def _note_request(history: ConnectionHistory, sampled: SampledResponse, view: View) -> None:
+    key, request = sampled.key, sampled.sampled_request.request
     if key not in (ApiKey.METADATA, ApiKey.FIND_COORDINATOR, ApiKey.HEARTBEAT):
         _note_other_request(history, key, request)
     elif request is None:
@@ -73,6 +82,33 @@ def _note_lookups(history: ConnectionHistory, sampled: SampledResponse, view: Vi
         name = (topic.name or "")[:_MAX_TOPIC_LENGTH]
         if name and (name in history.lookups or len(history.lookups) < MAX_LOOKUPS):
             history.lookups[name] = request.at, name in view.broker.image.topics and name not in missing
+
+
+def _note_times(history: ConnectionHistory, sampled: SampledResponse) -> None:
+    request, response = sampled.sampled_request.request, sampled.response
+    if request is None or response is None or sampled.sampled_request.version == 0:  # version 0 finds only segments
+        return
+    times = {
+        (each.name, entry.partition_index): entry.timestamp for each in request.topics for entry in each.partitions
+    }
+    for name, entry in ((each.name, entry) for each in response.topics for entry in each.partitions):
+        time = times.get(
+            (name, entry.partition_index), -1
+        )  # negative values stand for the beginning, the end and so on
+        if time >= 0 and not entry.error_code and (name in history.times or len(history.times) < MAX_LOOKUPS):
+            history.times[name] = time, entry.offset >= 0 or history.times.get(name) == (time, True)
+
+
+def _note_addresses(history: ConnectionHistory, sampled: SampledResponse, view: View) -> None:
+    """Records the addresses in a response that lead elsewhere than the client has connected to."""
+    peer, response = sampled.sampled_request.peer, sampled.response
+    nodes = response.brokers if sampled.key == ApiKey.METADATA else response.coordinators or [response]
+    # This broker does not know on which ports the others listen, so its own port stands for theirs.
+    has_other_port = any(node.node_id == view.broker.node_id and node.port != peer.local_port for node in nodes)
+    for node in nodes:
+        is_same_host = node.host == peer.local_host or (is_localhost(node.host) and is_localhost(peer.host))
+        if node.host and (has_other_port or not is_same_host) and len(history.addresses) < MAX_ADDRESSES:
+            history.addresses[node.node_id] = host_and_port(node.host, node.port)
 
 
 def _note_other_request(history: ConnectionHistory, key: int, request: Any) -> None:

@@ -1,12 +1,14 @@
 """Turns the histories of one broker's connections into plain values, and counts the records that they were sent."""
 
 from collections.abc import Callable, Iterable, Iterator
+from copy import deepcopy
 from heapq import nlargest
 from math import inf
 from typing import TYPE_CHECKING, Final
 
 from pykbroker.coordinator.transaction.transaction_metadata import ONGOING
 from pykbroker.diagnostics.clients.model import (
+    Address,
     BrokerClients,
     Connection,
     Failure,
@@ -14,6 +16,7 @@ from pykbroker.diagnostics.clients.model import (
     MembershipFacts,
     Rebalance,
     Standing,
+    TimeLookup,
     Transactions,
 )
 from pykbroker.diagnostics.clients.reads import ReadCounter
@@ -39,7 +42,8 @@ class Summary:
     def __init__(self, broker: "Services", why: "Why", is_serving: Callable[[], bool]) -> None:
         self._broker, self._closed = broker, why.closed_connections
         self._now = broker.clock.monotonic()
-        self._shift = broker.clock.wall_ms() / 1000 - self._now
+        self._wall_times = deepcopy(why.journal.wall_times)  # so that equal times stay equal between the steps
+        self._wall_times.observe(self._now, broker.clock.wall_ms())
         self._reads = ReadCounter(broker, is_serving)
         self._awaited: set[tuple[str, str]] = set()  # the group and the id of each member that a rebalance waits for
         self._left_out_at: dict[tuple[str, str], float] = {}
@@ -59,7 +63,7 @@ class Summary:
             yield from self._add(history)
 
     def _time(self, monotonic: float) -> float:
-        return round(monotonic + self._shift, 3)
+        return round(self._wall_times.of(monotonic), 3)
 
     def _maybe_time(self, monotonic: float | None) -> float | None:
         return None if monotonic is None else self._time(monotonic)
@@ -107,6 +111,9 @@ class Summary:
             requests={API_TABLE[key].name: list(names) for key, names in history.requests.items()},
             errors=[_failure(*error) for error in history.errors],
             user=history.user,
+            min_bytes=history.min_bytes,
+            time_lookups=tuple(TimeLookup(topic, *lookup) for topic, lookup in history.times.items()),
+            addresses=tuple(Address(*entry) for entry in history.addresses.items()),
         )
         self.result.connections.append(connection)
         for topic in {topic for topic, _ in (*history.written, *history.reads, *history.acquired)}:
@@ -137,6 +144,8 @@ class Summary:
             self._maybe_time(membership.left_at),
             stored=[(*partition, offset, self._time(at)) for partition, (offset, at) in membership.stored.items()],
             committed=[(*partition, offset) for partition, offset in membership.committed.items()],
+            reassigned_at=self._maybe_time(membership.reassigned_at),
+            sent_for=membership.sent_for,
         )
 
     def _standing(self, group: str, membership: Membership) -> Standing:

@@ -1,6 +1,7 @@
 """Puts the account of recent clients into words. Every name in it was chosen by a client, and so may be quoted."""
 
 from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from pykbroker.diagnostics.clients.model import (
@@ -10,6 +11,7 @@ from pykbroker.diagnostics.clients.model import (
     Lookup,
     Rebalance,
     RecentClient,
+    TimeLookup,
     TopicRead,
     TopicWrite,
     Transactions,
@@ -39,7 +41,9 @@ def describe(client: RecentClient, now: float) -> str:
         *_limited([_write(write) for write in client.writes], "wrote to"),
         *_transactions(client.transactions),
         *_limited([_read(read, client, stayed) for read in client.reads], "read"),
-        *_groups(client),
+        *_limited([_time_lookup(lookup) for lookup in client.time_lookups], "looked up offsets by time in"),
+        *([f"fetched with fetch.min.bytes={client.fetch_min_bytes}"] if client.fetch_min_bytes > 1 else []),
+        *_groups(client, now),
         *_lookups(client),
         *_requests(client),
         *_failures(client),
@@ -48,6 +52,7 @@ def describe(client: RecentClient, now: float) -> str:
         clauses.append(f"last fetched {words.duration(now - client.fetched_at)} ago")
     if not clauses:
         clauses.append(_nothing(client, stayed))
+    clauses += _addresses(client)
     if client.may_be_another and not client.requests:
         clauses[-1] += " (or is a further connection of another client with this id)"
     count = f"{client.clients}{'' if client.is_complete else ' or more'}"
@@ -152,6 +157,8 @@ def _read(read: TopicRead, client: RecentClient, stayed: float) -> str:
     else:
         result = "received nothing" + ("" if client.left_at is None else f" in {words.whole_seconds(stayed)}")
     facts = [f"{_start(read)}, and {result}"]
+    if read.has_aborted:
+        facts[0] += ", including aborted ones (isolation.level=read_uncommitted)"
     last = ", last" if read.seeks_back + read.seeks_forward > 1 else ""
     target = "" if read.seek_offset is None else f"{last} to offset {read.seek_offset}"
     if seeks := [
@@ -189,22 +196,52 @@ def _skipped(read: TopicRead) -> str:
     return "its records had been deleted" if read.at_beginning else _records(read.skipped)
 
 
-def _groups(client: RecentClient) -> Iterator[str]:
+def _time_lookup(lookup: TimeLookup) -> str:
+    try:
+        time = f"{datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=lookup.timestamp_ms):%Y-%m-%d %H:%M:%S} UTC"
+    except OverflowError:
+        time = f"timestamp {lookup.timestamp_ms}"
+    return f"looked up the offsets of {words.name(lookup.topic)} at {time}" + (
+        "" if lookup.found else ", and found no record that recent"
+    )
+
+
+def _addresses(client: RecentClient) -> Iterator[str]:
+    given = [f"{each.address} for broker {each.broker}" for each in client.unused_addresses]
+    if len(given) > _MAX_LISTED:
+        given[_MAX_LISTED - 1 :] = [f"{len(given) - _MAX_LISTED + 1} more"]
+    if given:
+        noun = "address" if len(given) == 1 else "addresses"
+        yield f"was given the {noun} {words.listed(given)}, and did not come back there to write or fetch"
+
+
+def _groups(client: RecentClient, now: float) -> Iterator[str]:
     for use in client.groups:
-        clauses = list(_group(use, client))
+        clauses = list(_group(use, client, now))
         if clauses and len(client.groups) > 1:
             clauses[0] = f"in {words.name(use.group)}, {clauses[0]}"
         yield from clauses
 
 
-def _group(use: GroupUse, client: RecentClient) -> Iterator[str]:
-    if use.standing == "unknown":
-        return
+def _subscription(use: GroupUse, client: RecentClient) -> Iterator[str]:
+    """Yields nothing in the usual case, in which the client and its group use just the topics that it has read."""
     fetched = {read.topic for read in client.reads}
-    if unread := [topic for topic in use.subscribed if topic not in fetched]:
+    known = fetched.union(lookup.topic for lookup in client.lookups)
+    if use.others_subscribed:
+        others = words.names(use.others_subscribed)
+        yield f"subscribed to {_looked_up(use.subscribed, client.lookups)}, and other members to {others}"
+    elif use.subscribed and known.difference(use.subscribed) and not use.pattern:
+        yield f"last subscribed only to {_looked_up(use.subscribed, client.lookups)}"
+    elif unread := [topic for topic in use.subscribed if topic not in fetched]:
         yield f"subscribed to {_looked_up(unread, client.lookups)}"
     if use.pattern:
         yield f"subscribed to the pattern {words.name(use.pattern)}"
+
+
+def _group(use: GroupUse, client: RecentClient, now: float) -> Iterator[str]:
+    if use.standing == "unknown":
+        return
+    yield from _subscription(use, client)
     if use.standing != "assign" and not use.assignments and use.seconds:
         if use.standing == "left" or client.left_at is not None:
             yield f"left after {words.whole_seconds(use.seconds)}, before it had partitions"
@@ -214,6 +251,8 @@ def _group(use: GroupUse, client: RecentClient) -> Iterator[str]:
     yield from _assignment(use, client)
     if use.assignments >= _MANY_ASSIGNMENTS * client.clients:
         yield f"got {use.assignments:,} assignments"
+    if use.rebalanced_at is not None:
+        yield f"its last rebalance was {words.whole_seconds(now - use.rebalanced_at)} ago"
     yield from _commits(use, client)
     yield from _standing(use, client)
 
@@ -276,6 +315,7 @@ def _looked_up(topics: Sequence[str], lookups: Sequence[Lookup]) -> str:
 
 def _lookups(client: RecentClient) -> Iterator[str]:
     named = {topic for use in client.groups for topic in (*use.subscribed, *use.committed)}
+    named.update(lookup.topic for lookup in client.time_lookups)
     if topics := [lookup.topic for lookup in client.lookups if lookup.topic not in named]:
         has_only_looked = client.is_complete and not (client.reads or client.groups or client.writes or client.requests)
         yield f"looked up {_looked_up(topics, client.lookups)}{', and sent no records' if has_only_looked else ''}"

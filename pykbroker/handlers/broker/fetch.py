@@ -254,7 +254,7 @@ class Fetch:
         if is_first and params.replica_id < 0 and (history := self.ctx.history) is not None:
             history.fetched_at = self.ctx.received_at
             if len(responder.partitions) > history.max_fetched:
-                history.is_read_committed = params.is_read_committed
+                history.is_read_committed, history.min_bytes = params.is_read_committed, params.min_bytes
                 note_starts(history, replicas, responder.partitions, self.denied)
         if VERIFY and is_first:
             verify_idle(replicas, responder.partitions.idle_entries(), params, self.ctx.api_version)

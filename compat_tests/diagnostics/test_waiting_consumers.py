@@ -256,3 +256,21 @@ def test_fetch_min_bytes_delay_is_reported_unless_fetches_fill_up(kafka, app, si
         "because each fetch waits for 10 kB (fetch.min.bytes). Set fetch.min.bytes=1."
     )
     assert [one.text for one in events_of(kafka, "fetch_waits")] == ([text] if is_late else [])
+
+
+def test_a_late_fetch_is_not_blamed_on_another_group_with_the_same_client_id(kafka, app):
+    app.librdkafka("orders", group_protocol="consumer")
+    app.read()
+    app.consumer.pause(app.consumer.assignment())
+    settings = {"group.id": "archive", "client.id": "app", "auto.offset.reset": "earliest"}
+    settings |= {"fetch.min.bytes": 10_000, "fetch.wait.max.ms": 1000}
+    with closing(Consumer(kafka.client_config() | settings)) as archive:
+        archive.assign([TopicPartition("orders", 0)])
+
+        def deliver_late():
+            kafka.produce("orders", "x")
+            kafka.clock.advance(seconds=1)
+            archive.poll(60)
+            return events_of(kafka, "fetch_waits")
+
+        assert [event.group for event in app.poll_until(deliver_late)] == ["archive"]

@@ -90,6 +90,9 @@ class Diagnosis:
             yield
 
     def deliver(self, event: object, view: View) -> None:
+        request = event.sampled_request if isinstance(event, SampledResponse) else event
+        if isinstance(request, SampledRequest) and request.history is not None:
+            view.sampled[request.peer] = request.history
         if isinstance(event, SampledResponse):
             self._run(_ACCOUNT, partial(_note_sample, event), view, is_state=False)
         kind = event.key if isinstance(event, (SampledRequest, SampledResponse)) else type(event)

@@ -58,14 +58,5 @@ def positions(sampled: SampledRequest, view: View) -> Mapping[TopicPartition, in
 
 
 def group_of(peer: Peer, partition: TopicPartition, view: View) -> str | None:
-    """Returns the group in which the client is assigned `partition`, if there is exactly one. Fetch has no group id."""
-    groups = [
-        group.name
-        for group in view.groups.values()
-        if any(member.client_id == peer.client for _, member in group.group.members.items())
-        and any(
-            (member.client, member.host) == (peer.client, peer.host) and partition in member.partitions
-            for member in group.members
-        )
-    ]
-    return groups[0] if len(groups) == 1 else None
+    """Returns the group of this coordinator that a connection fetches `partition` for, if exactly one fits."""
+    return view.namesakes.group_of(peer, partition, view.now)

@@ -1,4 +1,4 @@
-"""Infers the group of a fetching connection, and the offset at which it started.
+"""Follows the offset at which a consumer started, and its later fetches. clients/identity.py finds its group.
 
 A Fetch request has no group id. A new consumer sends OffsetFetch, then ListOffsets if nothing is committed, and then
 fetches from the returned offset. Only a broker that is both the group's coordinator and the partition's leader sees
@@ -11,14 +11,15 @@ from itertools import islice
 from math import inf
 from typing import ClassVar, NamedTuple
 
+from pykbroker.diagnostics.clients.identity import MAX_START_SECONDS
 from pykbroker.diagnostics.fetch_outcomes import outcomes
-from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, requested_offsets
+from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, group_of, requested_offsets
 from pykbroker.diagnostics.recent import Recent, RecentByClient
 from pykbroker.diagnostics.remote.facts import Committed, Result
 from pykbroker.diagnostics.remote.strangers import MAX_STRANGERS
 from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Findings, Rule
-from pykbroker.diagnostics.starts import MAX_START_SECONDS, Identified, Start
+from pykbroker.diagnostics.starts import Identified, Start
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
@@ -39,9 +40,8 @@ class Fetched(NamedTuple):
 
 
 class _Lookup(NamedTuple):
-    """An OffsetFetch result. `group` is None if consumers of several groups start concurrently with one client.id."""
+    """An OffsetFetch result."""
 
-    group: str | None
     committed: int
     peer: Peer
     at: float
@@ -54,7 +54,7 @@ class PositionRule(Rule):
     EVENTS: ClassVar[tuple[type, ...]] = (Closed, Identified)
 
     def __init__(self) -> None:
-        self._lookups: Recent[tuple[str, str, TopicPartition], _Lookup] = Recent(_MAX_ENTRIES)
+        self._lookups: Recent[tuple[str, str, TopicPartition], _Lookup] = Recent(_MAX_ENTRIES)  # client id, group
         # The offset and the time of each listed end, by client id and host, because a client may fetch on another
         # connection.
         self._listed: Recent[tuple[str, str, TopicPartition], dict[int, tuple[int, float]]] = Recent(_MAX_ENTRIES)
@@ -143,10 +143,7 @@ class PositionRule(Rule):
         peer = sampled.sampled_request.peer
         self._connected[peer] = None
         for group, partition, committed in islice(committed_offsets(sampled, view), MAX_PARTITIONS):
-            key = peer.client, peer.host, partition
-            other = self._lookups.get(key)
-            is_unclear = other is not None and other.group != group and self._is_current(other, view)
-            self._lookups[key] = _Lookup(None if is_unclear else group, committed, peer, view.now)
+            self._lookups[peer.client, group, partition] = _Lookup(committed, peer, view.now)
 
     def _is_current(self, lookup: _Lookup, view: View) -> bool:
         is_fresh = max(view.now - MAX_START_SECONDS, view.incomplete_at) < lookup.at
@@ -183,19 +180,19 @@ class PositionRule(Rule):
         return min(fitting, default=None)
 
     def _start(self, peer: Peer, partition: TopicPartition, offset: int, view: View) -> Start | None:
-        lookup = self._lookups.get((peer.client, peer.host, partition))
         topic = view.broker.image.topics.get(partition.topic)
         if topic is None:
             return None
         reset = self._reset(peer, partition, offset, view)
-        if lookup is None or lookup.group is None or not self._is_current(lookup, view):
+        group = group_of(peer, partition, view) or ""
+        lookup = self._lookups.pop((peer.client, group, partition), None)
+        if lookup is None or not self._is_current(lookup, view):
             is_stranger = view.is_cluster and GROUP_METADATA_TOPIC in view.broker.image.topics
             return Start("", peer, partition, topic.id, offset, reset) if is_stranger else None
-        del self._lookups[peer.client, peer.host, partition]
         if offset == lookup.committed:
-            return Start(lookup.group, peer, partition, topic.id, offset, None)
+            return Start(group, peer, partition, topic.id, offset, None)
         if lookup.committed < 0 and reset is not None:
-            return Start(lookup.group, peer, partition, topic.id, offset, reset)
+            return Start(group, peer, partition, topic.id, offset, reset)
         return None
 
     def _results(self, sampled: SampledResponse, view: View) -> Iterator[tuple[Start, Fetched]]:

@@ -5,8 +5,6 @@ from typing import NamedTuple
 from pykbroker.diagnostics.requests import Peer
 from pykbroker.ids import TopicPartition, Uuid
 
-MAX_START_SECONDS = 10.0  # seconds from the assignment or OffsetFetch to the first Fetch
-
 
 class Start(NamedTuple):
     """A consumer's first Fetch of a partition. `group` is empty if it is unknown.

@@ -4,6 +4,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.config.listeners import inter_broker_listener
+from pykbroker.diagnostics.clients.namesakes import Namesakes
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.remote.facts import Facts
 from pykbroker.diagnostics.remote.strangers import Strangers
@@ -12,6 +13,7 @@ from pykbroker.ids import Endpoint, TopicPartition, Uuid
 from pykbroker.state.groups import GroupView, coordinated_groups, find_group
 
 if TYPE_CHECKING:
+    from pykbroker.events.history import ConnectionHistory
     from pykbroker.log.directory.saved_copies import SavedCopy
     from pykbroker.log.inspection.copy_content import Extent
     from pykbroker.protocol.fast_fetch_request import Row
@@ -41,6 +43,7 @@ class View:
         self.latest_fetches: Recent[Peer, SampledFetch] = Recent()
         self.facts = Facts()
         self.strangers = Strangers()
+        self.sampled: dict[Peer, ConnectionHistory] = {}  # the connections of the samples so far
         self.session_offsets: dict[object, dict[TopicPartition, int]] = {}  # cached by fetch_positions.positions
         self.saved_copies: list[SavedCopy] = []
         self.saved_extents: dict[str, Extent | None] = {}  # by the copy's path
@@ -49,6 +52,10 @@ class View:
     def groups(self) -> dict[str, GroupView]:
         """Returns the groups with members that this broker coordinates."""
         return {view.name: view for view in coordinated_groups(self.broker, with_members=True)}
+
+    @cached_property
+    def namesakes(self) -> Namesakes:
+        return Namesakes(self.broker, self.groups, self.sampled)
 
     @cached_property
     def is_cluster(self) -> bool:

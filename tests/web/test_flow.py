@@ -115,3 +115,10 @@ def test_group_stays_listed_for_a_minute_without_its_coordinator():
     assert (list(picture.groups), group.health, group.lag) == (["g"], "unknown", None)
     list(picture.update({1: []}, 62))
     assert not picture.groups
+
+
+def test_fetches_of_a_client_id_that_two_groups_share_count_once():
+    picture, groups = Picture(), {name: Group(name, "classic", "Stable", [MEMBER], ["t"], {}) for name in "gh"}
+    for second in range(20):
+        sample(picture, second, steady(second), None, groups=groups, fetched=[("reader", "t", 2000)])
+    assert [group.rates for group in picture.groups.values()] == [{"t": 100}] * 2

@@ -7,7 +7,8 @@ samples     adds the lookups, other requests and errors that sampled requests sh
 summary     turns one broker's histories into plain values
 reads       counts the records that a consumer was sent
 rebalances  finds the rebalances that wait for a member
-identity    decides which connections belong to one client
+identity    decides whose connection it is, also for the rules and the page
+namesakes   passes one broker's histories to identity, for the rules
 combining   turns the connections of a client into its entry
 model       the plain values, of a connection and of a client
 text        the words for one client

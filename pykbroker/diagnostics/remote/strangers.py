@@ -11,10 +11,11 @@ from dataclasses import dataclass
 from math import inf
 from typing import Literal
 
+from pykbroker.diagnostics.clients.identity import MAX_START_SECONDS
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.remote.facts import ActiveGroups, Committed, Facts, History
 from pykbroker.diagnostics.remote.group_log import Assignment
-from pykbroker.diagnostics.starts import MAX_START_SECONDS, Identified, Start
+from pykbroker.diagnostics.starts import Identified, Start
 from pykbroker.ids import TopicPartition
 
 MAX_STRANGERS = 1000  # starts that wait for their group

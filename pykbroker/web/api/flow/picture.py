@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from math import inf
 from typing import Generic, TypeVar
 
+from pykbroker.diagnostics.clients.identity import groups_by_client_id
 from pykbroker.state import model
 from pykbroker.web.api.flow.group import HISTORY, Group, Health
 from pykbroker.web.api.flow.scan import Changes, Moved, TopicState, Trouble
@@ -183,21 +184,24 @@ class Picture:
             self._next_record = now + HISTORY * points / _MAX_POINTS
 
     def _attribute_fetches(self, now: float) -> Steps:
-        """Attributes fetches to groups by client id, because a Fetch names no group. Estimates records from bytes."""
+        """Estimates records from the bytes that each client id has fetched. Groups with one id get equal parts."""
         lone: Rates = {}
         members = {}
         for name, clients in self._fetched.rates.items():
             if (topic := self.topics.get(name)) is None:
                 continue
             per_byte = topic.records / max(topic.size, 1)
-            in_groups: set[str] = set()
-            for group in map(self.groups.__getitem__, self.readers.get(name, ())):
-                in_groups |= (own := {member.client for member in group.state.members})
-                # The group has no commits, so its rate is estimated from the bytes that its members fetch.
-                if group.health is Health.NO_OFFSETS:
-                    group.rates[name] = per_byte * sum(clients.get(client, 0) for client in own)
+            groups = [self.groups[group] for group in self.readers.get(name, ())]
+            owners = groups_by_client_id((group.state for group in groups), name)
+            fetched: dict[str, float] = defaultdict(float)
+            for client, names in owners.items():
+                for owner in names:
+                    fetched[owner] += clients.get(client, 0) / len(names)
+            for group in groups:
+                if group.health is Health.NO_OFFSETS:  # there are no commits that would give its rate
+                    group.rates[name] = per_byte * fetched[group.name]
             for client, rate in clients.items():
-                seen = members[client, name] = now if client in in_groups else self._members.get((client, name), -inf)
+                seen = members[client, name] = now if client in owners else self._members.get((client, name), -inf)
                 # Wait before listing a former member as a consumer without a group, because its rate still includes the
                 # fetches that it made as a member.
                 if now - seen > 2 * _READER_STAYS + now - self.now:

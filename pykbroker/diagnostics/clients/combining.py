@@ -257,7 +257,7 @@ class _Entry:
             _offsets_by_topic(committed),
             None if is_transactional or self._client.count > 1 else self._uncommitted(memberships, committed),
             is_transactional,
-            max((each.reassigned_at for each in memberships if each.reassigned_at), default=None),
+            _rebalanced_at(memberships),
             tuple(sorted(self._fellows.subscribed(self._client, name) - subscribed)) if subscribed else (),
         )
 
@@ -290,6 +290,12 @@ def _standing(memberships: list[MembershipFacts]) -> Standing:
     staying = [each.standing for each in memberships if each.member_id not in left]
     default: Standing = "left" if left else "assign"
     return next((each for each in reversed(staying) if each not in ("assign", "left")), default)
+
+
+def _rebalanced_at(memberships: list[MembershipFacts]) -> float | None:
+    """Returns the time of the latest assignment after the first. A member may rejoin on a new connection."""
+    times = sorted(time for each in memberships for time in (each.assigned_at, each.reassigned_at) if time)
+    return times[-1] if len(times) > 1 else None
 
 
 def _origin(read: PartitionFacts, stored: set[tuple[str, int, int]]) -> Origin:

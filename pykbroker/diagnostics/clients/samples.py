@@ -3,6 +3,7 @@
 from itertools import islice
 from typing import Any, Final
 
+from pykbroker.config.listeners import advertised_listeners
 from pykbroker.config.sources.hosts import is_localhost
 from pykbroker.diagnostics.error_rows import error_rows
 from pykbroker.diagnostics.requests import SampledResponse
@@ -104,7 +105,8 @@ def _note_addresses(history: ConnectionHistory, sampled: SampledResponse, view: 
     peer, response = sampled.sampled_request.peer, sampled.response
     nodes = response.brokers if sampled.key == ApiKey.METADATA else response.coordinators or [response]
     # This broker does not know on which ports the others listen, so its own port stands for theirs.
-    has_other_port = any(node.node_id == view.broker.node_id and node.port != peer.local_port for node in nodes)
+    _, port = (advertised_listeners(view.broker.config) or {}).get(peer.listener, ("", 0))
+    has_other_port = port not in (0, peer.local_port)
     for node in nodes:
         is_same_host = node.host == peer.local_host or (is_localhost(node.host) and is_localhost(peer.host))
         if node.host and (has_other_port or not is_same_host) and len(history.addresses) < MAX_ADDRESSES:

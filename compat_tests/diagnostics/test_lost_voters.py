@@ -24,7 +24,7 @@ def why(capsys):
         capsys.readouterr()
         code = main(["why", "--url", port.url])
         out = capsys.readouterr().out
-        assert code == (0 if out.startswith("Nothing wrong") else 1)
+        assert code == (0 if out.startswith("No rule has a diagnosis") else 1)
         return out
 
     return run
@@ -45,7 +45,7 @@ def test_reports_follow_the_leader_and_name_the_missing_nodes(tmp_path, capsys, 
     with voters_with_pages(tmp_path) as (quorum, ports):
         Commands(quorum.bootstrap, capsys)("topics create orders -p 3 --replicas 3")
         first = await_one_active(ports)
-        eventually(lambda: why(ports[first]), lambda out: out.startswith("Nothing wrong"))
+        eventually(lambda: why(ports[first]), lambda out: out.startswith("No rule has a diagnosis"))
 
         quorum.ours[first - 1].kill()
         del ports[first]

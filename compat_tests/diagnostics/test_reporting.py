@@ -126,8 +126,8 @@ def test_why_chooses_among_running_brokers_and_forgets_killed_ones(serve, why, f
         with serve() as (_, second):
             code, text = why()
             assert (code, first in text, second in text) == (2, True, True)
-            assert f"found at {second}." in why("--bootstrap", second)[1]
-        assert f"found at {first}." in why()[1]
+            assert f"diagnosis at {second}." in why("--bootstrap", second)[1]
+        assert f"diagnosis at {first}." in why()[1]
         assert why("--bootstrap", second)[0] == 2
         assert "--http-port" in why("--url", first)[1]
     assert "`pykbroker` starts one" in why()[1]

@@ -42,7 +42,7 @@ def test_a_read_only_root_and_a_folder_at_etc_kafka_do_no_harm(container: Contai
     container.run("test ! -e /etc/kafka/docker && test ! -w /tmp")
     produce("localhost:9092", b"one")
     assert "orders" in container.run("pykbroker topics")
-    assert "Nothing wrong" in container.run("pykbroker why")
+    assert "No rule has a diagnosis" in container.run("pykbroker why")
     assert container.stop() == 0
 
 

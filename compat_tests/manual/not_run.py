@@ -20,7 +20,7 @@ class NotRun(NamedTuple):
 NOT_RUN = (
     NotRun(
         "why",
-        "Nothing wrong was found",
+        "No rule has a diagnosis",
         "shows clients that the page does not run",
         "tests/diagnostics/test_recent_clients.py::test_why_prints_the_account_and_keeps_its_exit_codes",
     ),

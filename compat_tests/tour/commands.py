@@ -36,7 +36,7 @@ FILES = {
     "kit.py": KIT,
 }
 COMMANDS = """
-pykbroker why -b {broker} => Nothing wrong
+pykbroker why -b {broker} => No rule has a diagnosis
 pykbroker why billing -b {broker} => billing
 pykbroker open -b {broker} => http://
 pykbroker topics create returns -b {broker} => returns

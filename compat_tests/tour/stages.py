@@ -32,4 +32,6 @@ def three_brokers(new_node: NewNode) -> None:
         state.create(nodes[0])
         rolling_restart.restart_each(nodes)
         routes.get_all_of_separate_node(nodes[0])
-        eventually(lambda: nodes[0].run(f"pykbroker why --url {nodes[0].url}"), lambda out: "Nothing wrong" in out)
+        eventually(
+            lambda: nodes[0].run(f"pykbroker why --url {nodes[0].url}"), lambda out: "No rule has a diagnosis" in out
+        )

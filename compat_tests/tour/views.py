@@ -14,7 +14,7 @@ VIEWS = {
     "group": ("name=billing", "orders"),
     "schemas": ("", "orders-value"),
     "schema": ("name=orders-value", "item"),
-    "events": ("", "Nothing has gone wrong"),
+    "events": ("", "No rule has a diagnosis"),
     "wire": ("", "Metadata"),
     "cluster": ("", "PLAINTEXT"),
     "transactions": ("", "stocktaking"),

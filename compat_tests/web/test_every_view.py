@@ -122,5 +122,5 @@ def test_page_asks_for_the_token_and_reports_a_stopped_broker(page):
         assert "wrong" not in page.url
         page.get_by_label("Token").fill(" s3cret ")
         page.keyboard.press("Enter")
-        expect(page.get_by_text("Nothing has gone wrong")).to_be_visible()
+        expect(page.get_by_text("No rule has a diagnosis")).to_be_visible()
     expect(page.get_by_text("pykbroker does not answer")).to_be_visible()

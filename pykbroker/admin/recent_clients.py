@@ -8,6 +8,7 @@ from math import inf
 from typing import Final
 
 from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.registry_rejections import RegistryRejections
@@ -17,6 +18,13 @@ from pykbroker.pending import Turn, in_thread
 
 RECENT_SECONDS: Final = 15 * 60.0
 MAX_CLIENTS: Final = 200  # in one response
+
+
+class Forgetting:
+    """Notes that `clear` has emptied the account. An empty account then does not show that no client came."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.has_happened = False
 
 
 @broker_call(timeout=20.0, when_stopped=True)
@@ -35,6 +43,7 @@ async def clients_of_broker(local: LocalBroker) -> BrokerClients:
 
 @broker_call
 async def forget_clients(local: LocalBroker) -> None:
+    LocalCluster.of(local).part(Forgetting).has_happened = True
     await local.broker.why.sweep()  # otherwise earlier samples would be added later
     local.broker.why.closed_connections.clear()
     for session in local.broker.tap.sessions:

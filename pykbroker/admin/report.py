@@ -44,7 +44,7 @@ async def report(cluster: Cluster) -> str:
     serving = await cluster.brokers.call_all(topic_names)
     lines += [f"broker {number} does not run" for number in cluster.brokers.ids if number not in serving]
     lines += filter(None, [cluster.partial_notice])
-    lines += map(one_line, _about_clients(await whole_account(cluster)))
+    lines += map(one_line, about_clients(await whole_account(cluster)))
     if serving:
         names, groups = next(iter(serving.values())), list(await describe_groups(cluster))
         topics = await describe_topics(cluster, names[:_MAX_LINES])
@@ -62,7 +62,8 @@ async def report(cluster: Cluster) -> str:
     return "\n".join(lines + (shortened(clients, _MAX_LINES) or ["no client has sent a request"]))
 
 
-def _about_clients(account: Account) -> Iterator[str]:
+def about_clients(account: Account) -> Iterator[str]:
+    """Yields the lines of the account that follow those of diagnoses()."""
     if account.clients:
         yield layout.heading(account)
     yield from layout.lines(account._replace(ended=[], registry_errors=[]), _MAX_LINES)  # diagnoses() has the ended

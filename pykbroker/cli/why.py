@@ -43,7 +43,7 @@ For a broker elsewhere, such as in a container, give its --http-port with --url.
 
 def why_main(arguments: list[str]) -> int:
     codes = (
-        "Exit codes: 0 nothing is wrong, 1 something is wrong or the name is unknown, 2 no response.\n"
+        "Exit codes: 0 no rule has a diagnosis, 1 there is a problem or the name is unknown, 2 no response.\n"
         "An injected fault or a group's lag may be intended, so it is reported without changing the code."
     )
     parser = Parser("pykbroker why", "Reports the current problems, the most severe first.", f"{_FINDING}\n\n{codes}")
@@ -248,22 +248,31 @@ def _why(client: Client, place: str, options: Namespace) -> int:
     recent = answer.get("recent", {})  # brokers of earlier releases do not send this field
     if name and not (answer["events"] or answer["about"]):
         wrong.append(_unknown(name, place, answer, is_remembered=bool(recent.get("clients"))))
-    notes = answer.get("notes", ())
-    caveat = f" But see the {words.count(len(notes), 'note')} on standard error." if notes else ""
-    if answer.get("partial"):
-        caveat = f" Errors inside the other nodes are not visible from here.{caveat}"
-    lines = [*wrong, *answer["about"]] or list(answer.get("obstacles", ()))
-    if not lines:
-        heading = recent.get("heading", directed("`pykbroker why NAME` reports on a group, topic or client."))
-        lines = [f"Nothing wrong was found at {place}.{caveat} {heading}", *recent.get("lines", ())]
-    elif name or not wrong:
-        lines += filter(None, [recent.get("heading"), *recent.get("lines", ())])
-    print(as_json(answer) if options.json else "\n".join(map(one_line, lines)))
-    if not options.json:
-        for note in [*notes, answer.get("partial")]:
-            if note and note not in lines:
-                print(one_line(note), file=sys.stderr)
+    if options.json:
+        print(as_json(answer))
+    else:
+        _print_report(answer, wrong, place, has_name=bool(name))
     return WRONG if wrong else WELL
+
+
+def _print_report(answer: Any, problems: list[str], place: str, *, has_name: bool) -> None:
+    recent, notes = answer.get("recent", {}), answer.get("notes", ())
+    lines = [*problems, *answer["about"]] or list(answer.get("obstacles", ()))
+    remarks = [note for note in [*notes, answer.get("partial")] if note not in lines]
+    account = [recent.get("heading"), *recent.get("lines", ())]
+    if not lines:
+        caveat = f" But see the {words.count(len(notes), 'note')} on standard error." if notes else ""
+        if answer.get("partial"):
+            caveat = f" Errors inside the other nodes are not visible from here.{caveat}"
+        heading = account[0] or directed("`pykbroker why NAME` reports on a group, topic or client.")
+        lines = [f"No rule has a diagnosis at {place}.{caveat} {heading}", *account[1:]]
+    elif has_name or not problems:
+        lines += [answer.get("sample", {}).get("text"), *account]
+    else:  # a script may count the problems on standard output, or search them for a name
+        remarks += account
+    print("\n".join(map(one_line, filter(None, lines))), flush=True)
+    for remark in filter(None, remarks):
+        print(one_line(remark), file=sys.stderr)
 
 
 def _unknown(name: str, place: str, answer: Any, *, is_remembered: bool) -> str:

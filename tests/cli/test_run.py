@@ -114,6 +114,8 @@ except kafka.errors.MessageSizeTooLargeError:
     assert (process.returncode, output) == (7, "")
     assert "exited with code 7. The broker's diagnoses:\n" in errors
     assert "message.max.bytes" in errors or "max.message.bytes" in errors
+    assert "\nThese clients were here:\n  kafka-python" in errors
+    assert "--env" not in errors
 
 
 @pytest.mark.slow

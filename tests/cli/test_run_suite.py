@@ -241,6 +241,27 @@ def test_a_failed_run_does_not_call_the_kits_of_its_tests_healthy(run):
 
 
 @pytest.mark.slow
+def test_a_failed_run_names_env_if_no_client_came(run):
+    def script(command: Command) -> None:
+        command.code = 3
+
+    code, errors = run(script)
+    verdict, account, advice = errors.splitlines()
+    assert (code, verdict) == (3, "pykbroker run: suite exited with code 3. No rule has a diagnosis.")
+    assert account.startswith("No client has sent a request")
+    assert "--env NAME" in advice
+
+
+@pytest.mark.slow
+def test_a_failed_run_does_not_take_forgotten_clients_for_none(run):
+    def script(command: Command) -> None:
+        command.call("POST", "/api/clear")
+        command.code = 3
+
+    assert run(script)[1].splitlines()[1:] == ["No client is remembered."]
+
+
+@pytest.mark.slow
 def test_the_acls_include_those_that_the_kits_of_tests_have_needed(run):
     def script(command: Command) -> None:
         named(command, "deleted", test="passed")

@@ -67,7 +67,9 @@ def why(capsys):
         capsys.readouterr()
         code = main(["why", "--url", api.url, *name])
         output = capsys.readouterr().out
-        assert code == (0 if output.startswith("Nothing wrong") or "may still be catching up" in output else 1)
+        assert code == (
+            0 if output.startswith("No rule has a diagnosis") or "may still be catching up" in output else 1
+        )
         return output
 
     return run
@@ -77,7 +79,7 @@ def why(capsys):
 def test_a_failed_request_to_the_controller_is_named(plant, why, arguments):
     plant(BROKEN_CREATE_TOPICS)
     with http_broker.served(*arguments) as api:
-        assert f"Nothing wrong was found at {api.url}. No client has sent a request" in why(api)
+        assert f"No rule has a diagnosis at {api.url}. No client has sent a request" in why(api)
         for topic in ("orders", "payments"):
             assert main(["topics", "create", topic, "-b", api.bootstrap]) == 1
         assert why(api).count("CreateTopics failed (ZeroDivisionError: division by zero)") == 1
@@ -144,7 +146,7 @@ def test_a_replica_that_is_out_of_sync_is_named_before_the_rule_confirms_it(why)
 def test_a_replica_that_is_catching_up_is_only_a_note(plant, why):
     plant(CATCHING_UP)
     with http_broker.served() as api:
-        assert why(api).startswith("Nothing wrong")
+        assert why(api).startswith("No rule has a diagnosis")
         assert "may still be catching up" in str(api.get("why")["notes"])
 
 

@@ -26,7 +26,7 @@ def test_faults_and_lagging_groups_give_notes(capsys):
         assert "fail(Produce, NOT_ENOUGH_REPLICAS) is on" in why("orders").err
         assert "is well" not in why("orders").out
         api.call("faults/off")
-        assert why().out.startswith("Nothing wrong")
+        assert why().out.startswith("No rule has a diagnosis")
 
         assert after_a_write().startswith("Group billing has no members: 1 behind.\nThese clients were here")
         assert [bool(why(name).err) for name in ("billing", "orders", "other")] == [True, True, False]

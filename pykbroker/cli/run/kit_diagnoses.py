@@ -18,9 +18,11 @@ class KitDiagnoses:
         self._unreported: dict[ThreadLink, str] = {}  # the names of the running kits that have got no result
         self._lock = threading.Lock()  # keeps a kit open while another thread reads it
         self._lines: list[str] = []
+        self.has_kits = False
         self.has_failed_test = False
 
     def started(self, link: ThreadLink, options: Options, test: str | None) -> None:
+        self.has_kits = True
         self._unreported[link] = test or "a kit without a name"
         if self._other:
             self._other.started(link, options, test)

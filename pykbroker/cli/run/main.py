@@ -8,7 +8,7 @@ import os
 import re
 import sys
 from argparse import REMAINDER, ArgumentTypeError, Namespace
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
@@ -32,7 +32,8 @@ examples:
   pykbroker run --loss-check -- go test -count=1 ./billing
 
 The command gets KAFKA_BOOTSTRAP_SERVERS, SCHEMA_REGISTRY_URL and PYKBROKER_HTTP_URL.
-If it fails, the broker's diagnoses are printed. KAFKA_* variables do not configure this broker."""
+If it fails, the broker's diagnoses and what each client did are printed.
+KAFKA_* variables do not configure this broker."""
 
 
 def parser() -> Parser:
@@ -246,12 +247,27 @@ def _report(program: str, outcome: "Outcome") -> None:
     if outcome.broker_failure is not None:
         _say(outcome.broker_failure)
     elif outcome.diagnoses is not None:
-        verdict = "The broker's diagnoses:" if outcome.diagnoses else "The broker has diagnosed no problem."
+        verdict = "The broker's diagnoses:" if outcome.diagnoses else "No rule has a diagnosis."
         if outcome.has_failed_test and not outcome.diagnoses:
             verdict = "Each failed test prints the diagnoses of its own kit."
         _say(f"{program} exited with code {outcome.exit_code}. {verdict}")
         for line in outcome.diagnoses:
             print(f"  {one_line(line)}", file=sys.stderr)
+        for line in _account_lines(outcome):
+            print(one_line(line), file=sys.stderr)
+
+
+def _account_lines(outcome: "Outcome") -> Iterator[str]:
+    from pykbroker.admin.report import about_clients
+    from pykbroker.diagnostics.clients.layout import heading
+
+    if (account := outcome.account) is None:
+        return
+    if not (account.clients or outcome.has_kits):  # tests with kits of their own do not need the run's broker
+        yield heading(account)
+        if account.is_complete and not (account.has_forgotten or outcome.diagnoses):
+            yield "The address was in KAFKA_BOOTSTRAP_SERVERS. If your program reads another variable, add --env NAME."
+    yield from about_clients(account)
 
 
 def _say(message: str) -> None:

@@ -11,13 +11,15 @@ from typing import NamedTuple, Protocol
 from pykbroker import system
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options
-from pykbroker.admin.notices.operations import labelled, notices
+from pykbroker.admin.notices.operations import all_notices, labelled
+from pykbroker.admin.recent_clients import Forgetting, whole_account
 from pykbroker.admin.report import diagnoses
 from pykbroker.cli.http_port import PAGE_SITE
 from pykbroker.cli.run import variables
 from pykbroker.cli.run.kit_diagnoses import KitDiagnoses
 from pykbroker.cli.run.watchdog import NO_COMMAND, watchdog
 from pykbroker.config.sources import java_options
+from pykbroker.diagnostics.clients.model import Account
 from pykbroker.kit_server.fresh_kits import KitDefaults, KitHook, KitObserver
 from pykbroker.kit_server.kit_projects import KitProjects
 from pykbroker.log.descriptors import lower_limit, raise_limit
@@ -60,7 +62,10 @@ class Setup(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """`diagnoses` is None unless the command has failed. `broker_failure` describes a crash of a broker."""
+    """`diagnoses` and `account` are None unless the command has failed. `broker_failure` describes a broker's crash.
+
+    `account` has the clients of the run's own brokers. `has_kits` is true if the command has created further ones.
+    """
 
     exit_code: int
     is_interrupted: bool
@@ -70,6 +75,8 @@ class Outcome(NamedTuple):
     broker_failure: str | None = None
     has_failed_test: bool = False
     notices: Sequence[str] = ()
+    account: Account | None = None
+    has_kits: bool = False
 
 
 class CommandError(Exception):
@@ -108,7 +115,12 @@ def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unatte
                 return outcome
             # These brokers are deleted, and a command without an address would change the user's own.
             lines = list(map(Target(UNKNOWN_ADDRESS).direct, [*link.call(diagnoses), *kits.finish()]))
-            return outcome._replace(diagnoses=lines, has_failed_test=kits.has_failed_test)
+            return outcome._replace(
+                diagnoses=lines,
+                has_failed_test=kits.has_failed_test,
+                account=link.call(_account),
+                has_kits=kits.has_kits,
+            )
         except BrokerFailure as failure:
             return outcome._replace(broker_failure=str(failure))
 
@@ -137,10 +149,17 @@ def serving(
         yield link, link.call(_serve_http, page, registry), report_pid
 
 
+async def _account(kit: LocalCluster) -> Account:
+    account = await whole_account(kit)
+    if not account.clients and kit.part(Forgetting).has_happened:
+        return account._replace(has_forgotten=True)
+    return account
+
+
 async def _notices(kit: LocalCluster) -> Sequence[str]:
     """Returns the notices of all kits. A kit that the command has not deleted adds its own when serving() ends."""
     lines = kit.part(KitHook).notices
-    lines.extend(labelled(await notices(kit), None))
+    lines.extend(labelled(await all_notices(kit), None))
     return lines
 
 

@@ -1,5 +1,6 @@
 """Lays out the account of recent clients as the lines of a terminal."""
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
@@ -27,7 +28,7 @@ def heading(account: Account) -> str:
 
 def lines(account: Account, max_clients: int = ONE_SCREEN) -> Iterator[str]:
     """Yields the lines after the heading."""
-    shown = account.clients[:max_clients]
+    shown = _select(account.clients, max_clients)
     has_hosts = len({client.host for client in shown}) > 1
     names = [_name(client, has_hosts=has_hosts) for client in shown]
     name_width = max((len(name) for name in names if len(name) <= _MAX_NAME_WIDTH), default=0)
@@ -48,6 +49,19 @@ def lines(account: Account, max_clients: int = ONE_SCREEN) -> Iterator[str]:
         yield from registry_lines(account.registry_errors, _MAX_OTHERS if max_clients <= ONE_SCREEN else max_clients)
     ended = [f"Earlier, {words.whole_seconds(account.now - each.time)} ago: {each.text}" for each in account.ended]
     yield from _limited(ended, "earlier problems")
+
+
+def _select(clients: list[RecentClient], limit: int) -> list[RecentClient]:
+    """Returns up to `limit` clients in their order. The kinds of client take turns, so that none hides another."""
+    seen: Counter[tuple[bool, ...]] = Counter()
+    turns = []
+    for client in clients:
+        is_consumer = bool(client.reads or (client.groups and not client.writes))
+        kind = is_consumer, client.has_moved_records, client.left_at is None
+        seen[kind] += 1
+        turns.append(seen[kind])
+    chosen = sorted(range(len(clients)), key=turns.__getitem__)[:limit]
+    return [clients[index] for index in sorted(chosen)]
 
 
 def _name(client: RecentClient, *, has_hosts: bool) -> str:

@@ -11,5 +11,6 @@ missing_files partitions whose files have been deleted while the broker runs
 notes         remarks on healthy groups, which are not problems
 obstacles     the notes on injected faults, and on lagging groups and replicas
 status        describes a group, topic or client from the reports of all brokers
+topic_sample  the formats and keys of a topic's newest records
 tail          the requests of one broker, for one watcher
 """

@@ -27,6 +27,7 @@ from pykbroker.web.diagnostics.notes import (
 )
 from pykbroker.web.diagnostics.obstacles import fault_notes, group_notes, replica_notes
 from pykbroker.web.diagnostics.status import status
+from pykbroker.web.diagnostics.topic_sample import TopicSample, describe_sample, read_sample
 from pykbroker.web.messages import HttpError
 from pykbroker.web.port import LOG
 from pykbroker.web.statuses import status_of
@@ -63,6 +64,7 @@ class _Report:
         self._absent: list[int] = []
         self._events: list[EventFields] = []
         self._account: Account | None = None
+        self._sample: TopicSample | None = None
         self._obstacles = fault_notes(cluster)
         self._unchecked: list[str] = []
         self._missing: list[str] = []
@@ -131,8 +133,19 @@ class _Report:
                 found = await status(self._cluster, self._name, self._events, self._account, may_be_well=may_be_well)
                 self._events = found.events
                 self._hints += found.related
+                if found.is_topic and not self._absent:
+                    await self._sample_topic(self._name)
                 return found.about, found.similar
         return [], []
+
+    async def _sample_topic(self, name: str) -> None:
+        with self._checks.of("the records"):
+            try:
+                self._sample = await read_sample(self._cluster, name)
+            except Exception as error:
+                if status_of(error) is None:
+                    raise
+                self._hints.append(f"No records of {words.name(name)} were sampled: {error}")
 
     async def _add_own_bugs(self) -> None:
         latest = merged_events(await events_by_broker(self._cluster, sweep=True))
@@ -147,6 +160,7 @@ class _Report:
             "notes": list(filter(None, [*self._obstacles, *self._unchecked, *self._hints])),
             "partial": _partial_notice(self._cluster, self._state.voters),
             "recent": self._account and _recent(self._account, self._name),
+            "sample": self._sample and {**to_json(self._sample), "text": describe_sample(self._sample)},
         }
         return {
             "events": self._events,

@@ -32,6 +32,7 @@ class Status(NamedTuple):
     about: list[str]
     similar: list[str]
     related: list[str]
+    is_topic: bool = False
 
 
 class _Uses(NamedTuple):
@@ -79,7 +80,7 @@ async def status(
             "A running consumer can miss its records. If it does not catch up, restart its consumers."
         )
     if about or not name:
-        return Status(own, about, [], related)
+        return Status(own, about, [], related, is_topic=name in topics)
     candidates = (await cluster.brokers.call_all(similar_names, name)).values()
     return Status(own, about, closest(name, [similar for part in candidates for similar in part]), [])
 

@@ -12,7 +12,7 @@ export default function (view) {
     const events = all.filter((event) => words(event).includes(match.trim().toLowerCase()) && !(state && event.ended));
     const nothing = all.length
       ? "No sentence fits the filter."
-      : "Nothing has gone wrong. When a client gets nothing, falls behind or is refused, the broker says why here.";
+      : "No rule has a diagnosis. The view Wire shows what each client did.";
     view.show(
       h("h1", "What happened"),
       h("div.tools",

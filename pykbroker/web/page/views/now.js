@@ -42,7 +42,7 @@ function happenings(failing, events) {
     events.length > 0 && sentences(events, MAX_SENTENCES),
     events.length > MAX_SENTENCES && h("a.dim", { href: "#events" }, `${events.length - MAX_SENTENCES} more`),
     events.length + failing.length === 0 &&
-      h("p.dim", "Nothing to report. When a client gets nothing or is refused, the broker says why here."),
+      h("p.dim", "No rule has a diagnosis. The view Wire shows what each client did."),
   ];
 }
 

@@ -1,5 +1,7 @@
 """Faults and the list of requests under `--brokers 3`, over HTTP."""
 
+import socket
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from random import Random
 from types import SimpleNamespace
@@ -9,6 +11,7 @@ import pytest
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.metadata import MetadataRequest
 from tests.support.kit_client import Wire, errors, produce
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker
 REJECTION = {"api": "Produce", "error": "POLICY_VIOLATION"}
@@ -22,6 +25,12 @@ def cleared(api):
 
 def connect(api, broker, client_id="wire"):
     return Wire(SimpleNamespace(bootstrap_servers=api.bootstrap.split(",")[broker - 1]), client_id)
+
+
+def is_listening(api, broker):
+    host, port = api.bootstrap.split(",")[broker - 1].split(":")
+    with socket.socket() as probe:
+        return probe.connect_ex((host, int(port))) == 0
 
 
 def write(api, broker, topic="missing"):
@@ -73,8 +82,11 @@ def test_restarted_broker_keeps_its_faults_and_their_counts(api):
     assert rejected(api, [2]) == [True]
     api.call("kill", id=2)
     api.call("lift", id=lifted["id"])
-    api.call("start", id=2)
-    assert rejected(api, [2, 2]) == [True, False]
+    with ThreadPoolExecutor() as pool:
+        started = pool.submit(api.call, "start", id=2)
+        eventually(lambda: is_listening(api, 2))  # a client does not wait for start() to return
+        assert rejected(api, [2, 2]) == [True, False]
+        started.result()
     assert api.call("fault", id=kept["id"])["fired"] == 2
     with connect(api, 2) as wire:
         assert wire.ask(MetadataRequest()) is not None

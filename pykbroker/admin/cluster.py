@@ -12,6 +12,7 @@ from pykbroker.admin.operation import OPERATIONS, AsyncFunction, broker_call
 from pykbroker.admin.parts import HasParts
 from pykbroker.diagnostics.bugs_loop import take_unowned_bugs
 from pykbroker.events.journal import Bug
+from pykbroker.node.client_gate import ClientGate
 from pykbroker.pending import NowOrLater, eventually
 from pykbroker.text.advice import Target
 
@@ -232,6 +233,12 @@ class Cluster(HasParts, ABC):
 @broker_call(timeout=5.0, when_stopped=True)
 async def is_serving(local: LocalBroker) -> bool:
     return local.is_serving
+
+
+@broker_call
+async def admit_clients(local: LocalBroker) -> None:
+    if isinstance(gate := local.broker.dispatcher.intercept, ClientGate):
+        gate.open()
 
 
 @broker_call(timeout=5.0)

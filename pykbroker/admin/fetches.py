@@ -6,7 +6,7 @@ is often shared too. So a connection counts as a member's if it began to fetch a
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from math import inf
 from typing import Any, NamedTuple
 
@@ -17,6 +17,7 @@ from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.coordinator.group.group_types import SHARE, STREAMS
+from pykbroker.dispatch.session import Session
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -82,6 +83,14 @@ class Activity(NamedTuple):
                 self.offsets[partition] = other.offsets[partition]
             known.update(spans)
 
+    def of_open(self, connections: Container[str]) -> "Activity":
+        """Returns a copy in which any other connection still accounts for a rival, but never counts as a member's."""
+        fetched = {
+            partition: {name: (first, last if name in connections else -inf) for name, (first, last) in spans.items()}
+            for partition, spans in self.fetched.items()
+        }
+        return self._replace(fetched=fetched)
+
 
 def _last(spans: Mapping[str, tuple[float, float]]) -> float:
     return max((last for _, last in spans.values()), default=-inf)
@@ -93,6 +102,7 @@ class Fetches(Part):
     def __init__(self, kit: LocalCluster) -> None:
         super().__init__(kit)
         self.by_client: dict[str, Activity] = defaultdict(Activity.empty)
+        self.sessions: set[Session] = set()  # the connections that have fetched, until the broker closes them
         requests = kit.part(Requests)
         for exchange in (*requests.kept, *requests.unanswered.values()):
             self._note(exchange)
@@ -111,6 +121,9 @@ class Fetches(Part):
         if exchange.key == ApiKey.FETCH:
             activity.polled[exchange.api] = exchange.began
             _note_partitions(exchange, activity)
+            if not (session := exchange.session).has_hung_up and session not in self.sessions:
+                self.sessions.add(session)
+                session.add_close_listener(lambda: self.sessions.discard(session))
             name_of = exchange.rows("Request").topic_name
             for topic in request.topics:
                 name = topic.topic or name_of(topic.topic_id) or ""
@@ -171,6 +184,11 @@ async def read_activity(local: LocalBroker, clients: list[str]) -> dict[str, Act
     return {client: activities[client] for client in clients if client in activities}
 
 
+@broker_call
+async def open_connections(local: LocalBroker) -> list[str]:
+    return [session.name for session in LocalCluster.of(local).part(Fetches).sessions if not session.has_hung_up]
+
+
 async def activity_of(cluster: Cluster, group: Group) -> dict[str, Activity]:
     """Returns what the clients of the group's members have sent to all brokers, by client id."""
     merged = {member.client: Activity.empty() for member in group.members}
@@ -178,6 +196,13 @@ async def activity_of(cluster: Cluster, group: Group) -> dict[str, Activity]:
         for client, activity in reported.items():
             merged[client].add(activity)
     return merged
+
+
+def given_up(group: Group, activities: Mapping[str, Activity]) -> set[str]:
+    """Returns the names of the partitions that a current member has had, and that no member has now."""
+    tenures = filter(None, (activities[member.client].tenures.get(member.id) for member in group.members))
+    owned = {str(partition) for member in group.members for partition in member.partitions}
+    return {name for tenure in tenures for name in tenure.first} - owned
 
 
 def unfetched(

@@ -1,12 +1,20 @@
-"""Waits until groups are assigned or have consumed, or until the brokers are idle. Explains each timeout."""
+"""Waits until groups are assigned or have consumed, or until the brokers are idle. Explains each timeout.
+
+A wait for a group has a basic condition, and then confirms it. Only the basic condition can fail a test: once it has
+held, a timeout leaves a notice instead.
+"""
+
+import trio
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.fetches import FIRST_FETCH_SECONDS, activity_of, unfetched
+from pykbroker.admin.fetches import FIRST_FETCH_SECONDS, activity_of, given_up, open_connections, unfetched
 from pykbroker.admin.groups import coordinator_hint, describe_group, describe_groups
 from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.notices.unfinished import note_unfinished
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.report import about_members, about_position, shortened
 from pykbroker.admin.shaken_waits import ShakenWaits, extended, mishap_delay, settle
+from pykbroker.admin.timing.markers import wait_for_markers
 from pykbroker.admin.timing.timeouts import wait_for
 from pykbroker.admin.topics import describe_topics, no_such_topic, topic_id
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
@@ -22,6 +30,7 @@ async def wait_until_consumed(
 
     A group without members has only the topics with committed offsets, so name the topic if its consumers have closed.
     """
+    has_held = False
 
     async def read_positions() -> list[PartitionProgress]:
         if (described := await describe_group(cluster, group)) is None:
@@ -34,8 +43,17 @@ async def wait_until_consumed(
         ]
 
     async def is_consumed() -> bool | None:
+        nonlocal has_held
         current = await read_positions()
-        return True if current and all(position.is_at_end for position in current) else None
+        if not current or not all(position.is_at_end for position in current):
+            return None
+        if has_held or cluster.part(ShakenWaits).is_observed:
+            return True
+        has_held = True
+        # The shield keeps a short timeout from ending this step without a notice. It has its own time limit.
+        with trio.CancelScope(shield=True):
+            await wait_for_markers(cluster, "wait_until_consumed", sorted({at.partition.topic for at in current}))
+        return await is_consumed()
 
     async def missing() -> str:
         if hint := await coordinator_hint(cluster, group):
@@ -52,7 +70,12 @@ async def wait_until_consumed(
             )
         return f"group {group}: {', '.join(parts)}"
 
-    await wait_for(cluster, is_consumed, missing, timeout)
+    try:
+        await wait_for(cluster, is_consumed, missing, timeout)
+    except TimeoutError:
+        if not has_held:
+            raise
+        note_unfinished(cluster, "wait_until_consumed", await missing())
     await settle(cluster)
 
 
@@ -70,9 +93,12 @@ async def _are_fetched(cluster: Cluster, name: str, late: list[PartitionProgress
 
 
 async def why_not_assigned(
-    cluster: Cluster, group: str, members: int, delay: float = FIRST_FETCH_SECONDS
+    cluster: Cluster, group: str, members: int, delay: float = FIRST_FETCH_SECONDS, *, confirms: bool = False
 ) -> str | None:
-    """Returns what wait_until_assigned() still waits for, or None. unfetched() describes `delay`."""
+    """Returns what wait_until_assigned() still waits for, or None. unfetched() describes `delay`.
+
+    Unless `confirms` is true, it checks only the basic condition.
+    """
     described = await describe_group(cluster, group, share_offsets=False)
     if described is None or len(described.members) < members:
         return f"{len(described.members) if described else 0} of {members} members"
@@ -81,16 +107,33 @@ async def why_not_assigned(
     if not any(member.partitions or member.tasks.get("active") for member in described.members):
         return "no member has a partition"
     groups = await describe_groups(cluster) | {group: described}
-    idle = list(map(str, unfetched(described, groups.values(), await activity_of(cluster, described), delay)))
+    activities = await activity_of(cluster, described)
+    idle = list(map(str, unfetched(described, groups.values(), activities, delay)))
+    if confirms and not idle:
+        topics = await describe_topics(cluster, described.subscribed, read_committed=True)
+        online = [at for at in positions(described, topics) if at.offsets is not None]
+        # Between the two rounds of a cooperative rebalance, the group is Stable, but moving partitions have no owner.
+        if moving := given_up(described, activities).intersection(str(at.partition) for at in online):
+            return f"no member has {', '.join(shortened(sorted(moving)))}"
+        connections = {name for names in (await cluster.brokers.call_all(open_connections)).values() for name in names}
+        current = {client: activity.of_open(connections) for client, activity in activities.items()}
+        abandoned = set(unfetched(described, groups.values(), current, delay))
+        # With a committed offset, the next consumer misses no record, however late it comes.
+        idle = [str(at.partition) for at in online if at.partition in abandoned and at.offset is None]
     return f"no consumer fetches from {', '.join(shortened(idle))}" if idle else None
 
 
 @operation
 async def wait_until_assigned(cluster: Cluster, group: str, members: int = 1, timeout: float | None = None) -> None:
     """Waits until the group has at least `members` members, which have their partitions and fetch from them."""
+    confirms, has_held = not cluster.part(ShakenWaits).is_observed, False
 
     async def is_assigned() -> bool | None:
-        return None if await why_not_assigned(cluster, group, members) else True
+        nonlocal has_held
+        has_held = has_held or not await why_not_assigned(cluster, group, members)
+        if not has_held or (confirms and await why_not_assigned(cluster, group, members, confirms=True)):
+            return None
+        return True
 
     async def missing() -> str:
         if hint := await coordinator_hint(cluster, group):
@@ -102,8 +145,10 @@ async def wait_until_assigned(cluster: Cluster, group: str, members: int = 1, ti
         await wait_for(cluster, is_assigned, missing, timeout)
     except TimeoutError:
         # The delay for a consumer that seeks must not make a short timeout expire.
-        if await why_not_assigned(cluster, group, members, delay=0):
+        if not has_held and await why_not_assigned(cluster, group, members, delay=0):
             raise
+        if confirms and (obstacle := await why_not_assigned(cluster, group, members, delay=0, confirms=True)):
+            note_unfinished(cluster, "wait_until_assigned", f"group {group}: {obstacle}")
 
 
 @operation

@@ -20,7 +20,7 @@ from pykbroker.node.broker import Broker
 from pykbroker.node.shared_server import StartError
 from pykbroker.protocol.feature_levels import METADATA_VERSIONS
 from pykbroker.raft.opening import first_metadata_version
-from pykbroker.supervisor.lines import HAS_SUPERVISOR, IS_LOADING
+from pykbroker.supervisor.lines import HAS_SUPERVISOR, IS_LOADING, IS_RESTORING
 from pykbroker.text.addresses import host_and_port
 from pykbroker.text.advice import UNKNOWN_ADDRESS, Target, redirect
 
@@ -73,7 +73,8 @@ def start_step(
 
 
 async def _apply(state: "StartState", cluster: "Cluster", *, is_shared: bool = False) -> None:
-    from pykbroker.admin.project.applying import admit_clients, apply
+    from pykbroker.admin.cluster import admit_clients
+    from pykbroker.admin.project.applying import apply
     from pykbroker.admin.project.served import note_start
 
     try:
@@ -269,6 +270,8 @@ class OwnBroker:
 
         def announce() -> None:
             on_ready(*self._address)
+            if is_restoring:
+                self._nursery.start_soon(gate.open_at_timeout, name="client gate")
             if self._port is not None:
                 self._nursery.start_soon(self._port.serve, self.cluster, name="http")
 
@@ -277,10 +280,12 @@ class OwnBroker:
         mark_as_served(self._config)
         self._first = Broker(self._config)
         self._first.why.listeners += self.listeners
-        if self._before_ready.has_step or os.environ.get(HAS_SUPERVISOR) == IS_LOADING:
+        is_restoring = os.environ.get(HAS_SUPERVISOR) == IS_RESTORING
+        if is_restoring or self._before_ready.has_step or os.environ.get(HAS_SUPERVISOR) == IS_LOADING:
             from pykbroker.node.client_gate import ClientGate
 
-            self._first.dispatcher.set_intercept(ClientGate(self._first.dispatcher))
+            gate = ClientGate(self._first.dispatcher, delays_all=is_restoring)
+            self._first.dispatcher.set_gate(gate)
         failure: Exception | None = None
         async with trio.open_nursery() as self._nursery:
             try:

@@ -43,7 +43,9 @@ class Dispatcher:
         self.apis = {int(key): create(API_TABLE[key], module, unstable) for key, module in served.items()}
         self._quotas: QuotaManagers | None = None
         self.tap: RequestTap | None = None
-        self.intercept: Intercept | None = None  # change it only with set_intercept()
+        self.intercept: Intercept | None = None  # change it only with set_intercept() or set_gate()
+        self._gate: Intercept | None = None
+        self._after_gate: Intercept | None = None
         # True if there are quotas or an interceptor. One flag lets an ordinary request rule out both with a single
         # check.
         self.has_detour = False
@@ -60,8 +62,14 @@ class Dispatcher:
 
     def set_intercept(self, intercept: Intercept | None) -> None:
         """Passes all requests to `intercept`, except those of sessions whose `is_intercepted` is set."""
-        self.intercept = intercept
-        self.has_detour = intercept is not None or self._quotas is not None
+        self._after_gate = intercept
+        self.intercept = self._gate or intercept
+        self.has_detour = self.intercept is not None or self._quotas is not None
+
+    def set_gate(self, gate: Intercept | None) -> None:
+        """Sets or removes an interceptor that takes precedence over that of set_intercept()."""
+        self._gate = gate
+        self.set_intercept(self._after_gate)
 
     def open_session(
         self,

@@ -1,4 +1,4 @@
-"""Delays the requests of clients while a starting broker gets its first topics, schemas and records.
+"""Delays the requests of clients while a starting broker gets its first topics, schemas and records, or its faults.
 
 The listeners must be open by then, because other brokers replicate through them.
 """
@@ -12,28 +12,41 @@ from pykbroker.capture.exchange import read_arrival
 from pykbroker.dispatch.dispatcher import Dispatcher
 from pykbroker.dispatch.responses import Answer, Later
 from pykbroker.dispatch.session import HEADER, Session
+from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.request import is_broker
 
+logger = get_logger(__name__)
+
+RESTORE_TIMEOUT: Final = 10.0  # in seconds
 # These requests show no state, and clients have short timeouts for them.
 _CONNECTING: Final = frozenset((ApiKey.API_VERSIONS, ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE))
 
 
 class ClientGate:
-    """The dispatcher's interceptor until open() is called."""
+    """The dispatcher's interceptor until open() is called. With `delays_all`, clients cannot even authenticate."""
 
-    def __init__(self, dispatcher: Dispatcher) -> None:
+    def __init__(self, dispatcher: Dispatcher, *, delays_all: bool = False) -> None:
+        self._passing = frozenset() if delays_all else _CONNECTING
         self._dispatcher = dispatcher
         self._opened = trio.Event()
 
     def open(self) -> None:
-        self._dispatcher.set_intercept(None)
+        self._dispatcher.set_gate(None)
         self._opened.set()
+
+    async def open_at_timeout(self) -> None:
+        """Keeps a supervisor that fails to restore the faults from locking the clients out."""
+        with trio.move_on_after(RESTORE_TIMEOUT):
+            await self._opened.wait()
+            return
+        logger.warning("The faults were not restored within %g s, so clients may miss them", RESTORE_TIMEOUT)
+        self.open()
 
     def __call__(self, session: Session, frame: memoryview, received_at: float) -> Answer | Later:
         arrival = read_arrival(session, frame, received_at)  # None if the session will reject the frame
         is_client = arrival is not None and not is_broker(session.principal, arrival.client_id)
-        if is_client and HEADER.unpack_from(frame)[0] not in _CONNECTING:
+        if is_client and HEADER.unpack_from(frame)[0] not in self._passing:
             return _Delayed(self._opened, lambda: session.begin(frame, self._dispatcher.broker.clock.monotonic()))
         session.is_intercepted = True
         try:

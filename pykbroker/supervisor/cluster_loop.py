@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import trio
 
-from pykbroker.admin.cluster import Brokers, Cluster, Find
+from pykbroker.admin.cluster import Brokers, Cluster, Find, admit_clients
 from pykbroker.admin.local.listener_security import ListenerSecurity
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import AsyncFunction, broker_call, is_in_process_only
@@ -61,6 +61,7 @@ class SupervisedCluster(Cluster):
         self._test_begins = trio.Lock()
         self.on_broker_start.append(self._continue_test)
         supervisor.on_broker_start = self.on_broker_start
+        supervisor.admit_clients = lambda number: self.brokers.call(number, admit_clients)
 
     def listeners(self) -> dict[str, str]:
         addresses = [child.address for child in self._supervisor.brokers.values() if child.address]

@@ -5,6 +5,7 @@ from collections.abc import AsyncIterable, Callable
 READY = "pykbroker ready: "
 HAS_SUPERVISOR = "PYKBROKER_HAS_CONSOLE"  # environment variable of a broker that a supervisor has started
 IS_LOADING = "loading"  # its value if the broker must delay clients until the supervisor admits them
+IS_RESTORING = "restoring"  # the same with a time limit, while the supervisor injects the faults again
 # Longer lines are split, to limit memory use.
 MAX_LINE = 64 * 1024
 

@@ -24,7 +24,7 @@ from pykbroker.project.location import PROJECT_VARIABLE
 from pykbroker.supervisor import socket_path
 from pykbroker.supervisor.findings import Findings
 from pykbroker.supervisor.launcher import Launched, Launcher
-from pykbroker.supervisor.lines import HAS_SUPERVISOR, IS_LOADING, marked, ready_address
+from pykbroker.supervisor.lines import HAS_SUPERVISOR, IS_LOADING, IS_RESTORING, marked, ready_address
 from pykbroker.supervisor.lost_controller import describe_lost_controller
 from pykbroker.supervisor.port_file import HANDSHAKE_TIMEOUT, Handshake
 from pykbroker.supervisor.predecessors_loop import wait_for_end
@@ -92,6 +92,8 @@ class SupervisorLoop:
         self.findings = Findings()
         self.config = config  # the controller's settings
         self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
+        # Once this is set, a starting broker delays clients until it is called, after those of `on_broker_start`.
+        self.admit_clients: Callable[[int], Awaitable[None]] | None = None
         self.is_loading = False  # while true, a broker delays clients after its first start
         self._may_signal_follow = False
         self._code = 0
@@ -229,10 +231,12 @@ class SupervisorLoop:
             self._do(self._supervisor.exited(number, 0, trio.current_time()))
             return
         port = port_of(child.address) if child.address else self._plan.first_port(number)
+        is_loading = self.is_loading and not child.address
+        is_restoring = self.admit_clients is not None and not is_loading
         variables = {
             CLUSTER_ID: self._node.cluster_id,
             SETTINGS_REPORTED_VARIABLE: "yes",
-            HAS_SUPERVISOR: IS_LOADING if self.is_loading and not child.address else "yes",
+            HAS_SUPERVISOR: IS_LOADING if is_loading else IS_RESTORING if is_restoring else "yes",
             PROJECT_VARIABLE: "none",
         }
         try:
@@ -241,7 +245,7 @@ class SupervisorLoop:
                 self._command_line.broker(self._plan, number, port, self._controller_port, self._chosen),
                 variables,
                 on_start=partial(self._started, number),
-                on_output=partial(self._take, number),
+                on_output=partial(self._take, number, is_restoring=is_restoring),
                 on_errors=partial(self._show, number),
             )
         except OSError as error:
@@ -276,19 +280,22 @@ class SupervisorLoop:
         if child.state is not State.STARTING or child.is_being_killed:
             process.kill()  # the broker was stopped or killed before its process existed
 
-    def _take(self, number: int, line: str) -> None:
+    def _take(self, number: int, line: str, *, is_restoring: bool) -> None:
         if self.findings.take(number, line):
             return
         address = ready_address(line)
         if address is None:
             self._show(number, line)
         else:
-            self.nursery.start_soon(self._prepare, number, address)
+            self.nursery.start_soon(partial(self._prepare, number, address, is_restoring=is_restoring))
 
-    async def _prepare(self, number: int, address: str) -> None:
+    async def _prepare(self, number: int, address: str, *, is_restoring: bool) -> None:
         """Counts a broker as serving after the `on_broker_start` callbacks, and once the other brokers list it."""
         process = self._running.get(number)
-        for callback in list(self.on_broker_start):
+        callbacks = list(self.on_broker_start)
+        if is_restoring and self.admit_clients is not None:
+            callbacks.append(self.admit_clients)
+        for callback in callbacks:
             try:
                 await callback(number)
             # only log it: the broker may have stopped again, and the cluster must keep running

@@ -1,4 +1,4 @@
-"""wait_until_assigned() tells consumers apart that have the same client id."""
+"""wait_until_assigned() tells consumers apart that have the same client id, and confirms that they are ready."""
 
 from contextlib import ExitStack
 
@@ -6,12 +6,14 @@ import pytest
 
 from pykbroker.admin.waits import why_not_assigned
 from pykbroker.protocol.messages import consumer_group_heartbeat as heartbeats
+from pykbroker.protocol.messages import offset_commit as commits
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from pykbroker.protocol.messages.leave_group import LeaveGroupRequest
 from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
 from pykbroker.protocol.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
+from pykbroker.shake.runs.operations import watch_for_mishaps
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.link import method
 from tests.support.raw_client import RawClient
@@ -20,6 +22,7 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.slow
 SUBSCRIPTION = bytes.fromhex("0000 00000001 000174 ffffffff")
 ASSIGNMENT = bytes.fromhex("0000 00000001 000174 00000001 00000000 ffffffff")
+BOTH_PARTITIONS = bytes.fromhex("0000 00000001 000174 00000002 00000000 00000001 ffffffff")
 
 
 class Consumer:
@@ -29,13 +32,14 @@ class Consumer:
         self.coordinator, self.leader = coordinator, leader
         self.partitions = []
 
-    def join(self, group):
+    def join(self, group, assignment=ASSIGNMENT, member_id=""):
         protocols = [JoinGroupRequestProtocol(name="range", metadata=SUBSCRIPTION)]
         timeouts = {"session_timeout_ms": 300_000, "rebalance_timeout_ms": 300_000}
         request = JoinGroupRequest(group_id=group, protocol_type="consumer", protocols=protocols, **timeouts)
+        request.member_id = member_id
         joined = self.coordinator.ask(request, 3)
         self.member_id = joined.member_id
-        assignments = [SyncGroupRequestAssignment(joined.member_id, ASSIGNMENT)]
+        assignments = [SyncGroupRequestAssignment(joined.member_id, assignment)]
         request = SyncGroupRequest(group, joined.generation_id, joined.member_id, assignments=assignments)
         assert not self.coordinator.ask(request, 2).error_code
 
@@ -166,3 +170,67 @@ def test_a_timeout_that_is_shorter_than_that_delay_does_not_expire(kafka, consum
         kafka.wait_until_assigned("g", timeout=timeout)
     member.fetch()
     kafka.wait_until_assigned("g", timeout=timeout)
+
+
+def lacking(kafka):
+    return method(why_not_assigned)(kafka, "g", 1, confirms=True)
+
+
+@pytest.mark.parametrize("end", ["exit", "stop", "kill"])
+def test_the_fetches_of_a_closed_connection_do_not_confirm_the_wait(kafka, consumers, end):
+    member, _ = consumers
+    member.join("g")
+    member.fetch()
+    assert lacking(kafka) is None
+    if end == "exit":
+        member.leader.close()
+    else:
+        getattr(kafka, end)()
+        kafka.start()
+    eventually(lambda: lacking(kafka) == "no consumer fetches from t-0")
+    with RawClient(kafka.bootstrap_servers, "rdkafka") as member.leader:
+        member.fetch()
+        assert lacking(kafka) is None
+
+
+def test_a_closed_connection_does_not_prolong_the_wait_if_the_group_has_committed(kafka, consumers):
+    member, _ = consumers
+    member.join("g")
+    member.fetch()
+    member.leader.close()
+    eventually(lambda: lacking(kafka))
+    topics = [commits.OffsetCommitRequestTopic("t", partitions=[commits.OffsetCommitRequestPartition(0, 0)])]
+    member.coordinator.ask(commits.OffsetCommitRequest("g", 1, member.member_id, topics=topics), 5)
+    assert lacking(kafka) is None
+
+
+def test_a_fetch_confirms_the_wait_even_if_no_handler_has_seen_it(kafka, consumers):
+    member, _ = consumers
+    member.join("g")
+    with kafka.fail("Fetch", "NOT_LEADER_OR_FOLLOWER"):
+        member.fetch()
+        assert lacking(kafka) is None
+
+
+def give_up_a_partition(member):
+    member.join("g", BOTH_PARTITIONS)
+    member.join("g", member_id=member.member_id)
+    member.fetch()
+
+
+@pytest.mark.parametrize("timeout", [0, 0.01])
+def test_between_cooperative_rounds_the_wait_runs_out_with_a_notice(kafka, consumers, timeout, monkeypatch, capsys):
+    give_up_a_partition(consumers[0])
+    kafka.wait_until_assigned("g", timeout=timeout)
+    notice = "wait_until_assigned() ran out of time and returned anyway: group g: no member has t-1"
+    assert (kafka.wait_notices(), kafka.notices()) == ([notice], [])
+    monkeypatch.setenv("PYTEST_CURRENT_TEST", "")
+    kafka.close()
+    assert notice in capsys.readouterr().err
+
+
+def test_a_shaken_run_waits_only_for_the_basic_condition(kafka, consumers):
+    method(watch_for_mishaps)(kafka)
+    give_up_a_partition(consumers[0])
+    kafka.wait_until_assigned("g", timeout=0)
+    assert kafka.wait_notices() == []

@@ -8,8 +8,7 @@ import trio
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
-from pykbroker.admin.operation import broker_call
+from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.project import dormant
 from pykbroker.admin.project.served import LEVELS, ServedProject
 from pykbroker.admin.project.state import Conflict, StartState, Warn
@@ -17,7 +16,6 @@ from pykbroker.admin.project.topics import create_missing
 from pykbroker.config.errors import ConfigError
 from pykbroker.errors import KafkaError
 from pykbroker.isolation.kit import get_logger
-from pykbroker.node.client_gate import ClientGate
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 
 LOG = get_logger("pykbroker.project")
@@ -130,9 +128,3 @@ async def _create_topics(cluster: Cluster, state: StartState, warn: Warn) -> set
             raise
         on_conflict(error.problem)
         return None
-
-
-@broker_call
-async def admit_clients(local: LocalBroker) -> None:
-    if isinstance(gate := local.broker.dispatcher.intercept, ClientGate):
-        gate.open()

@@ -13,6 +13,7 @@ from pykbroker.admin.records.reader import ABORTED, PartitionReader
 from pykbroker.admin.records.remote_partitions import led_by, log_at
 from pykbroker.admin.records.scanner import MAX_PIECE_WORK, Scanner
 from pykbroker.admin.shaken_waits import ShakenWaits, settle, unexpected_copies
+from pykbroker.admin.timing.markers import wait_for_markers
 from pykbroker.admin.timing.timeouts import or_default, wait_for
 from pykbroker.admin.topics import PartitionChoices, no_such_topic
 from pykbroker.errors import KafkaError
@@ -221,6 +222,8 @@ async def records(cluster: Cluster, topic: str, partition: int | None = None, co
     partitions are merged by timestamp."""
     if partition is not None:
         cluster.part(PartitionChoices).named.add(topic)
+    if committed:
+        await wait_for_markers(cluster, "records", [topic])
     reader = TopicReader(cluster, topic, partition=partition, committed=committed)
     await reader.catch_up()
     if not reader.has_broker:  # an empty list would wrongly suggest that the topic is empty

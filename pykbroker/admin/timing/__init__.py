@@ -4,5 +4,6 @@ advancing  advance_clock(), which works only for brokers in this process
 members    keeps an advance from expiring healthy group members
 peers      keeps an advance from causing timeouts between nodes
 timeouts   the timeouts of a test's own waits, which run in real time
+markers    waits for the markers of ended transactions
 eviction   evict()
 """

@@ -90,6 +90,18 @@ class MarkerLoop:
     def __len__(self) -> int:
         return len(self._progress)
 
+    def transactions(self) -> list[TransactionMetadata]:
+        """Returns the transactions that have ended, but are not complete."""
+        return [ended[0] for ended in map(self._transactions.ended, self._progress) if ended is not None]
+
+    def unmarked(self, metadata: TransactionMetadata) -> list[TopicPartition]:
+        """Returns the partitions in which one of transactions() has no committed marker yet."""
+        ended = self._transactions.ended(metadata.transactional_id)
+        if ended is None or ended[0] is not metadata:
+            return []
+        progress = self._progress.get(metadata.transactional_id)
+        return list(progress.remaining if progress and progress.metadata is metadata else metadata.partitions)
+
     async def run(self) -> None:
         """Writes remaining markers and retries failed ones, until cancelled."""
         while True:

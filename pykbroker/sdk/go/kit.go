@@ -87,19 +87,22 @@ func (k *Kit) TryCall(operation string, args Args, result any) error {
 }
 
 func (k *Kit) delete() error {
-	noticesErr := k.printNotices()
+	noticesErr := k.printNotices("notices")
+	if noticesErr == nil {
+		noticesErr = k.printNotices("wait_notices")
+	}
 	if err := k.server.request(http.MethodDelete, k.path, nil, nil); err != nil {
 		return err
 	}
 	return noticesErr
 }
 
-// printNotices prints the calls that have checked nothing. It avoids t.Log, which is hidden if the test passes.
-func (k *Kit) printNotices() error {
+// printNotices prints the lines that an operation returns. It avoids t.Log, which is hidden if the test passes.
+func (k *Kit) printNotices(operation string) error {
 	var notices []string
-	err := k.TryCall("notices", nil, &notices)
+	err := k.TryCall(operation, nil, &notices)
 	var response *Error
-	if errors.As(err, &response) && response.Status == http.StatusNotFound { // release 0.4 has no notices
+	if errors.As(err, &response) && response.Status == http.StatusNotFound { // an older release lacks the operation
 		return nil
 	}
 	for _, notice := range notices {

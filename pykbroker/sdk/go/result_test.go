@@ -80,7 +80,7 @@ func runScenario(t *testing.T, name string, broken map[string]Error, flags ...st
 			t.Error(err, r.Header)
 		}
 		operation := path.Base(r.URL.Path)
-		if operation == "notices" { // as in release 0.4
+		if operation == "notices" || operation == "wait_notices" { // as in release 0.4
 			http.NotFound(w, r)
 			return
 		}

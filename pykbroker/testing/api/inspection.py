@@ -11,7 +11,7 @@ from weakref import WeakKeyDictionary
 from pykbroker.admin import events, groups, report, topics
 from pykbroker.admin.acls import operations as acls
 from pykbroker.admin.local.options import as_texts
-from pykbroker.admin.notices.operations import notices
+from pykbroker.admin.notices.operations import notices, wait_notices
 from pykbroker.admin.records import read, transfer, write
 from pykbroker.admin.records.types import topic_types, typed_topics
 from pykbroker.admin.topics import Topic
@@ -166,6 +166,7 @@ class TopicMethods(Face):
 
     events = method(events.events)
     notices = method(notices)
+    wait_notices = method(wait_notices)
     acls_needed = method(acls.acls_needed)
 
     def report(self) -> str:
@@ -208,6 +209,7 @@ class AsyncTopicMethods(AsyncFace):
     committed = awaitable(TopicMethods.committed)
     events = awaitable(TopicMethods.events)
     notices = awaitable(TopicMethods.notices)
+    wait_notices = awaitable(TopicMethods.wait_notices)
     acls_needed = awaitable(TopicMethods.acls_needed)
     report = awaitable(TopicMethods.report)
     clear = awaitable(TopicMethods.clear)

@@ -88,13 +88,15 @@ async function createKit(options, names = []) {
         process.stderr.write(`pykbroker: ${test}: why${ended ? ", earlier" : ""}: ${text}\n`);
       }
     },
-    /** Prints the calls that have checked nothing, and deletes the kit. */
+    /** Prints the notices, and deletes the kit. */
     async delete() {
       try {
-        const notices = (await call("notices")) ?? [];
-        for (const notice of notices) process.stderr.write(`pykbroker notice: ${test}: ${notice}\n`);
+        for (const operation of ["notices", "wait_notices"]) {
+          const notices = (await call(operation)) ?? [];
+          for (const notice of notices) process.stderr.write(`pykbroker notice: ${test}: ${notice}\n`);
+        }
       } catch (error) {
-        if (error.status !== 404) throw error; // release 0.4 has no notices
+        if (error.status !== 404) throw error; // an older release lacks the operation
       } finally {
         await request(server, "DELETE", kit.path);
       }

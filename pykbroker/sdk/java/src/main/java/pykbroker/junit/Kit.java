@@ -155,21 +155,22 @@ public final class Kit implements AutoCloseable {
     void release() {
         if (users.decrementAndGet() == 0) {
             try {
-                printNotices();
+                printNotices("notices");
+                printNotices("wait_notices");
             } finally {
                 Server.get().send("DELETE", (String) created.get("path"), Map.of());
             }
         }
     }
 
-    /** Prints the calls that have checked nothing. */
-    private void printNotices() {
+    /** Prints the lines that an operation returns. */
+    private void printNotices(String operation) {
         try {
-            for (Object notice : (List<?>) call("notices")) {
+            for (Object notice : (List<?>) call(operation)) {
                 System.err.println("pykbroker notice: " + created.get("test") + ": " + notice);
             }
         } catch (PykbrokerException error) {
-            if (error.status() != 404) { // release 0.4 has no notices
+            if (error.status() != 404) { // an older release lacks the operation
                 throw error;
             }
         }

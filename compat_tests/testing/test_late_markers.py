@@ -1,0 +1,63 @@
+"""The kit sees a transaction as soon as its producer has committed it, although the markers come later."""
+
+from threading import Event
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from pykbroker.admin.timing import markers
+from pykbroker.coordinator.transaction.marker_loop import MarkerLoop
+from pykbroker.testing import KafkaBroker
+
+pytestmark = pytest.mark.own_broker
+
+
+@pytest.fixture
+def kafka(monkeypatch):
+    with KafkaBroker(topics={"t": 1, "other": 1}) as kafka:
+        yield kafka
+        monkeypatch.setenv("PYTEST_CURRENT_TEST", "")  # keeps the notices out of this suite's summary
+
+
+@pytest.fixture
+def producer(kafka, monkeypatch):
+    """Has an open transaction, whose marker is written only once the kit waits for it."""
+    awaited, step, unmarked = Event(), MarkerLoop._write_marker, MarkerLoop.unmarked
+    monkeypatch.setattr(MarkerLoop, "_write_marker", lambda *args: awaited.is_set() and step(*args))
+    monkeypatch.setattr(MarkerLoop, "unmarked", lambda *args: awaited.set() or unmarked(*args))
+    monkeypatch.setattr(markers, "MARKER_TIMEOUT", 60)
+    producer = Producer({"bootstrap.servers": kafka.bootstrap_servers, "transactional.id": "x", "log_level": 0})
+    producer.list_topics("t")
+    producer.init_transactions()
+    producer.begin_transaction()
+    producer.produce("t", b"one")
+    producer.flush()
+    return producer
+
+
+def test_records_waits_for_a_committed_transaction_but_not_for_an_open_one(kafka, producer):
+    assert kafka.records("t") == []
+    producer.commit_transaction()
+    assert [record.value for record in kafka.records("t")] == [b"one"]
+    assert kafka.wait_notices() == []
+
+
+def test_wait_until_consumed_reports_a_committed_transaction_that_stays_unread(kafka, producer):
+    consumer = Consumer({"bootstrap.servers": kafka.bootstrap_servers, "group.id": "g"})
+    consumer.commit(offsets=[TopicPartition("t", 0, 0)], asynchronous=False)
+    consumer.close()
+    kafka.wait_until_consumed("g")
+    assert kafka.wait_notices() == []
+    producer.commit_transaction()
+    kafka.wait_until_consumed("g", timeout=0)
+    [notice] = kafka.wait_notices()
+    assert "returned anyway: group g: partition t-0 at 0" in notice
+
+
+def test_a_marker_that_never_comes_leaves_a_notice_only_for_its_topic(kafka, producer, monkeypatch):
+    monkeypatch.setattr(MarkerLoop, "_write_marker", lambda *_: False)
+    monkeypatch.setattr(markers, "MARKER_TIMEOUT", 0)
+    producer.commit_transaction()
+    assert kafka.records("other") == kafka.wait_notices() == kafka.records("t") == []
+    [notice] = kafka.wait_notices()
+    assert "an ended transaction has no marker in" in notice

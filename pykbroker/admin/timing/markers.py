@@ -1,0 +1,50 @@
+"""Waits for the markers of ended transactions. In a cluster, they are written after the producer has its response."""
+
+import trio
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.notices.unfinished import note_unfinished
+from pykbroker.admin.operation import broker_call
+from pykbroker.admin.shaken_waits import ShakenWaits
+from pykbroker.ids import TopicPartition
+from pykbroker.metadata.topic_names import TRANSACTION_STATE_TOPIC
+from pykbroker.text import words
+
+MARKER_TIMEOUT = 2.0  # in seconds; a marker takes milliseconds unless a fault holds it up
+_POLL_INTERVAL = 0.002
+
+
+async def wait_for_markers(cluster: Cluster, operation: str, topics: list[str]) -> None:
+    """Waits until the topics show the transactions that have ended by now. A timeout leaves a notice of `operation`."""
+    if cluster.part(ShakenWaits).is_observed:
+        return
+    reported = await cluster.brokers.call_all(wait_for_own_markers, topics)
+    if late := sorted({name for names in reported.values() for name in names}):
+        note_unfinished(cluster, operation, f"an ended transaction has no marker in {words.names(late)} yet")
+
+
+@broker_call(timeout=5.0)
+async def wait_for_own_markers(local: LocalBroker, topics: list[str]) -> list[str]:
+    """Returns the partitions that still lack a marker of this coordinator, except those without a leader."""
+    broker = local.broker
+    if broker.image.topics.partition(TRANSACTION_STATE_TOPIC, 0) is None:
+        return []
+
+    def has_leader(partition: TopicPartition) -> bool:
+        state = broker.image.topics.partition(*partition)
+        return state is not None and state.leader >= 0
+
+    markers = broker.transactions.markers
+    # Later transactions are left out, so that a busy producer cannot prolong the wait.
+    ended = markers.transactions()
+
+    def unmarked() -> list[str]:
+        partitions = (partition for transaction in ended for partition in markers.unmarked(transaction))
+        return [str(partition) for partition in partitions if partition.topic in topics and has_leader(partition)]
+
+    with trio.move_on_after(MARKER_TIMEOUT):
+        # This polls, because the coordinator does not signal that it has written a marker.
+        while (late := unmarked()) and local.is_serving:  # noqa: ASYNC110
+            await trio.sleep(_POLL_INTERVAL)
+    return late

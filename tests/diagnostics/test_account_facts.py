@@ -99,6 +99,21 @@ def test_a_producer_sends_the_offsets_of_only_one_member(kafka, connect, names_m
     assert text_of(kafka, "plain").endswith("committed nothing")
 
 
+def test_a_member_may_leave_on_the_connection_of_its_transactions(kafka, connect):
+    member = join(connect("both"), "a")
+    producer = TransactionalProducer(coordinator := connect("both"))
+    producer.init()
+    assert producer.add_offsets("g") == 0
+    wire = producer.asker = connect("both")
+    assert producer.commit_offset("g", T, 0, **member) == 0
+    wire.ask(ConsumerGroupHeartbeatRequest("g", "a", -1), 1)
+    producer.asker = coordinator
+    assert producer.end(commit=True) == 0
+    (text,) = (text for text in texts(kafka) if "the group" in text)
+    assert text.endswith("left the group, but is still connected")
+    assert "committed no transaction" not in text
+
+
 def test_a_subscription_is_named_if_the_client_or_its_group_knows_other_topics(kafka, connect):
     join(first := connect("first"), "a")
     fetch(first, 0)

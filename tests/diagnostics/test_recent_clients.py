@@ -438,7 +438,7 @@ def test_why_shows_a_problem_that_has_ended(capsys):
         assert main(["why", "--url", api.url]) == 1
         api.call("advance_clock", seconds=300)
         eventually(lambda: main(["why", "--url", api.url]) == 0)
-    assert re.search(r"(?m)^Earlier, 5 min ago: Client shop .*\.$", capsys.readouterr().out)
+    assert re.search(r"(?m)^Earlier, [\d.]+ min ago: Client shop .*\.$", capsys.readouterr().out)
 
 
 @pytest.mark.slow

@@ -280,6 +280,11 @@ class _Entry:
         if not own:
             return None
         committed, aborted = sum(each.committed for each in own), sum(each.aborted for each in own)
+        # A member's connection may only have sent the offsets. The entry of its producer then has the transactions.
+        others = (each for client in self._namesakes if client is not self._client for each in client.working)
+        ids = (each.transactions.id for each in others if each.transactions and self._overlaps(each))
+        if not (committed or aborted) and any(self._client.memberships) and own[-1].id in ids:
+            return None
         return Transactions(own[-1].id, committed, aborted, any(each.is_open for each in own))
 
 

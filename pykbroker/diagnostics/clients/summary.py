@@ -102,7 +102,7 @@ class Summary:
             written=[(*partition, records) for partition, records in history.written.items()],
             reads=reads,
             acquired=acquired,
-            groups=[self._membership(group, membership) for group, membership in history.groups.items()],
+            groups=[role for entry in history.groups.items() for role in _roles(self._membership(*entry))],
             sought_groups=list(history.sought_groups),
             transactions=self._transactions(history),
             lookups=[Lookup(key, self._time(at), found, key in topics) for key, (at, found) in history.lookups.items()],
@@ -174,6 +174,13 @@ class Summary:
             closed_at = inf if history.closed_at is None else self._time(history.closed_at)
             is_open = metadata.state == ONGOING and metadata.start_timestamp / 1000 <= closed_at
         return Transactions(history.transactional_id, history.commits, history.aborts, is_open)
+
+
+def _roles(use: MembershipFacts) -> list[MembershipFacts]:
+    """Separates the member from the producer that sends its offsets, if both use one connection."""
+    if not (use.is_transactional and use.member_id):
+        return [use]
+    return [use._replace(is_transactional=False, committed=[]), use._replace(assignments=0, assigned_at=None)]
 
 
 def _failure(key: int, code: int, topic: str) -> Failure:

@@ -1,12 +1,16 @@
 """Defines the clocks that are passed to the broker: monotonic seconds for deadlines, wall time for timestamps."""
 
 import time
+from collections import deque
 from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING, ClassVar, Protocol
+from typing import TYPE_CHECKING, ClassVar, Final, Protocol
 
 if TYPE_CHECKING:
     from pykbroker.ids import Uuid
+
+_MIN_PAUSE_SECONDS: Final = 2.0
+_MAX_PAUSES: Final = 100
 
 
 class Advancement(Protocol):
@@ -70,6 +74,25 @@ def clients_wall_ms(clock: Clock) -> int:
 def age_ms(timestamp: int, now_ms: int) -> float:
     """Returns the age of a timestamp. A future timestamp means that the clock was set back, so its age is infinite."""
     return now_ms - timestamp if now_ms >= timestamp else inf
+
+
+class WallTimes:
+    """Converts past monotonic times into wall times. In a pause, such as a sleep, only the wall clock advances."""
+
+    def __init__(self, monotonic: float, wall_ms: int) -> None:
+        self._seen_at, self._shift = monotonic, wall_ms / 1000 - monotonic
+        self._pauses: deque[tuple[float, float]] = deque(maxlen=_MAX_PAUSES)  # the monotonic time, and the seconds
+
+    def observe(self, monotonic: float, wall_ms: int) -> None:
+        shift = wall_ms / 1000 - monotonic
+        if shift - self._shift >= _MIN_PAUSE_SECONDS:
+            # The middle keeps the events that caused the two readings on their own sides of the pause.
+            self._pauses.append(((self._seen_at + monotonic) / 2, shift - self._shift))
+        self._seen_at, self._shift = monotonic, shift
+
+    def of(self, monotonic: float) -> float:
+        """Returns the seconds since 1970."""
+        return monotonic + self._shift - sum(seconds for at, seconds in self._pauses if monotonic < at)
 
 
 class ManualClock:

@@ -4,8 +4,7 @@ from collections import deque
 from contextvars import ContextVar
 from typing import NamedTuple
 
-from pykbroker.clock import Clock
-from pykbroker.events.wall_times import WallTimes
+from pykbroker.clock import Clock, WallTimes
 
 MAX_EVENTS = 2000
 MAX_BYTES = 2 * 1024 * 1024

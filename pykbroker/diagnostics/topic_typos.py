@@ -1,15 +1,19 @@
-"""State for the rules about misspelt topics: which client created a topic, when it was fetched, similar names.
+"""State for the rules about misspelt topics: which client created a topic, which clients read it, similar names.
 
 A difference in digits, in a word of up to three letters, or in a replaced last letter is no typo: orders-2, orders-dlt.
 """
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
-from pykbroker.diagnostics.fetch_positions import positions
+from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, positions
 from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.remote.facts import ActiveGroups, Ends, RemoteGroup
 from pykbroker.diagnostics.requests import SampledRequest
 from pykbroker.diagnostics.view import View
 from pykbroker.events.topics import TopicsAutoCreated, TopicsDeleted
+from pykbroker.ids import TopicPartition
+from pykbroker.state.groups import GroupView
 from pykbroker.text.near_names import spellings
 
 _MAX_SEARCHES = 3  # searches per sweep
@@ -24,6 +28,12 @@ class Creator(NamedTuple):
     order: int
 
 
+class Reader(NamedTuple):
+    group: str | None
+    client: str
+    host: str
+
+
 class TopicTypos:
     """Finds topics with similar names. The cost depends on the length of the name, not on the number of topics."""
 
@@ -33,8 +43,9 @@ class TopicTypos:
         self.creators: Recent[str, Creator] = Recent()
         self.fetched_at: Recent[str, float] = Recent(2000)
         self._creations = 0
-        self._cache: Recent[str, tuple[float, list[str]]] = Recent()
+        self._cache: Recent[str, tuple[float, int, list[str]]] = Recent()  # the time, topic count and result
         self._searches = 0
+        self._subscribers: dict[str, Reader] | None = None
 
     def on_event(self, event: object) -> None:
         if isinstance(event, TopicsAutoCreated):
@@ -54,23 +65,57 @@ class TopicTypos:
         return topics
 
     def begin_sweep(self) -> None:
-        self._searches = 0
+        self._searches, self._subscribers = 0, None
+
+    def subscribers(self, view: View) -> dict[str, Reader] | None:
+        """Returns a member for each topic that groups subscribe to or are assigned.
+
+        Returns None while the groups of other brokers are unknown.
+        """
+        if self._subscribers is None:
+            groups: Iterable[GroupView | RemoteGroup] = view.groups.values()
+            if view.is_cluster:
+                active = view.facts.poll(ActiveGroups(), view.now)
+                if active is None or active.value is None:
+                    return None
+                groups = [*active.value, *groups]
+            self._subscribers = {
+                topic: Reader(group.name, member.client, member.host)
+                for group in groups
+                for member in group.members
+                for topic in (*member.topics, *(partition.topic for partition in member.partitions))
+            }
+        return self._subscribers
 
     def near(self, name: str, view: View) -> list[str] | None:
         """Returns the topics that are one typo away from `name`, or None if the search is postponed."""
         topics = view.broker.image.topics
-        searched_at, cached = self._cache.get(name, (float("-inf"), None))
+        searched_at, count, cached = self._cache.get(name, (float("-inf"), 0, None))
         # Reserve one search per sweep for a name that has not been searched yet.
         limit = _MAX_SEARCHES if cached is None else _MAX_SEARCHES - 1
-        if view.now - searched_at >= _SEARCH_INTERVAL and self._searches < limit:
+        if (count != len(topics) or view.now - searched_at >= _SEARCH_INTERVAL) and self._searches < limit:
             self._searches += 1
             cached = list(
                 dict.fromkeys(candidate for candidate in spellings(name) if candidate in topics and candidate != name)
             )
-            self._cache[name] = view.now, cached
+            self._cache[name] = view.now, len(topics), cached
         return None if cached is None else [candidate for candidate in cached if candidate in topics]
 
     def is_younger(self, name: str, other: str) -> bool:
         """Returns whether clients created both topics, and `name` after `other`."""
         first, second = self.creators.get(other), self.creators.get(name)
         return first is not None and second is not None and second.order > first.order
+
+
+def records_written(name: str, view: View, since: float = float("-inf")) -> int | None:
+    """Returns the sum of a topic's end offsets, or None while it is unknown.
+
+    Queries other brokers if necessary, and ignores their results from before `since`.
+    """
+    if (topic := view.broker.image.topics.get(name)) is None:
+        return None
+    local = [view.offsets(TopicPartition(name, number)) for number in range(min(len(topic.partitions), MAX_PARTITIONS))]
+    if all(local):
+        return sum(end for _, end in filter(None, local))
+    ends = view.facts.poll(Ends(name), view.now) if view.is_cluster else None
+    return sum(ends.value.values()) if ends and ends.value and view.facts.get(Ends(name), since) else None

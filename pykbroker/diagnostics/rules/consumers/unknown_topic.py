@@ -1,13 +1,14 @@
-"""A client keeps requesting a topic that does not exist, or reads an empty topic that a typo auto-created."""
+"""A client keeps requesting a topic that does not exist, or reads an empty topic that a typo auto-created.
 
-from collections.abc import Iterator
+The broker that created the topic reports the typo, because metadata does not show that a topic was auto-created.
+"""
+
 from dataclasses import dataclass
 
-from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, group_of
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
-from pykbroker.diagnostics.topic_typos import TopicTypos
+from pykbroker.diagnostics.topic_typos import Reader, TopicTypos, records_written
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import is_internal
@@ -21,14 +22,15 @@ MIN_REQUESTS = 3
 MAX_GAP_SECONDS = 15.0
 
 
+_Key = tuple[str, str, str]  # client id, host and topic
+
+
 @dataclass
 class _Wanted:
     peer: Peer
     first: float
     latest: float
     requests: int = 0
-    is_created: bool = False
-    is_fetched: bool = False
 
 
 class UnknownTopic(Rule):
@@ -37,7 +39,9 @@ class UnknownTopic(Rule):
     CAUSED_BY = ("earlier_cluster", "unreachable_address")
 
     def __init__(self) -> None:
-        self._wanted: Recent[tuple[str, str, str], _Wanted] = Recent(100)  # by client id, host and topic
+        self._wanted: Recent[_Key, _Wanted] = Recent(100)  # topics that do not exist
+        self._fetchers: Recent[str, Peer] = Recent()  # the latest connection that has fetched each auto-created topic
+        self._read_since: dict[str, float] = {}  # the empty topics that had a consumer in the latest sweep
         self._typos = TopicTypos()
 
     def on_response(self, sampled: SampledResponse, view: View) -> Findings:
@@ -54,19 +58,15 @@ class UnknownTopic(Rule):
                     wanted = self._wanted[key] = _Wanted(peer, view.now, view.now)
                 wanted.peer, wanted.latest = peer, view.now
                 wanted.requests += 1
-                wanted.is_created = request.allow_auto_topic_creation and view.broker.config.auto_create_topics_enable
         return ()
 
     def on_request(self, sampled: SampledRequest, view: View) -> Findings:
         if sampled.key == ApiKey.FETCH and (self._wanted or self._typos.creators):
             for topic in self._typos.fetched(sampled, view):
-                key = sampled.peer.client, sampled.peer.host, topic
-                # An auto-created topic is tracked even if another client, or an earlier run of this client, created it.
-                is_new = key not in self._wanted and topic in self._typos.creators
-                if is_new and _is_empty(topic, view) and self._typos.near(topic, view):
-                    self._wanted[key] = _Wanted(sampled.peer, view.now, view.now, is_created=True)
-                if wanted := self._wanted.get(key):
-                    wanted.peer, wanted.latest, wanted.is_fetched = sampled.peer, view.now, True
+                self._wanted.pop((sampled.peer.client, sampled.peer.host, topic), None)
+                if topic in self._typos.creators:
+                    self._fetchers[topic] = sampled.peer
+                    self._read_since.setdefault(topic, view.now)
         return ()
 
     def on_event(self, event: object, view: View) -> Findings:
@@ -74,26 +74,44 @@ class UnknownTopic(Rule):
             self._typos.on_event(event)
             return
         for key, wanted in list(self._wanted.items()):
-            # A topic that exists but has not been fetched stays tracked, because a client may create it through the
-            # bootstrap connection and close that connection before it fetches.
-            if wanted.peer == event.peer and (wanted.is_fetched or key[2] not in view.broker.image.topics):
+            if wanted.peer == event.peer:
                 del self._wanted[key]
                 yield Over(key, is_silent=True)
+        for topic in [topic for topic, peer in self._fetchers.items() if peer == event.peer]:
+            del self._fetchers[topic]
 
     def sweep(self, view: View) -> Findings:
         self._typos.begin_sweep()
         for key, wanted in list(self._wanted.items()):
             topic = key[2]
-            exists = topic in view.broker.image.topics
-            if not (wanted.is_created and _is_empty(topic, view)) if exists else wanted.is_fetched:
+            if topic in view.broker.image.topics:
                 del self._wanted[key]
             elif view.now - wanted.latest > MAX_GAP_SECONDS:
                 del self._wanted[key]
                 yield Over(key, is_silent=True)
             elif wanted.latest - wanted.first >= CERTAIN_AFTER and (near := self._typos.near(topic, view)) is not None:
-                yield from (self._misspelt if exists else self._missing)(key, wanted, near, view)
+                yield from self._missing(key, wanted, near)
+        earlier, self._read_since = self._read_since, {}
+        for topic in reversed(self._typos.creators):
+            if any(view.offsets(TopicPartition(topic, 0)) or ()):  # saves the search for most topics
+                continue
+            if (near := self._typos.near(topic, view)) and records_written(topic, view) == 0:
+                if (reader := self._reader(topic, view)) is None:
+                    yield Over(topic, is_silent=True)
+                    continue
+                since = self._read_since[topic] = earlier.get(topic, view.now)
+                if view.now - since >= CERTAIN_AFTER and records_written(topic, view, since + CERTAIN_AFTER) == 0:
+                    yield from self._misspelt(topic, reader, near, view)
 
-    def _missing(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Findings:
+    def _reader(self, topic: str, view: View) -> Reader | None:
+        """Returns a consumer of the topic. A member may fetch from another broker, or have no partition to fetch."""
+        peer = self._fetchers.get(topic)
+        if peer and view.now - self._typos.fetched_at.get(topic, float("-inf")) > MAX_GAP_SECONDS:
+            peer = None
+        member = (self._typos.subscribers(view) or {}).get(topic)
+        return member or (Reader(None, peer.client, peer.host) if peer else None)
+
+    def _missing(self, key: _Key, wanted: _Wanted, near: list[str]) -> Findings:
         client, host, topic = key
         if wanted.requests >= MIN_REQUESTS:
             text = f"{words.client(client, host)} keeps asking for topic {words.name(topic)}, which does not exist."
@@ -101,24 +119,25 @@ class UnknownTopic(Rule):
                 key, f"{text} {self._remedy(near[0]) if near else 'Create the topic.'}", topic=topic, client=client
             )
 
-    def _misspelt(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Findings:
-        client, host, topic = key
+    def _misspelt(self, topic: str, reader: Reader, near: list[str], view: View) -> Findings:
+        group, client, host = reader
         # The rule `misspelt_topic` handles a similar topic that is newer and has no consumer.
         likely = (
             candidate
             for candidate in near
             if candidate in self._typos.fetched_at or not self._typos.is_younger(candidate, topic)
         )
-        suggestion = next((candidate for candidate in likely if any(_ends(candidate, view))), None)
-        if wanted.is_fetched and suggestion:
-            creator = self._typos.creators.get(topic)
-            request = "its own request" if creator is None or creator.client == client else "another client's request"
+        suggestion = next((candidate for candidate in likely if records_written(candidate, view)), None)
+        if suggestion:
+            creator = self._typos.creators[topic]
+            request = "its own request" if creator.client == client else "another client's request"
             text = (
                 f"{words.client(client, host)} reads the empty topic {words.name(topic)}, which {request} created "
                 f"(auto.create.topics.enable=true). {self._remedy(suggestion)}"
             )
-            group = group_of(wanted.peer, TopicPartition(topic, 0), view)
-            yield Finding(key, text, group=group, topic=topic, client=client)
+            if view.is_cluster and suggestion not in self._typos.creators:  # another broker may have auto-created it
+                text += f" If {words.name(suggestion)} is the typo, correct it in its producer."
+            yield Finding(topic, text, group=group, topic=topic, client=client)
 
     def _remedy(self, suggestion: str) -> str:
         text = f"It probably means {words.name(suggestion)}: correct the name."
@@ -128,15 +147,3 @@ class UnknownTopic(Rule):
                 f" If {words.name(suggestion)} is the typo, correct it in {named}, whose request created that topic."
             )
         return text
-
-
-def _is_empty(name: str, view: View) -> bool:
-    return set(_ends(name, view)) == {0}
-
-
-def _ends(name: str, view: View) -> Iterator[int | None]:
-    """Yields the high watermark of each partition, or None if this broker has no replica of it."""
-    topic = view.broker.image.topics.get(name)
-    for number in range(min(len(topic.partitions), MAX_PARTITIONS) if topic else 0):
-        offsets = view.offsets(TopicPartition(name, number))
-        yield offsets[1] if offsets else None

@@ -1,20 +1,16 @@
 """A producer writes to an auto-created topic without consumers, while a topic with a similar name has consumers.
 
-The same broker must have created the topic and lead one of its partitions, because metadata does not show that a topic
-was auto-created, and only a leader sees a consumer without a group.
+The broker that created the topic reports it, because metadata does not show that a topic was auto-created. If other
+brokers get the writes, it watches the end offsets. It then knows neither the producer nor consumers without a group.
 """
-
-from collections.abc import Iterable
 
 from pykbroker.diagnostics.batches import stored_batches
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.remote.facts import ActiveGroups, RemoteGroup
 from pykbroker.diagnostics.requests import Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
-from pykbroker.diagnostics.topic_typos import TopicTypos
+from pykbroker.diagnostics.topic_typos import Creator, Reader, TopicTypos, records_written
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
-from pykbroker.state.groups import GroupView
 from pykbroker.text import words
 
 _CERTAIN_AFTER = 5.0  # seconds
@@ -30,7 +26,8 @@ class MisspeltTopic(Rule):
 
     def __init__(self) -> None:
         self._typos = TopicTypos()
-        self._written: Recent[str, tuple[float, Peer]] = Recent(100)
+        self._written: Recent[str, tuple[float, Peer | None]] = Recent(100)  # None if another broker got the write
+        self._records: Recent[tuple[str, Creator], int] = Recent()  # a topic may be deleted and created again
 
     def on_event(self, event: object, view: View) -> Findings:
         self._typos.on_event(event)
@@ -50,7 +47,8 @@ class MisspeltTopic(Rule):
 
     def sweep(self, view: View) -> Findings:
         self._typos.begin_sweep()
-        subscribers: dict[str, str] | None = None
+        if view.is_cluster:
+            self._note_remote_writes(view)
         for topic, (written_at, peer) in reversed(list(self._written.items())):
             if topic in self._typos.fetched_at or topic not in self._typos.creators:
                 del self._written[topic]
@@ -62,38 +60,42 @@ class MisspeltTopic(Rule):
                 for candidate in self._typos.near(topic, view) or ()
                 if not self._typos.is_younger(candidate, topic)
             ]:
-                subscribers = _subscribers(view) if subscribers is None else subscribers
+                if (subscribers := self._typos.subscribers(view)) is None:
+                    continue
                 suggestion = next(
                     (candidate for candidate in near if candidate in subscribers or self._is_fetched(candidate, view)),
                     None,
                 )
                 if suggestion and topic not in subscribers:
-                    yield self._diagnosis(topic, peer, suggestion, subscribers.get(suggestion))
+                    yield self._diagnosis(topic, peer, suggestion, subscribers.get(suggestion), view)
+
+    def _note_remote_writes(self, view: View) -> None:
+        for topic, creator in reversed(self._typos.creators.items()):
+            if topic not in self._typos.fetched_at and self._typos.near(topic, view):
+                records = records_written(topic, view)
+                if records and records != self._records.get((topic, creator)):
+                    self._records[topic, creator] = records
+                    _, peer = self._written.get(topic, (None, None))
+                    self._written[topic] = view.now, peer
 
     def _is_fetched(self, topic: str, view: View) -> bool:
         return view.now - self._typos.fetched_at.get(topic, float("-inf")) <= _FETCH_TIMEOUT
 
-    def _diagnosis(self, topic: str, peer: Peer, suggestion: str, group: str | None) -> Finding:
-        reader = "A consumer" if group is None else f"Group {words.name(group)}"
+    def _diagnosis(self, topic: str, peer: Peer | None, suggestion: str, member: Reader | None, view: View) -> Finding:
+        reader = f"Group {words.name(member.group)}" if member and member.group else "A consumer"
         remedy = "so the producer probably means that topic: correct the name"
+        either = "so one name is probably misspelt: use the same name in both clients"
         if suggestion in self._typos.creators:
-            remedy = "which was also auto-created, so one name is probably misspelt: use the same name in both clients"
+            remedy = f"which was also auto-created, {either}"
+        elif view.is_cluster and not records_written(suggestion, view):  # another broker may have auto-created it
+            remedy = either
+        source = peer or self._typos.creators[topic]
+        named = f"topic {words.name(topic)} (auto.create.topics.enable=true)"
+        if peer is None:
+            action = f"auto-created the {named}, which gets records that no group reads"
+        else:
+            action = f"writes to the auto-created {named}, which has no consumer"
         text = (
-            f"{words.client(peer.client, peer.host)} writes to the auto-created topic {words.name(topic)} "
-            f"(auto.create.topics.enable=true), which has no consumer. {reader} reads {words.name(suggestion)}, "
-            f"{remedy}."
+            f"{words.client(source.client, source.host)} {action}. {reader} reads {words.name(suggestion)}, {remedy}."
         )
-        return Finding(topic, text, topic=topic, client=peer.client or None, after=_CERTAIN_AFTER)
-
-
-def _subscribers(view: View) -> dict[str, str]:
-    """Returns a group for each topic that members subscribe to or are assigned."""
-    groups: Iterable[GroupView | RemoteGroup] = view.groups.values()
-    if view.is_cluster and (active := view.facts.poll(ActiveGroups(), view.now)) and active.value:
-        groups = [*active.value, *groups]
-    return {
-        topic: group.name
-        for group in groups
-        for member in group.members
-        for topic in (*member.topics, *(partition.topic for partition in member.partitions))
-    }
+        return Finding(topic, text, topic=topic, client=source.client or None, after=_CERTAIN_AFTER)

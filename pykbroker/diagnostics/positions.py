@@ -21,6 +21,7 @@ from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, Sampled
 from pykbroker.diagnostics.rule import Findings, Rule
 from pykbroker.diagnostics.starts import Identified, Start
 from pykbroker.diagnostics.view import View
+from pykbroker.events.history import ConnectionHistory
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.protocol.apis import ApiKey
@@ -55,11 +56,13 @@ class PositionRule(Rule):
 
     def __init__(self) -> None:
         self._lookups: Recent[tuple[str, str, TopicPartition], _Lookup] = Recent(_MAX_ENTRIES)  # client id, group
+        # With the same keys, the connection to the coordinator of each consumer that has started.
+        self._running: Recent[tuple[str, str, TopicPartition], Peer] = Recent(_MAX_ENTRIES)
         # The offset and the time of each listed end, by client id and host, because a client may fetch on another
         # connection.
         self._listed: Recent[tuple[str, str, TopicPartition], dict[int, tuple[int, float]]] = Recent(_MAX_ENTRIES)
         self._fetching: RecentByClient[Peer, TopicPartition, Start | None] = RecentByClient(_MAX_FETCHED)
-        self._connected: Recent[Peer, None] = Recent(_MAX_ENTRIES)
+        self._connected: Recent[Peer, ConnectionHistory | None] = Recent(_MAX_ENTRIES)
         self._closed_at: Recent[Peer, float] = Recent(_MAX_ENTRIES)
         # For each stranger, the times of its start (None) and of its fetch results.
         self._delayed: Recent[Start, list[tuple[float, Fetched | None]]] = Recent(MAX_STRANGERS)
@@ -76,12 +79,15 @@ class PositionRule(Rule):
 
     def is_connected(self, peer: Peer, at: float) -> bool:
         """Returns whether the connection had not yet closed at a time. A stranger's fetches are handled late."""
+        # A client that hangs up during a Fetch has left, but Closed comes only when that Fetch ends.
+        if (history := self._connected.get(peer)) is not None and history.closed_at is not None:
+            return history.closed_at > at
         return peer in self._connected or self._closed_at.get(peer, -inf) > at
 
     def on_event(self, event: object, view: View) -> Findings:
         if isinstance(event, Closed) and event.peer in self._connected:
-            del self._connected[event.peer]
-            self._closed_at[event.peer] = view.now
+            history = self._connected.pop(event.peer)
+            self._closed_at[event.peer] = (history.closed_at if history else None) or view.now
         elif isinstance(event, Identified) and event.stranger in self._delayed:
             return self._catch_up(event, view)
         return ()
@@ -98,16 +104,18 @@ class PositionRule(Rule):
             return
         try:
             for view.now, fetched in delayed:
-                if fetched is None:
-                    self.started(start, view)
-                else:
+                if fetched is not None:
                     yield from self.fetched(start, fetched, view)
+                elif not start.has_reconnected:
+                    self.started(start, view)
         finally:
             view.now = now
 
     def _add_strangers(self, peer: Peer, strangers: list[Start], view: View) -> None:
         others = (other for other in self._connected if other.client == peer.client and other.host == peer.host)
-        namesakes = [self._fetching.of(other) for other in others if other != peer]
+        namesakes = [
+            self._fetching.of(other) for other in others if other != peer and self.is_connected(other, view.now)
+        ]
         for start in strangers:
             self._delayed[start] = [(view.now, None)]
             view.strangers.add(start, view.now, has_namesake=any(start.partition in each for each in namesakes))
@@ -116,12 +124,12 @@ class PositionRule(Rule):
         if sampled.key != ApiKey.FETCH:
             return ()
         peer = sampled.peer
-        self._connected[peer] = None
+        self._connected[peer] = sampled.history
         known, (_, moved) = self._fetching.of(peer), requested_offsets(sampled, view)
         starts = {tp: self._start(peer, tp, offset, view) for tp, offset in moved.items() if tp not in known}
         self._fetching.update(peer, starts.items())
         for start in filter(None, starts.values()):
-            if start.group:
+            if start.group and not start.has_reconnected:
                 self.started(start, view)
         if strangers := [start for start in starts.values() if start and not start.group]:
             self._add_strangers(peer, strangers, view)
@@ -141,7 +149,7 @@ class PositionRule(Rule):
 
     def _note_lookups(self, sampled: SampledResponse, view: View) -> None:
         peer = sampled.sampled_request.peer
-        self._connected[peer] = None
+        self._connected[peer] = sampled.sampled_request.history
         for group, partition, committed in islice(committed_offsets(sampled, view), MAX_PARTITIONS):
             self._lookups[peer.client, group, partition] = _Lookup(committed, peer, view.now)
 
@@ -185,15 +193,18 @@ class PositionRule(Rule):
             return None
         reset = self._reset(peer, partition, offset, view)
         group = group_of(peer, partition, view) or ""
-        lookup = self._lookups.pop((peer.client, group, partition), None)
-        if lookup is None or not self._is_current(lookup, view):
-            is_stranger = view.is_cluster and GROUP_METADATA_TOPIC in view.broker.image.topics
-            return Start("", peer, partition, topic.id, offset, reset) if is_stranger else None
-        if offset == lookup.committed:
-            return Start(group, peer, partition, topic.id, offset, None)
-        if lookup.committed < 0 and reset is not None:
-            return Start(group, peer, partition, topic.id, offset, reset)
-        return None
+        start = Start(group, peer, partition, topic.id, offset, None)
+        lookup = self._lookups.pop(key := (peer.client, group, partition), None)
+        if lookup is not None and self._is_current(lookup, view):
+            if offset != lookup.committed and (lookup.committed >= 0 or reset is None):
+                self._running.pop(key, None)
+                return None  # the application has chosen the offset
+            self._running[key] = lookup.peer
+            return start._replace(reset=reset if lookup.committed < 0 else None)
+        if key in self._running and self.is_connected(self._running[key], view.now):
+            return start._replace(committed=committed_now(start, view), has_reconnected=True)
+        is_stranger = view.is_cluster and GROUP_METADATA_TOPIC in view.broker.image.topics
+        return start._replace(group="", reset=reset) if is_stranger else None
 
     def _results(self, sampled: SampledResponse, view: View) -> Iterator[tuple[Start, Fetched]]:
         offsets, moved = requested_offsets(sampled.sampled_request, view)

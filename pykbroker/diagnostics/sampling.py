@@ -39,6 +39,7 @@ _MAX_RESUMED = 16  # each second, sampling resumes for at most this many connect
 class Sampler(Subscriber[SampledRequest]):
     def __init__(self, journal: Journal, closed: ClosedConnections) -> None:
         self._journal, self._closed = journal, closed
+        self.sessions: set[Session] = set()  # the open connections that have sent a request
         self._left: dict[Session, dict[int, int]] = {}
         self._frequent = 0
         self._first_in_sweep: Counter[int] = Counter()
@@ -51,6 +52,8 @@ class Sampler(Subscriber[SampledRequest]):
     def on_begin(self, exchange: SampledRequest, session: Session) -> None:
         if session.history is not None and session.history.opened_at is None:
             session.history.opened_at = exchange.at
+        if session.history is not None and session.history.closed_at is None:
+            self.sessions.add(session)
         is_extra = exchange.key in _FIRST and self._take_first(session, exchange.key, exchange.request_bytes)
         exchange.is_busy = not is_extra and self._count(session, exchange.key) <= 0
         self._journal.note(exchange, exchange.held)
@@ -60,6 +63,7 @@ class Sampler(Subscriber[SampledRequest]):
             self._journal.note(SampledResponse(exchange), exchange.held - len(exchange.head))
 
     def on_close(self, session: Session) -> None:
+        self.sessions.discard(session)
         self._left.pop(session, None)
         for key in _FIRST:
             self._first.pop((session, key), None)

@@ -9,8 +9,9 @@ from pykbroker.ids import TopicPartition, Uuid
 class Start(NamedTuple):
     """A consumer's first Fetch of a partition. `group` is empty if it is unknown.
 
-    `reset` is LATEST or EARLIEST, or None if the consumer started at a committed offset. `member` and `committed` are
-    set only if another broker coordinates the group: the member id, and the group's offset soon after the start.
+    `reset` is LATEST or EARLIEST, or None if the consumer started at a committed offset. `member` is the member id if
+    another broker coordinates the group. `committed` is the group's offset soon after the start, in that case or if
+    the consumer `has_reconnected`. Some clients reconnect at each seek, to cancel the fetch that is waiting.
     """
 
     group: str
@@ -21,6 +22,7 @@ class Start(NamedTuple):
     reset: int | None
     member: str = ""
     committed: int = -1
+    has_reconnected: bool = False
 
 
 class Identified(NamedTuple):

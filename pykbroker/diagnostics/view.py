@@ -1,5 +1,6 @@
 """The read-only state of a broker, as the rules see it during one run (a "sweep")."""
 
+from collections.abc import Iterable
 from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -13,6 +14,7 @@ from pykbroker.ids import Endpoint, TopicPartition, Uuid
 from pykbroker.state.groups import GroupView, coordinated_groups, find_group
 
 if TYPE_CHECKING:
+    from pykbroker.dispatch.session import Session
     from pykbroker.events.history import ConnectionHistory
     from pykbroker.log.directory.saved_copies import SavedCopy
     from pykbroker.log.inspection.copy_content import Extent
@@ -43,6 +45,8 @@ class View:
         self.latest_fetches: Recent[Peer, SampledFetch] = Recent()
         self.facts = Facts()
         self.strangers = Strangers()
+        self.sessions: Iterable[Session] = ()
+        self.closed: Iterable[ConnectionHistory] = ()
         self.sampled: dict[Peer, ConnectionHistory] = {}  # the connections of the samples so far
         self.session_offsets: dict[object, dict[TopicPartition, int]] = {}  # cached by fetch_positions.positions
         self.saved_copies: list[SavedCopy] = []
@@ -55,7 +59,7 @@ class View:
 
     @cached_property
     def namesakes(self) -> Namesakes:
-        return Namesakes(self.broker, self.groups, self.sampled)
+        return Namesakes(self.broker.node_id, self.groups, self.sessions, self.closed, self.sampled)
 
     @cached_property
     def is_cluster(self) -> bool:

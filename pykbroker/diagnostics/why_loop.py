@@ -194,7 +194,9 @@ class Why:
     def view(self) -> "View":
         from pykbroker.diagnostics.view import View
 
-        return View(self._broker, self._broker.clock.monotonic(), self.started_at, self.journal.incomplete_at)
+        view = View(self._broker, self._broker.clock.monotonic(), self.started_at, self.journal.incomplete_at)
+        view.sessions, view.closed = self.sampler.sessions, self.closed_connections
+        return view
 
     def events(self) -> list[Event]:
         """Returns the recently reported problems, the newest last."""

@@ -58,6 +58,7 @@ CASES = {
     "a reader after a member": [[member("a", 1), reader(2)], [reader(3)]],
     "a reader before a member that has not fetched yet": [[reader(1)], [member("a", 2)]],
     "a reader after a member has left": [[member("a", 1, 2)], [reader(3)]],
+    "a connection that closes the fetch session": [[member("a", 1, 9), reader(2, 8), connection(8, 9, fetched_at=8)]],
     "a member that reconnects": [[member("a", 1), reader(2, 3), reader(4)]],
     "a start while another member is disconnected": [[member("a", 1), reader(2, 3)], [member("b", 4), reader(5)]],
     "a start long after another lookup": [[member("a", 1)], [member("b", 60), reader(61)]],

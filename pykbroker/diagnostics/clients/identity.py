@@ -121,7 +121,10 @@ class Owners:
     def group_of(self, connection: Hashable, partition: PartitionName) -> str | None:
         """Returns the group that a reader fetches a partition for, if exactly one fits."""
         broker, first = self._first[connection]
-        claim = self._match(broker, partition).get(connection) or self._match(broker, first).get(connection)
+        claim = self._match(broker, first).get(connection)
+        # The first partition usually decides, but consumers of several groups may share a connection.
+        if claim is None or len(claim.groups) > 1 or all(each.got_at(partition) == inf for each in claim.consumers):
+            claim = self._match(broker, partition).get(connection) or claim
         return next(iter(claim.groups)) if claim and len(claim.groups) == 1 else None
 
     def _match(self, broker: int, partition: PartitionName) -> dict[Hashable, _Claim]:
@@ -293,7 +296,7 @@ def _clients_among(connections: list[Connection]) -> list[Client]:
         else:
             (writers if is_working(connection) else others).append(connection)
     clients = _linked(in_groups, _is_same_member)
-    readers = _attach_readers(readers, clients)
+    readers = [each for each in _attach_readers(readers, clients) if not _attach_session_end(each, clients)]
     for client in (*_linked(readers, _is_same_client), *_linked(writers, _is_same_client)):
         client.count = _most_at_one_broker([each for each in client.working if each.written or each.reads])
         clients.append(client)
@@ -354,6 +357,21 @@ def _attach_readers(readers: list[Connection], clients: list[Client]) -> list[Co
             client_of.update((id(each), client) for each in other.working)
         client.working.append(reader)
     return alone
+
+
+def _attach_session_end(reader: Connection, clients: list[Client]) -> bool:
+    """Adds a connection that fetched no partition to the consumer whose reader had just closed, if there is one.
+
+    A consumer that hangs up to cancel its last fetch needs a new connection to close its fetch session.
+    """
+    if reader.reads or reader.acquired or reader.errors or _end(reader) - reader.opened_at > STARTING_SECONDS:
+        return False
+    for client in clients:
+        own = (each for each in client.working if each.reads and each.broker == reader.broker)
+        if any(abs(reader.opened_at - _end(each)) <= STARTING_SECONDS for each in own):
+            client.working.append(reader)
+            return True
+    return False
 
 
 def _consumers(connection: Connection) -> Iterator[Consumer]:

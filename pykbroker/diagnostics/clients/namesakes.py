@@ -4,17 +4,14 @@ Unlike summary.py, it reads no log, and only looks at the client ids that a rule
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from math import inf
-from typing import TYPE_CHECKING
 
 from pykbroker.diagnostics.clients.identity import Consumer, Owners, Reader
 from pykbroker.diagnostics.requests import Peer, peer_of
+from pykbroker.dispatch.session import Session
 from pykbroker.events.history import ConnectionHistory, PartitionName
 from pykbroker.state.groups import GroupView
-
-if TYPE_CHECKING:
-    from pykbroker.services import Services
 
 _Name = tuple[str, str, str]  # client id, host and user
 
@@ -23,16 +20,21 @@ class Namesakes:
     """`sampled` has the connections with a sample in this sweep, which may have closed since."""
 
     def __init__(
-        self, broker: "Services", groups: Mapping[str, GroupView], sampled: Mapping[Peer, ConnectionHistory]
+        self,
+        node_id: int,
+        groups: Mapping[str, GroupView],
+        sessions: Iterable[Session],
+        closed: Iterable[ConnectionHistory],
+        sampled: Mapping[Peer, ConnectionHistory],
     ) -> None:
-        self._node_id, self._groups, self._sampled = broker.node_id, groups, sampled
+        self._node_id, self._groups, self._sampled = node_id, groups, sampled
         self._open = {
             peer_of(session, session.client_id): history
-            for session in broker.tap.sessions
+            for session in sessions
             if (history := session.named_history()) and not history.has_only_looked
         }
         self._histories: dict[_Name, list[ConnectionHistory]] = defaultdict(list)
-        for history in (*broker.why.closed_connections, *self._open.values()):
+        for history in (*closed, *self._open.values()):
             self._histories[_name(history)].append(history)
         self._owners: dict[_Name, Owners] = {}
         self._assigned: dict[str, dict[str, frozenset[PartitionName]]] = {}  # by group and member id

@@ -1,8 +1,9 @@
 """Finds the group of a stranger: a consumer whose OffsetFetch this broker has not seen. Does no I/O.
 
 The stranger is the member with its client id and host that was assigned the partition just before the first Fetch.
-Without such an assignment, as after a change of the leader, it is the member that has the partition now. A stranger
-stays unidentified if several members or several connections fit, or if the group's offset does not explain its start.
+Without such an assignment, as after a reconnection or a change of the leader, it is the member that has the partition
+now. A stranger stays unidentified if several members or several connections fit, or if the group's offset does not
+explain its start.
 """
 
 from collections import Counter, defaultdict
@@ -33,6 +34,7 @@ class _Stranger:
     has_namesake: bool
     step: Literal["history", "members", "offsets"] = "history"
     is_new: bool = False
+    has_reconnected: bool = False
     claim: _Claim | None = None
 
 
@@ -41,7 +43,7 @@ class Strangers:
 
     def __init__(self) -> None:
         self._waiting: Recent[Start, _Stranger] = Recent(MAX_STRANGERS)
-        # A member explains only one connection's start. A second one belongs to another client with the same id.
+        # An assignment explains only one start. A second one is a reconnection, or another client with the same id.
         self._claimed: Recent[_Claim, None] = Recent(_MAX_CLAIMS)
 
     def add(self, start: Start, now: float, *, has_namesake: bool) -> None:
@@ -77,7 +79,7 @@ class Strangers:
         facts.forget(query)
         covered = {start: stranger for start, stranger in unread.items() if stranger.at <= history.at}
         assignments = _by_client([] if history.value is None else history.value.assignments)
-        fitting = self._claim(covered, assignments, MAX_START_SECONDS)
+        fitting = self._claim(covered, assignments)
         for start, stranger in covered.items():
             stranger.is_new = bool(fitting[start])
             # A member that got the partition after the start may have it now, but is another client.
@@ -89,20 +91,22 @@ class Strangers:
         old = self._at_step("members")
         if old and (groups := facts.get(ActiveGroups(), max(stranger.at for stranger in old.values()))):
             current = [Assignment(group.name, member, -inf) for group in groups.value or () for member in group.members]
-            self._claim(old, _by_client(current), inf)
-            for stranger in old.values():
+            assignments = _by_client(current)
+            for start, stranger in old.items():
                 stranger.step = "offsets"
+                claims = [(each.group, each.member.id, start.partition) for each in _of_start(start, assignments)]
+                if len(claims) == 1:
+                    stranger.claim, stranger.has_reconnected = claims[0], claims[0] in self._claimed
+                    self._claimed[claims[0]] = None
 
-    def _claim(
-        self, strangers: dict[Start, _Stranger], assignments: _ByClient, max_age: float
-    ) -> dict[Start, set[_Claim]]:
+    def _claim(self, strangers: dict[Start, _Stranger], assignments: _ByClient) -> dict[Start, set[_Claim]]:
         """Gives each stranger its member, if no other member or stranger fits. Returns all members that fit."""
         fitting = {
             start: {
                 claim
                 for each in _of_start(start, assignments)
                 if each.began_at - _CLOCK_ERROR <= stranger.at <= each.ended_at + _CLOCK_ERROR
-                and stranger.at - each.began_at <= max_age
+                and stranger.at - each.began_at <= MAX_START_SECONDS
                 and (claim := (each.group, each.member.id, start.partition)) not in self._claimed
             }
             for start, stranger in strangers.items()
@@ -136,7 +140,9 @@ def _explained(start: Start, stranger: _Stranger, committed: int) -> Start | Non
     """
     assert stranger.claim is not None
     group, member, _ = stranger.claim
-    if committed < 0 and start.reset is None:
+    if stranger.has_reconnected and committed >= 0:
+        return start._replace(group=group, reset=None, member=member, committed=committed, has_reconnected=True)
+    if committed < 0 and (start.reset is None or stranger.has_reconnected):
         return None
     if 0 <= committed < start.offset and stranger.is_new:
         return None

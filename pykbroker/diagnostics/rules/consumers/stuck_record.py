@@ -1,6 +1,7 @@
 """A group returns to the same offset again and again, by seeking or by restarting."""
 
 from dataclasses import dataclass
+from itertools import pairwise
 from math import inf
 
 from pykbroker.diagnostics.positions import Fetched, PositionRule, committed_now, group_offsets
@@ -109,16 +110,19 @@ class StuckRecord(PositionRule):
 
 
 def _explains(history: GroupLog, loop: _Loop) -> bool:
-    """Returns whether the group was reset after it had passed the offset, or has gone back because of a rebalance.
+    """Returns whether the group was reset after it had passed the offset, or went back after losing the partition.
 
-    A slow consumer is sent back by each rebalance, which only the coordinator can report as slow_poll.
+    A slow consumer drops out of its group each time, which only the coordinator can report as slow_poll. A rebalance in
+    which the member keeps the partition explains nothing, because some clients rejoin after each failure.
     """
     partition = loop.start.partition
-    is_reassigned = any(
-        partition in each.member.partitions and loop.checked_until < each.began_at < loop.seeked_at
-        for each in history.assignments
+    owners = [each for each in history.assignments if partition in each.member.partitions]
+    has_lost_it = any(
+        (old.member.id, old.ended_at) != (new.member.id, new.began_at)
+        for old, new in pairwise(owners)
+        if loop.checked_until < old.began_at and new.began_at < loop.seeked_at
     )
-    return is_reassigned or history.commits.get(partition, -1) > loop.offset
+    return has_lost_it or history.commits.get(partition, -1) > loop.offset
 
 
 def _how_to_skip(start: Start, fetched: Fetched, committed: int, view: View) -> str:

@@ -25,11 +25,21 @@ func franzProduce(j *job) error {
 }
 
 func franzConsume(j *job) error {
+	owned := 0 // The callbacks get only the changes, and never run concurrently.
+	release := func(_ context.Context, _ *kgo.Client, removed map[string][]int32) { owned -= len(removed[j.topic]) }
 	options := []kgo.Opt{
 		kgo.ConsumerGroup(j.group),
 		kgo.ConsumeTopics(j.topic),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, added map[string][]int32) {
-			j.say("assigned", len(added[j.topic]))
+			owned += len(added[j.topic])
+			j.say("assigned", owned)
+		}),
+		kgo.OnPartitionsLost(release),
+		kgo.OnPartitionsRevoked(func(ctx context.Context, client *kgo.Client, removed map[string][]int32) {
+			release(ctx, client, removed)
+			if j.commits { // This callback replaces the default one, which commits.
+				j.report(client.CommitUncommittedOffsets(ctx))
+			}
 		}),
 	}
 	if !j.earliest {

@@ -13,7 +13,7 @@ from typing import ClassVar, NamedTuple
 
 from pykbroker.diagnostics.clients.identity import MAX_START_SECONDS
 from pykbroker.diagnostics.fetch_outcomes import outcomes
-from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, group_of, requested_offsets
+from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, group_of, positions, requested_offsets
 from pykbroker.diagnostics.recent import Recent, RecentByClient
 from pykbroker.diagnostics.remote.facts import Committed, Result
 from pykbroker.diagnostics.remote.strangers import MAX_STRANGERS
@@ -62,6 +62,7 @@ class PositionRule(Rule):
         # connection.
         self._listed: Recent[tuple[str, str, TopicPartition], dict[int, tuple[int, float]]] = Recent(_MAX_ENTRIES)
         self._fetching: RecentByClient[Peer, TopicPartition, Start | None] = RecentByClient(_MAX_FETCHED)
+        self._requested: RecentByClient[Peer, TopicPartition, int] = RecentByClient(_MAX_FETCHED)  # latest offsets
         self._connected: Recent[Peer, ConnectionHistory | None] = Recent(_MAX_ENTRIES)
         self._closed_at: Recent[Peer, float] = Recent(_MAX_ENTRIES)
         # For each stranger, the times of its start (None) and of its fetch results.
@@ -128,6 +129,7 @@ class PositionRule(Rule):
         known, (_, moved) = self._fetching.of(peer), requested_offsets(sampled, view)
         starts = {tp: self._start(peer, tp, offset, view) for tp, offset in moved.items() if tp not in known}
         self._fetching.update(peer, starts.items())
+        self._requested.update(peer, moved.items())
         for start in filter(None, starts.values()):
             if start.group and not start.has_reconnected:
                 self.started(start, view)
@@ -224,8 +226,19 @@ class PositionRule(Rule):
             name = view.topic_name(topic, topic_id) or ""
             results.update({TopicPartition(name, index): (error, size) for index, error, size in entries})
         for partition, (error, size) in results.items():
-            if partition in offsets and (start := starts.get(partition)):
-                yield start, Fetched(offsets[partition], error, size > 0, read_committed)
+            offset = offsets.get(partition)
+            if offset is None and size:
+                offset = self._omitted_offset(sampled.sampled_request, partition, view)
+            if offset is not None and (start := starts.get(partition)):
+                yield start, Fetched(offset, error, size > 0, read_committed)
+
+    def _omitted_offset(self, sampled: SampledRequest, partition: TopicPartition, view: View) -> int | None:
+        """Returns the unchanged offset that a request in a fetch session leaves out, or None if it is uncertain.
+
+        The latest sample may be older than the request, and the session newer, so both must agree.
+        """
+        offset = self._requested.of(sampled.peer).get(partition)
+        return offset if offset == (positions(sampled, view) or {}).get(partition) else None
 
 
 def committed_offsets(sampled: SampledResponse, view: View) -> Iterator[tuple[str, TopicPartition, int]]:

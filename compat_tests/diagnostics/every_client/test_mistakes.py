@@ -18,7 +18,7 @@ from compat_tests.diagnostics.every_client.mistakes import MISTAKES
 from compat_tests.diagnostics.every_client.running import Process
 from compat_tests.diagnostics.every_client.scene import Scene
 from pykbroker.testing import KafkaBroker
-from tests.support.waiting import TIMEOUT_SECONDS
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker
 
@@ -52,7 +52,7 @@ KNOWN_MISSES = {
 }
 SETTINGS = {"offsets.topic.num.partitions": 3}  # makes each broker a coordinator
 MIN_WATCH_SECONDS = 10  # twice the time for which the rules wait
-POLL_SECONDS = 2  # eventually() would overload the brokers, because each call of events() runs all rules
+POLL_SECONDS = 2  # each call of events() runs all rules
 
 
 @pytest.fixture(scope="module")
@@ -98,12 +98,14 @@ def test_mistakes_are_diagnosed_and_their_twins_are_not(library, brokers, comman
 
 
 def watch(scenes, expected):
-    """Returns the result of diagnosed() when it has all expected names, or when the time is up."""
-    began = time.monotonic()
-    time.sleep(MIN_WATCH_SECONDS)  # no event signals that a rule has stayed silent
-    while not expected <= (found := set(diagnosed(scenes))) and time.monotonic() < began + TIMEOUT_SECONDS:
-        time.sleep(POLL_SECONDS)
-    return found
+    """Returns the result of diagnosed() when it has all expected names, and the rules have had their time."""
+    end = time.monotonic() + MIN_WATCH_SECONDS  # no event signals that a rule has stayed silent
+    return eventually(
+        lambda: set(diagnosed(scenes)),
+        lambda names: expected <= names and time.monotonic() >= end,
+        describe=lambda: f"Expected: {sorted(expected)}",
+        min_pause=POLL_SECONDS,
+    )
 
 
 def diagnosed(scenes):

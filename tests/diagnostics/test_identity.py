@@ -5,8 +5,17 @@ from math import inf
 import pytest
 
 from pykbroker.diagnostics.clients import identity
+from pykbroker.diagnostics.clients.combining import account_of
 from pykbroker.diagnostics.clients.identity import Consumer, Owners, Reader, find_clients
-from pykbroker.diagnostics.clients.model import Connection, Failure, Figure, Lookup, MembershipFacts, PartitionFacts
+from pykbroker.diagnostics.clients.model import (
+    BrokerClients,
+    Connection,
+    Failure,
+    Figure,
+    Lookup,
+    MembershipFacts,
+    PartitionFacts,
+)
 
 PARTITION = ("t", 0)
 
@@ -121,3 +130,12 @@ def test_a_fetch_is_not_compared_with_running_consumers(monkeypatch):
     lookups = {f"g{at}": at for at in range(0, 1000, 2)}
     assert groups_of(lookups, range(1, 1000, 2)) == list(lookups)
     assert len(compared) == len(lookups)
+
+
+def test_clients_that_cannot_be_told_apart_have_all_their_starts():
+    readers = [reader(2), reader(2.1)]
+    readers[0].reads[0] = readers[0].reads[0]._replace(start=9, was_empty=False, at_beginning=False)
+    readers[1].reads[0] = readers[1].reads[0]._replace(was_empty=False, at_end=False)
+    part = BrokerClients(5, 0, False, None, [member("a", 1), member("b", 1), *readers], {"t": 1}, [], [])
+    [entry] = account_of([part], [], inf, is_complete=True).clients
+    assert (entry.reads[0].origins, entry.reads[0].at_end) == (["beginning", "end"], False)

@@ -266,7 +266,7 @@ def _account_lines(outcome: "Outcome") -> Iterator[str]:
     if not (account.clients or outcome.has_kits):  # tests with kits of their own do not need the run's broker
         yield heading(account)
         if account.is_complete and not (account.has_forgotten or outcome.diagnoses):
-            yield "The address was in KAFKA_BOOTSTRAP_SERVERS. If your program reads another variable, add --env NAME."
+            yield "Your program must read the address from KAFKA_BOOTSTRAP_SERVERS, or from a variable of --env NAME."
     yield from about_clients(account)
 
 

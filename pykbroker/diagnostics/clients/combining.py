@@ -183,8 +183,9 @@ class _Entry:
         for topic, reads in sorted(by_topic.items()):
             firsts = list({read.partition: read for read in reversed(reads)}.values())
             lasts = list({read.partition: read for read in reads}.values())
+            starts = firsts if self._client.count == 1 else reads  # several clients may have started differently
             # With gaps, the first remembered fetch may be one that continued.
-            origins = {_origin(read, stored) for read in firsts if not (read.was_empty or self._has_gaps)}
+            origins = {_origin(read, stored) for read in starts if not (read.was_empty or self._has_gaps)}
             is_single = len(firsts) == 1
             is_handover = self._fellows.is_handover(self._client, lasts[0], lasts[0].seek_offset)
             kept = filter(self._still_has, lasts)
@@ -193,9 +194,9 @@ class _Entry:
                 sorted(read.partition for read in firsts),
                 self._counts[topic],
                 sorted(origins),
-                offset=firsts[0].start if is_single else None,
-                at_beginning=all(read.at_beginning for read in firsts) and not self._has_gaps,
-                at_end=all(read.at_end for read in firsts) and not self._has_gaps,
+                offset=starts[0].start if is_single and len({read.start for read in starts}) == 1 else None,
+                at_beginning=all(read.at_beginning for read in starts) and not self._has_gaps,
+                at_end=all(read.at_end for read in starts) and not self._has_gaps,
                 skipped=Figure.total(read.skipped for read in firsts),
                 has_responses=any(read.has_responses for read in reads),
                 sent=self._at_least(Figure.total(read.sent for read in reads)),

@@ -456,9 +456,5 @@ def _end(connection: Connection) -> float:
     return inf if connection.closed_at is None else connection.closed_at
 
 
-def _is_open(connection: Connection, time: float) -> bool:
-    return connection.opened_at <= time < _end(connection)
-
-
 def _overlap(first: Connection, second: Connection) -> bool:
     return first.opened_at < _end(second) and second.opened_at < _end(first)

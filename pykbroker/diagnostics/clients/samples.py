@@ -93,9 +93,8 @@ def _note_times(history: ConnectionHistory, sampled: SampledResponse) -> None:
         (each.name, entry.partition_index): entry.timestamp for each in request.topics for entry in each.partitions
     }
     for name, entry in ((each.name, entry) for each in response.topics for entry in each.partitions):
-        time = times.get(
-            (name, entry.partition_index), -1
-        )  # negative values stand for the beginning, the end and so on
+        # Negative values stand for the beginning, the end and so on.
+        time = times.get((name, entry.partition_index), -1)
         if time >= 0 and not entry.error_code and (name in history.times or len(history.times) < MAX_LOOKUPS):
             history.times[name] = time, entry.offset >= 0 or history.times.get(name) == (time, True)
 

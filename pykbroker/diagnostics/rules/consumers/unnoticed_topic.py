@@ -68,6 +68,8 @@ class UnnoticedTopic(Rule):
                     "leader's topics. Give each subscription its own group.id. Another cause is old metadata. "
                 )
             text += "Clients look for changes every 5 min by default (metadata.max.age.ms): lower it or restart them."
+            if not known:
+                text += " To avoid this, create the topic before its consumers start."
             if not known and _zookeeper_mode_differs(view):
                 option = release_option("3.9-zookeeper")
                 text += f" If they rely on Kafka with ZooKeeper to auto-create it, use {option}."

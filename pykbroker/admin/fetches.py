@@ -103,6 +103,7 @@ class Fetches(Part):
         super().__init__(kit)
         self.by_client: dict[str, Activity] = defaultdict(Activity.empty)
         self.sessions: set[Session] = set()  # the connections that have fetched, until the broker closes them
+        self.heard: dict[str, Session] = {}  # the connection of the latest heartbeat, by member id
         requests = kit.part(Requests)
         for exchange in (*requests.kept, *requests.unanswered.values()):
             self._note(exchange)
@@ -111,6 +112,10 @@ class Fetches(Part):
     def _observe(self, exchange: LoggedExchange) -> None:
         if exchange.key in (_NOTED_AT_START if exchange.ended is None else _NOTED_AT_END):
             self._note(exchange)
+        if exchange.key in (ApiKey.HEARTBEAT, ApiKey.CONSUMER_GROUP_HEARTBEAT) and (request := exchange.request):
+            self.heard[request.member_id] = exchange.session
+            if len(self.heard) > _MAX_MEMBERS:
+                del self.heard[next(iter(self.heard))]
 
     def _note(self, exchange: LoggedExchange) -> None:
         if exchange.key not in (*_NOTED_AT_START, *_NOTED_AT_END):
@@ -187,6 +192,11 @@ async def read_activity(local: LocalBroker, clients: list[str]) -> dict[str, Act
 @broker_call
 async def open_connections(local: LocalBroker) -> list[str]:
     return [session.name for session in LocalCluster.of(local).part(Fetches).sessions if not session.has_hung_up]
+
+
+@broker_call
+async def connected_members(local: LocalBroker) -> list[str]:
+    return [member for member, session in LocalCluster.of(local).part(Fetches).heard.items() if not session.has_hung_up]
 
 
 async def activity_of(cluster: Cluster, group: Group) -> dict[str, Activity]:

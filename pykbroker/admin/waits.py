@@ -7,7 +7,14 @@ held, a timeout leaves a notice instead.
 import trio
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.fetches import FIRST_FETCH_SECONDS, activity_of, given_up, open_connections, unfetched
+from pykbroker.admin.fetches import (
+    FIRST_FETCH_SECONDS,
+    activity_of,
+    connected_members,
+    given_up,
+    open_connections,
+    unfetched,
+)
 from pykbroker.admin.groups import coordinator_hint, describe_group, describe_groups
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.notices.unfinished import note_unfinished
@@ -118,6 +125,9 @@ async def why_not_assigned(
         connections = {name for names in (await cluster.brokers.call_all(open_connections)).values() for name in names}
         current = {client: activity.of_open(connections) for client, activity in activities.items()}
         abandoned = set(unfetched(described, groups.values(), current, delay))
+        # A member that is still running keeps its position when it loses a connection.
+        running = {name for names in (await cluster.brokers.call_all(connected_members)).values() for name in names}
+        abandoned -= {each for member in described.members if member.id in running for each in member.partitions}
         # With a committed offset, the next consumer misses no record, however late it comes.
         idle = [str(at.partition) for at in online if at.partition in abandoned and at.offset is None]
     return f"no consumer fetches from {', '.join(shortened(idle))}" if idle else None

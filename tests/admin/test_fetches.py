@@ -9,6 +9,7 @@ from pykbroker.protocol.messages import consumer_group_heartbeat as heartbeats
 from pykbroker.protocol.messages import offset_commit as commits
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
+from pykbroker.protocol.messages.heartbeat import HeartbeatRequest
 from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from pykbroker.protocol.messages.leave_group import LeaveGroupRequest
 from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
@@ -202,6 +203,18 @@ def test_a_closed_connection_does_not_prolong_the_wait_if_the_group_has_committe
     topics = [commits.OffsetCommitRequestTopic("t", partitions=[commits.OffsetCommitRequestPartition(0, 0)])]
     member.coordinator.ask(commits.OffsetCommitRequest("g", 1, member.member_id, topics=topics), 5)
     assert lacking(kafka) is None
+
+
+def test_a_member_that_still_sends_heartbeats_needs_no_new_fetch(kafka, consumers):
+    member, _ = consumers
+    member.join("g")
+    member.fetch()
+    member.leader.close()
+    eventually(lambda: lacking(kafka))
+    member.coordinator.ask(HeartbeatRequest("g", 1, member.member_id), 2)
+    assert lacking(kafka) is None
+    member.coordinator.close()
+    eventually(lambda: lacking(kafka))
 
 
 def test_a_fetch_confirms_the_wait_even_if_no_handler_has_seen_it(kafka, consumers):

@@ -34,10 +34,10 @@ def test_a_member_that_subscribes_to_a_typo_is_reported_without_a_fetch(brokers)
     assert "It probably means orders" in finding.text
 
 
-@pytest.mark.parametrize(("orders", "advice"), [(1, "the producer probably means"), (0, "one name is probably")])
-def test_a_typo_is_reported_if_another_broker_gets_the_writes(orders, advice):
-    [finding] = findings(MisspeltTopic(), ["orders"], orders=orders, odrers=1)
-    assert f"gets records that no group reads. Group billing reads orders, so {advice}" in finding.text
+def test_a_typo_whose_writes_another_broker_gets_is_reported_if_the_right_topic_is_empty():
+    [finding] = findings(MisspeltTopic(), ["orders"], orders=0, odrers=1)
+    assert "gets records that no group reads. Group billing reads orders, so one name is probably" in finding.text
+    assert findings(MisspeltTopic(), ["orders"], orders=1, odrers=1) == []
 
 
 @pytest.mark.parametrize("rule", [UnknownTopic, MisspeltTopic])

@@ -54,15 +54,11 @@ def diagnoses(start, loop, pause, brokers=1, facts=UNUSED):
 
 
 STUCK = {
-    "Java producer": ("topic INIT_PRODUCER_ID", "topic", 1),
     "Java consumer with SASL": ("SASL_HANDSHAKE SASL_AUTHENTICATE", "topic group", 1),
     "librdkafka producer": ("brokers", "topic close", 2),
     "librdkafka consumer": ("", "brokers group close", 0.2),
-    "KafkaJS producer": ("", "topic topic", 1),
-    "Sarama producer": ("all", "topic", 0.1),
     "Sarama consumer": ("all topic group", "topic", 0.5),
     "kafka-go consumer": ("", "group close", 5),
-    "franz-go producer": ("describe INIT_PRODUCER_ID", "describe", 7),
     "franz-go consumer": ("describe", "group", 10),
 }
 HEALTHY = {
@@ -71,9 +67,11 @@ HEALTHY = {
     "slow check of a topic": ("", "topic close", 5),
     "check by a new consumer": ("", "describe describe group close", 2),
     "check by an idle consumer": ("group", "describe", 1),
-    "check by an idle producer": ("INIT_PRODUCER_ID", "topic", 2),
+    "check by an idle producer": ("INIT_PRODUCER_ID", "topic", 1),
+    "two probes of one producer": ("", "topic topic", 10),
+    "check without auto-creation": ("INIT_PRODUCER_ID", "describe", 4),
     "monitor of all topics": ("", "all topic group", 1),
-    "monitor of a topic": ("", "topic", 0.5),
+    "monitor of a topic": ("", "topic", 0.1),
     "monitor of a group": ("brokers", "group", 1),
     "admin client": ("", "describe", 0.1),
     "producers that send nothing": ("", "topic INIT_PRODUCER_ID close", 1),

@@ -49,6 +49,9 @@ KNOWN_MISSES = {
     # These bootstrap once and leave, like a client that continues on another broker.
     ("wrong_address", "kafka-python", 3),
     ("wrong_address", "aiokafka", 3),
+    # Its producer repeats the lookup on one connection, like a health check, and its consumer does not repeat it.
+    ("wrong_address", "kafkajs", 1),
+    ("wrong_address", "kafkajs", 3),
 }
 SETTINGS = {"offsets.topic.num.partitions": 3}  # makes each broker a coordinator
 MIN_WATCH_SECONDS = 10  # twice the time for which the rules wait

@@ -29,7 +29,6 @@ _MIN_SPAN = 3.0  # a shorter series of retries may be a client's start
 _BACKOFF_PAUSE = 15.0
 _RECONNECT_PAUSE = 3.5
 _REFRESH_PAUSE = 1.5
-_IMMEDIATE_PAUSE = 0.15
 _TIMESTAMP_LEAD = 1.0  # a producer may give a record its timestamp before it looks up the topic
 _MAX_TARGETS = 8
 _BOOTSTRAP_APIS = (
@@ -80,7 +79,6 @@ class _Visitor:
         self.first = self.latest = now
         self.open: Recent[int, bool] = Recent(8)  # whether a connection has repeated a lookup, by the client's port
         self.series: Recent[tuple[str, str], _Series] = Recent(_MAX_TARGETS)
-        self.has_producer_id = False
         self.has_surveyed = False  # whether it has requested no topic or all topics, as admin clients do
         self.has_only_bootstrapped = False  # whether it has requested only the brokers, on one connection
 
@@ -99,8 +97,8 @@ class _Visitor:
         if now - series.latest < self._max_pause(series):
             series.retries += 1
             series.retried_at = now
-        elif not series.retries:
-            series.first = series.retried_at = now
+        elif not series.retries or (series.retries < _MIN_RETRIES and now - series.latest > _RECONNECT_PAUSE):
+            series.first, series.retried_at, series.retries = now, now, 0  # a backoff begins with short pauses
         series.lookup, series.port, series.latest = lookup, port, now
 
     def on_close(self, port: int) -> None:
@@ -116,11 +114,11 @@ class _Visitor:
         if previous.kind == "group":
             return _BACKOFF_PAUSE if not self.has_surveyed else _RECONNECT_PAUSE if has_reconnected else 0.0
         if not previous.may_create:
-            return _BACKOFF_PAUSE if self.has_producer_id and not self.has_surveyed else 0.0
+            return 0.0
         if has_reconnected:
             return _RECONNECT_PAUSE
-        has_work = self.has_producer_id or any(kind == "group" for kind, _ in self.series)
-        return _REFRESH_PAUSE if has_work else _IMMEDIATE_PAUSE
+        # A producer that retries on one connection looks like a health check, but a consumer would have joined.
+        return _REFRESH_PAUSE if any(kind == "group" for kind, _ in self.series) else 0.0
 
     def missed_address(self, view: View) -> _Address | None:
         """Returns the address that the client seems unable to reach, if there is one."""
@@ -168,7 +166,6 @@ class UnreachableAddress(Rule):
         visitor.open[peer.port] = visitor.open.get(peer.port, False)
         request, response = sampled.sampled_request.request, sampled.response
         if sampled.key == ApiKey.INIT_PRODUCER_ID:
-            visitor.has_producer_id = True
             visitor.restart()
         elif request is None or response is None or _lists_topics(sampled.sampled_request):
             visitor.has_surveyed = True

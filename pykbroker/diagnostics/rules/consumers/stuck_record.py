@@ -113,7 +113,8 @@ def _explains(history: GroupLog, loop: _Loop) -> bool:
     """Returns whether the group was reset after it had passed the offset, or went back after losing the partition.
 
     A slow consumer drops out of its group each time, which only the coordinator can report as slow_poll. A rebalance in
-    which the member keeps the partition explains nothing, because some clients rejoin after each failure.
+    which the member keeps the partition counts only if another member has joined, because some clients rejoin after
+    each failure.
     """
     partition = loop.start.partition
     owners = [each for each in history.assignments if partition in each.member.partitions]
@@ -122,7 +123,9 @@ def _explains(history: GroupLog, loop: _Loop) -> bool:
         for old, new in pairwise(owners)
         if loop.checked_until < old.began_at and new.began_at < loop.seeked_at
     )
-    return has_lost_it or history.commits.get(partition, -1) > loop.offset
+    joined_at = {each.member.id: each.began_at for each in reversed(history.assignments)}
+    has_grown = any(loop.checked_until < at < loop.seeked_at for at in sorted(joined_at.values())[1:])
+    return has_lost_it or has_grown or history.commits.get(partition, -1) > loop.offset
 
 
 def _how_to_skip(start: Start, fetched: Fetched, committed: int, view: View) -> str:

@@ -66,7 +66,8 @@ class MisspeltTopic(Rule):
                     (candidate for candidate in near if candidate in subscribers or self._is_fetched(candidate, view)),
                     None,
                 )
-                if suggestion and topic not in subscribers:
+                # Another broker may have a consumer without a group, so the similar topic must then lack its records.
+                if suggestion and topic not in subscribers and (peer or records_written(suggestion, view) == 0):
                     yield self._diagnosis(topic, peer, suggestion, subscribers.get(suggestion), view)
 
     def _note_remote_writes(self, view: View) -> None:

@@ -23,12 +23,11 @@ def eventually(
     seconds: float = TIMEOUT_SECONDS,
     retry_on: tuple[type[Exception], ...] = (),
     describe: Callable[[], object] | None = None,
-    min_pause: float = 0.0,
 ) -> T:
     """Calls `read` until `holds` accepts its result, and returns that result.
 
     An exception in `retry_on` counts as a result that is not accepted. After `seconds`, the test fails with the last
-    result, and with what `describe` returns. `min_pause` is for a `read` that is expensive.
+    result, and with what `describe` returns.
     """
     deadline = time.monotonic() + seconds
     pause = 0.001
@@ -43,7 +42,7 @@ def eventually(
         if time.monotonic() > deadline:
             details = f"\n{describe()}" if describe else ""
             raise AssertionError(f"The condition did not hold within {seconds:g} s. Last result: {last!r}{details}")
-        time.sleep(max(pause, min_pause))
+        time.sleep(pause)
         pause = min(pause * 2, _MAX_PAUSE_SECONDS)
 
 

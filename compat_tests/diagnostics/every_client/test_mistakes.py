@@ -103,11 +103,11 @@ def test_mistakes_are_diagnosed_and_their_twins_are_not(library, brokers, comman
 def watch(scenes, expected):
     """Returns the result of diagnosed() when it has all expected names, and the rules have had their time."""
     end = time.monotonic() + MIN_WATCH_SECONDS  # no event signals that a rule has stayed silent
+    once_in = cache(lambda _period: set(diagnosed(scenes)))
     return eventually(
-        lambda: set(diagnosed(scenes)),
+        lambda: once_in(time.monotonic() // POLL_SECONDS),
         lambda names: expected <= names and time.monotonic() >= end,
         describe=lambda: f"Expected: {sorted(expected)}",
-        min_pause=POLL_SECONDS,
     )
 
 

@@ -1,4 +1,4 @@
-"""What the account of recent clients says about groups, times, addresses and unusual settings."""
+"""Tests the account of recent clients: its facts about groups, times, addresses and unusual settings."""
 
 import re
 import socket

@@ -1,4 +1,4 @@
-"""What `pykbroker why` prints besides the diagnoses: the choice of clients, and the sample of a topic."""
+"""Tests the output of `pykbroker why` below the diagnoses: the choice of clients, and the sample of a topic."""
 
 from contextlib import ExitStack
 

@@ -26,7 +26,7 @@ _CLOCK_ERROR_SECONDS: Final = 0.01  # between the brokers of one machine
 
 
 class Consumer(NamedTuple):
-    """What one connection has done in a group. `looked_up` has the time of each partition's first OffsetFetch.
+    """The activity of one connection in a group. `looked_up` has the time of each partition's first OffsetFetch.
 
     `connection` is any key that the caller chooses. `left_at` is infinite until it leaves the group or closes.
     """

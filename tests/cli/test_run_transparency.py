@@ -56,7 +56,7 @@ print([call("topics") for _ in range(20)][-1])
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
+@pytest.mark.linux
 def test_the_command_inherits_what_it_would_without_run(tmp_path):
     script = """
 import os, resource, signal, sys

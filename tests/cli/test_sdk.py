@@ -215,7 +215,7 @@ def test_the_manifest_cannot_name_files_outside_the_copy(run: Run, tmp_path: Pat
     assert all((GO / name).exists() for name in names)
 
 
-@pytest.mark.linux  # Windows needs a privilege for links
+@pytest.mark.unix  # Windows needs a privilege for links
 @pytest.mark.parametrize("link", [GO.parent, GO, GO / "kit.go"], ids=str)
 def test_links_are_not_followed(run: Run, tmp_path: Path, link: Path) -> None:
     link.parent.mkdir(parents=True, exist_ok=True)

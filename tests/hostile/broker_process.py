@@ -1,17 +1,20 @@
 """A broker process that is observed from outside: its log, memory, file descriptors and responsiveness."""
 
 import contextlib
-import os
 import re
 import socket
 import struct
+import sys
 from pathlib import Path
 from typing import Any
+
+import psutil
 
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest
+from tests.support import process_memory
 from tests.support.brokers import PykbrokerProcess
 from tests.support.raw_client import ConnectionClosed, RawClient
 
@@ -25,11 +28,22 @@ MIB = 1024 * 1024
 MAX_GROWTH_BYTES = 48 * MIB  # peak memory growth that one hostile request may cause, unless its test allows more
 # Log lines that no test request causes: the start's, load reports, group expiry and diagnoses.
 LATE = (', build "', "broker: Data in ", " slow: ", "coordinator.group", "why: ", "http: The page is at ")
+# The broker logs each problem only once per address. A system with one loopback address needs that limit turned off.
+LOOPBACK_ADDRESSES = 250 if sys.platform == "linux" else 1
+LOG_EVERY_PROBLEM = """
+import runpy, sys
+from pykbroker.observability import repeats
+repeats.QUIET = 0
+del sys.argv[1 : sys.argv.index("pykbroker") + 1]
+runpy.run_module("pykbroker", run_name="__main__")
+"""
 
 
 class WatchedBroker:
     def __init__(self, folder: Path, *settings: str) -> None:
         self.process = PykbrokerProcess(folder / "data", *SETTINGS, *settings)
+        if LOOPBACK_ADDRESSES == 1:
+            self.process.launcher = (sys.executable, "-c", LOG_EVERY_PROBLEM)
         try:
             self.process.start()
         except RuntimeError:
@@ -71,27 +85,22 @@ class WatchedBroker:
 
     def memory(self) -> int:
         """Returns the resident memory in bytes."""
-        return self._status("VmRSS")
+        return process_memory.resident(self.pid)
 
     def peak(self) -> int:
-        return self._status("VmHWM")
+        return process_memory.peak(self.pid)
 
     def forget_peak(self) -> int:
         """Resets the peak memory measurement and returns the current memory."""
-        Path(f"/proc/{self.pid}/clear_refs").write_text("5")
-        return self.memory()
-
-    def _status(self, name: str) -> int:
-        lines = Path(f"/proc/{self.pid}/status").read_text().splitlines()
-        return next(int(line.split()[1]) * 1024 for line in lines if line.startswith(name))
+        return process_memory.forget_peak(self.pid)
 
     def descriptors(self) -> int:
-        return len(os.listdir(f"/proc/{self.pid}/fd"))
+        return psutil.Process(self.pid).num_fds()
 
     def connect(self) -> socket.socket:
-        """Connects from a new loopback address, because the broker logs each problem only once per address."""
+        """Connects from the next loopback address."""
         self._connections += 1
-        own = (f"127.0.0.{self._connections % 250 + 1}", 0)
+        own = (f"127.0.0.{self._connections % LOOPBACK_ADDRESSES + 1}", 0)
         connection = socket.create_connection(("127.0.0.1", self.process.port), TIMEOUT, source_address=own)
         self._peers.add("{}:{}".format(*connection.getsockname()))
         return connection

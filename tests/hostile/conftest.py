@@ -14,7 +14,7 @@ BUG_MARKERS = ("Traceback", "because of a bug", " failed", "CRITICAL")
 @pytest.hookimpl(tryfirst=True)
 def pytest_itemcollected(item: pytest.Item) -> None:
     if "shared_broker" in item.fixturenames:
-        item.add_marker(pytest.mark.linux)  # WatchedBroker reads /proc
+        item.add_marker(pytest.mark.unix)  # WatchedBroker counts file descriptors
 
 
 @pytest.fixture(scope="session")

@@ -3,14 +3,13 @@
 import os
 import shlex
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from tests.image.dockerfile import FOLDER
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs the image's bash and GNU tools")
+pytestmark = pytest.mark.linux  # the script needs the image's bash and GNU tools
 # The script splits commands into words, so they name the miniature by a path that cannot contain a space.
 TOP = "/proc/self/cwd/.."
 FILES = {

@@ -13,7 +13,7 @@ from pykbroker.log.files import Files
 from pykbroker.log.flushing import MAX_SERIAL_JOBS
 from tests.log.test_log_manager import TP, LogStore
 
-fcntl = pytest.importorskip("fcntl")
+macos = pytest.importorskip("tests.support.like_macos.macos_imitation")  # Windows has no fcntl
 
 
 class Drive:
@@ -41,9 +41,7 @@ class Drive:
 @pytest.fixture
 def drive(monkeypatch):
     drive = Drive()
-    monkeypatch.setattr(fcntl, "F_FULLFSYNC", 51, raising=False)
-    monkeypatch.setattr(fcntl, "fcntl", drive.full_sync)
-    monkeypatch.setattr(os, "fsync", drive.fsync)
+    macos.imitate_flushes(monkeypatch, drive.fsync, drive.full_sync)
     return drive
 
 

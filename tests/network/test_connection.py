@@ -2,7 +2,6 @@
 
 import gc
 import logging
-import select
 import socket
 import struct
 import weakref
@@ -18,7 +17,7 @@ from pykbroker.network.turns import SLICE
 from tests.network.conftest import Server, framed, serving
 from tests.support.waiting import run_tasks_until
 
-needs_epoll = pytest.mark.skipif(not hasattr(select, "epoll"), reason="there is no epoll")
+needs_epoll = pytest.mark.linux
 
 
 @pytest.fixture(

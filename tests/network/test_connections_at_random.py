@@ -5,7 +5,6 @@ file descriptors are reused. When all tasks are blocked, the clock jumps to the 
 immediately.
 """
 
-import select
 import socket
 import ssl
 from collections.abc import Iterator
@@ -42,7 +41,7 @@ AT_ONCE, SLOWLY, LATER, WHEN_READ, FROM_A_FILE, CLOSES, DRAINS, NOTHING, NONSENS
 KINDS = (*[AT_ONCE] * 12, *[SLOWLY, LATER, WHEN_READ, FROM_A_FILE, NOTHING] * 4, CLOSES, DRAINS)
 SIZES = (0, 0, 0, 10, 1000, SENDFILE_FROM, 100_000)
 
-needs_epoll = pytest.mark.skipif(not hasattr(select, "epoll"), reason="there is no epoll")
+needs_epoll = pytest.mark.linux
 
 
 class Player:

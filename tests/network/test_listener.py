@@ -4,7 +4,6 @@ import errno
 import logging
 import os
 import re
-import select
 import socket
 import struct
 from collections.abc import Iterator
@@ -272,7 +271,7 @@ async def test_closing_the_listener_closes_rate_limited_connections() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not hasattr(select, "epoll"), reason="there is no turn loop")
+@pytest.mark.linux  # the turn loop needs epoll
 async def test_listener_stops_accepting_while_the_turn_loop_is_backlogged(monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise a flood of short connections is accepted in full, and the last ones wait for minutes."""
     monkeypatch.setattr(Server, "has_turn_loop", True)

@@ -13,7 +13,7 @@ from pykbroker.clock import ManualClock
 from pykbroker.network.turn_loop import IDLE, MORE, WAITS, TurnLoop, make_turn_loop
 
 Pair = tuple[socket.socket, socket.socket]
-pytestmark = pytest.mark.skipif(make_turn_loop(ManualClock()) is None, reason="there is no epoll")
+pytestmark = pytest.mark.linux  # the turn loop needs epoll
 
 
 class Reader:

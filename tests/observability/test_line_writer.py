@@ -1,10 +1,12 @@
 """Logging to a pipe that is not being read never blocks, and the number of lost lines is reported later."""
 
+import errno
 import os
 import sys
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from unittest.mock import Mock
 
 import pytest
 
@@ -77,16 +79,17 @@ def test_non_blocking_descriptor_loses_nothing(pipe: tuple[int, int]) -> None:
     assert len(read_until(pipe[0], b"\n")) == 200_001
 
 
-@pytest.mark.linux
 def test_lines_lost_on_a_full_disk_are_reported_when_there_is_room(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with open("/dev/full", "wb") as full, open(os.devnull, "wb") as null:
-        writer = LineWriter(full.fileno(), is_slow=False)
-        writer.put(b"one\n")
-        writer.put(b"two\n")
+    with open(os.devnull, "wb") as null:
+        writer = LineWriter(null.fileno(), is_slow=False)
+        with monkeypatch.context() as patch:
+            disk_full = OSError(errno.ENOSPC, "No space left on device")
+            patch.setattr("pykbroker.system.terminal.write_text", Mock(side_effect=disk_full))
+            writer.put(b"one\n")
+            writer.put(b"two\n")
         assert caplog.messages == []
-        monkeypatch.setattr(writer, "_descriptor", null.fileno())
         writer.put(b"three\n")
     assert caplog.messages == ["2 lines of the log were lost: No space left on device"]
 

@@ -6,16 +6,19 @@ with its name, the exception raised, and the growth of the process in KiB.
 
 import ctypes
 import json
+import os
 import resource
+import sys
 import zlib
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
+import psutil
 import zstandard
 from cramjam import lz4, snappy
 
 from pykbroker.errors import KafkaError
 from pykbroker.record.compression import Codec, decompress, lz4_header_checksum
+from tests.support import process_memory
 
 MIB = 1 << 20
 GIB = 1 << 30
@@ -121,34 +124,26 @@ BOMBS: dict[Codec, list[Callable[[], bytes]]] = {
 }
 
 
-def address_space() -> int:
-    return int(Path("/proc/self/statm").read_text().split()[0]) * resource.getpagesize()
+def limit_memory() -> None:
+    """Makes a large allocation fail. macOS does not enforce this limit."""
+    ctypes.CDLL(None).malloc_trim(0)  # memory freed after building the bombs would hide new allocations
+    limit = psutil.Process().memory_info().vms + HEADROOM
+    resource.setrlimit(resource.RLIMIT_AS, (limit, limit))
 
 
 def refused() -> Iterator[dict[str, object]]:
     bombs = [(codec, build.__name__, build()) for codec, builds in BOMBS.items() for build in builds]
-    ctypes.CDLL(None).malloc_trim(0)  # memory freed after building the bombs would hide new allocations
-    limit = address_space() + HEADROOM
-    resource.setrlimit(resource.RLIMIT_AS, (limit, limit))
+    if sys.platform == "linux":
+        limit_memory()
     for codec, name, data in bombs:
-        before = start_peak()
+        before = process_memory.forget_peak(os.getpid())
         try:
             decompress(codec, data, LIMIT)
             error = "nothing"
         except (KafkaError, MemoryError) as raised:
             error = type(raised).__name__
-        yield {"name": name, "bytes": len(data), "error": error, "grown_kib": peak() - before}
-
-
-def start_peak() -> int:
-    """Resets the peak resident size and returns its new value in KiB."""
-    Path("/proc/self/clear_refs").write_text("5")
-    return peak()
-
-
-def peak() -> int:
-    (line,) = [line for line in Path("/proc/self/status").read_text().splitlines() if line.startswith("VmHWM")]
-    return int(line.split()[1])
+        grown = process_memory.peak(os.getpid()) - before
+        yield {"name": name, "bytes": len(data), "error": error, "grown_kib": grown // 1024}
 
 
 if __name__ == "__main__":

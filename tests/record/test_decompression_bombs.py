@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from tests.record.bombs import BOMBS, LIMIT
+from tests.support.process_memory import HAS_PEAK
 
 ROOT = Path(__file__).resolve().parents[2]
 NAMES = [build.__name__ for builds in BOMBS.values() for build in builds]
@@ -26,10 +27,10 @@ def results() -> dict[str, dict[str, Any]]:
     return {line["name"]: line for line in map(json.loads, run.stdout.splitlines())}
 
 
-@pytest.mark.linux
+@pytest.mark.unix
 @pytest.mark.parametrize("name", NAMES)
 def test_bomb_is_rejected_before_it_is_allocated(name: str, results: dict[str, dict[str, Any]]) -> None:
     """In Kafka, a compressed batch exhausted the broker's memory (CVE-2023-34455)."""
     found = results[name]
     assert found["error"] == ("Undecompressable" if name in FALSE_SIZES else "TooLargeDecompressed")
-    assert found["grown_kib"] < MAX_GROWTH_KIB
+    assert found["grown_kib"] < MAX_GROWTH_KIB or not HAS_PEAK  # another allocator may keep what was freed

@@ -90,7 +90,7 @@ def test_threads_iterate_concurrently_and_the_files_are_closed_with_the_last_ite
     assert all(file.closed for file in files)
 
 
-@pytest.mark.linux
+@pytest.mark.unix
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_a_forked_child_does_not_disturb_its_parent():
     records = read(rows(200)).records

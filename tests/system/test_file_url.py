@@ -18,7 +18,7 @@ def test_the_url_of_a_path_leads_back_to_it(tmp_path, name):
     assert to_path(path.as_uri()) == str(path)
 
 
-@pytest.mark.linux
+@pytest.mark.unix
 def test_escapes_are_utf8_text_in_another_locale_only_if_that_file_exists(monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(sys, "getfilesystemencoding", lambda: "latin-1")

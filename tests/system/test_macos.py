@@ -14,9 +14,9 @@ import pytest
 from pykbroker import system
 from pykbroker.log.files import Files
 
-# Windows has neither module.
-fcntl, resource = pytest.importorskip("fcntl"), pytest.importorskip("resource")
-F_FULLFSYNC = 51
+# Windows has neither this module nor fcntl.
+resource = pytest.importorskip("resource")
+macos = pytest.importorskip("tests.support.like_macos.macos_imitation")
 
 
 @pytest.fixture
@@ -28,29 +28,27 @@ def mac(monkeypatch):
         if mac.error:
             raise OSError(mac.error, os.strerror(mac.error))
 
-    monkeypatch.setattr(fcntl, "F_FULLFSYNC", F_FULLFSYNC, raising=False)
-    monkeypatch.setattr(fcntl, "fcntl", control)
-    monkeypatch.setattr(os, "fsync", lambda fd: mac.calls.append("fsync"))
+    macos.imitate_flushes(monkeypatch, lambda fd: mac.calls.append("fsync"), control)
     return mac
 
 
 def test_files_and_directories_are_flushed_through_the_drives_cache(mac, tmp_path):
     Files().fsync(1)
     Files().fsync_directory(str(tmp_path))
-    assert mac.calls == [F_FULLFSYNC, F_FULLFSYNC]
+    assert mac.calls == [macos.FULL_SYNC, macos.FULL_SYNC]
 
 
 def test_a_network_file_system_falls_back_to_fsync(mac):
     mac.error = errno.ENOTSUP
     Files().fsync(1)
-    assert mac.calls == [F_FULLFSYNC, "fsync"]
+    assert mac.calls == [macos.FULL_SYNC, "fsync"]
 
 
 def test_a_disk_error_is_not_hidden_by_the_fallback(mac):
     mac.error = errno.EIO
     with pytest.raises(OSError, match=os.strerror(errno.EIO)):
         Files().fsync(1)
-    assert mac.calls == [F_FULLFSYNC]
+    assert mac.calls == [macos.FULL_SYNC]
 
 
 @pytest.mark.parametrize("reported", [resource.RLIM_INFINITY, 1_048_576])
@@ -58,7 +56,7 @@ def test_the_open_files_limit_includes_the_kernels_cap(reported, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(resource, "getrlimit", lambda _: (reported, resource.RLIM_INFINITY))
         patch.setattr(ctypes, "CDLL", lambda _: SimpleNamespace(getdtablesize=lambda: 24_576))
-        patch.setattr(sys, "platform", "darwin")
+        macos.imitate_platform(patch)
         limit = system.open_files_limit()
     assert limit == 24_576
 
@@ -87,7 +85,7 @@ def test_a_file_is_sent_without_sendfile(monkeypatch, tmp_path):
         ours.setblocking(False)
         ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 8192)
         patch.delattr(os, "sendfile")
-        patch.setattr(sys, "platform", "darwin")
+        macos.imitate_platform(patch)
         while left := 500_000 - len(received):
             sent = system.send_file(ours.fileno(), file.fileno(), 3 + len(received), left)
             received += theirs.recv(sent, socket.MSG_WAITALL)
@@ -111,6 +109,6 @@ def test_more_sockets_are_checked_than_one_poll_accepts(monkeypatch):
 def test_the_memory_of_a_process_comes_from_psutil(monkeypatch):
     monkeypatch.setattr("psutil.Process.memory_info", lambda _: SimpleNamespace(rss=12_345))
     with monkeypatch.context() as patch:
-        patch.setattr(sys, "platform", "darwin")
+        macos.imitate_platform(patch)
         sizes = [system.resident_bytes(pid) for pid in (os.getpid(), 1 << 30)]
     assert sizes == [12_345, 0]

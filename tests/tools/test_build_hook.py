@@ -70,7 +70,7 @@ def test_an_editable_install_stays_plain(clone, monkeypatch):
     assert build(clone, "editable") == PLAIN
 
 
-@pytest.mark.linux
+@pytest.mark.unix
 @pytest.mark.parametrize("compiler", ["no-such-compiler", sys.executable], ids=["missing", "broken"])
 def test_without_a_working_compiler_the_wheel_is_plain(clone, monkeypatch, capsys, compiler):
     monkeypatch.setenv("CC", shlex.quote(compiler))

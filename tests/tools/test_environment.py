@@ -82,7 +82,7 @@ def test_pins_that_do_not_satisfy_the_project_are_rejected(monkeypatch: pytest.M
     assert not (tmp_path / ".installed").exists()
 
 
-@pytest.mark.linux
+@pytest.mark.unix
 def test_a_second_install_waits_for_the_first(monkeypatch, tmp_path) -> None:
     import fcntl
 

@@ -15,6 +15,7 @@ import pytest
 from tools.testrun import programs
 from tools.testrun.summary import Summary, used_cpu_seconds
 
+_CONDITIONS = (*programs.MARKERS, "linux", "unix")
 _NOT_QUICK = ("full", "windows", *programs.MARKERS, "slow")  # the first marker decides
 # With Python's defaults, about a tenth of the time goes to scanning pytest's own objects again and again.
 _GC_THRESHOLDS = (20_000, 20, 50)
@@ -81,7 +82,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     for marker in item.iter_markers():
-        if marker.name in (*programs.MARKERS, "linux") and (reason := programs.missing(marker.name, *marker.args)):
+        if marker.name in _CONDITIONS and (reason := programs.missing(marker.name, *marker.args)):
             item.add_marker(pytest.mark.skip(reason=reason))
             break
 

@@ -46,6 +46,8 @@ def missing(marker: str, *names: str) -> str | None:
     if marker == "docker":
         has_engine = os.environ.get("DOCKER_HOST") or docker.are_there()
         return None if has_engine else "docker: set DOCKER_HOST, or run `python3 tools/dev.py image --prepare` as root"
+    if marker == "unix":
+        return None if os.name == "posix" else "unix: this is another system"
     if marker == "linux":
         return None if sys.platform == "linux" else "linux: this is another system"
     absent = [name for name in TOOLCHAINS.get(marker, names) if not shutil.which(name)]

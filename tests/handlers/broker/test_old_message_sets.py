@@ -4,9 +4,11 @@ import pytest
 
 from pykbroker.capture import abridged
 from pykbroker.handlers import down_conversion
+from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_request_header
 from pykbroker.protocol.messages.alter_client_quotas import AlterClientQuotasRequest, EntityData, EntryData, OpData
+from pykbroker.protocol.messages.create_acls import AclCreation, CreateAclsRequest
 from pykbroker.protocol.messages.produce import ProduceRequest
 from pykbroker.record.batch import MAGIC_OFFSET, iterate_frames, parse_header
 from pykbroker.record.compression import Codec, compress
@@ -26,7 +28,7 @@ from tests.support.requests.asker import (
     rows_of,
     wants,
 )
-from tests.support.requests.restricted import CLIENT_HOST, SETTINGS, Restricted
+from tests.support.requests.restricted import SETTINGS, acls_of
 from tests.support.requests.socket_asker import SocketAsker
 from tests.support.waiting import eventually
 
@@ -179,15 +181,24 @@ def test_capture_abridges_message_sets():
     assert abridged.records_of(response[4:]).size == len(data)
 
 
-@pytest.mark.linux  # the restricted client needs a second loopback address
 def test_acls_apply():
     with KafkaBroker(version="3.9", settings=SETTINGS) as kit:
-        admin, client = SocketAsker(kit.bootstrap_servers), SocketAsker(kit.bootstrap_servers, CLIENT_HOST)
-        with admin.client, client.client:
-            Restricted(admin, client)
-            topic = admin.create()
+        client = SocketAsker(kit.bootstrap_servers)
+        with client.client:
+            topic = client.create()
+            assert write(client, topic, plain()).base_offset == 0
+            denial = AclCreation(
+                resource_type=ResourceType.TOPIC,
+                resource_name=topic.name,
+                resource_pattern_type=PatternType.LITERAL,
+                principal="User:*",
+                host="*",
+                operation=AclOperation.ALL,
+                permission_type=AclPermissionType.DENY,
+            )
+            assert client.ask(CreateAclsRequest(creations=[denial]), 3).results[0].error_code == 0
+            eventually(lambda: client.ask(acls_of(None), 3).resources)
             assert write(client, topic, plain()).error_code == ErrorCode.TOPIC_AUTHORIZATION_FAILED
-            assert write(admin, topic, plain()).base_offset == 0
             denied = read(client, topic, 0)
             assert (denied.error_code, denied.records) == (ErrorCode.TOPIC_AUTHORIZATION_FAILED, b"")
 

@@ -8,8 +8,10 @@ from types import ModuleType
 import pytest
 
 from pykbroker import testing
+from pykbroker.admin.catalog import catalog
 from pykbroker.cli import commands as program
 from pykbroker.cli.help import find, read_pages
+from pykbroker.kit_server.openapi import document
 from pykbroker.testing import Fault, KafkaBroker
 from tools.generate import command_reference, ignored_reference, kit_reference, project_reference, route_reference
 
@@ -45,6 +47,14 @@ def test_every_public_name_of_the_kit_is_described() -> None:
     [page] = kit_reference.generate().values()
     public = {name for name in (*testing.__all__, *dir(KafkaBroker), *dir(Fault)) if not name.startswith("_")}
     assert public - set(re.findall(r"^##+ (\w+)$", page, re.MULTILINE)) == set()
+
+
+def test_every_route_is_named_unless_it_is_deprecated() -> None:
+    [page] = route_reference.generate().values()
+    named = set(re.findall(r"(?:^### [A-Z]+ |`)(/[\w/{}.]+)", page, re.MULTILINE))
+    for path, methods in document(catalog())["paths"].items():
+        is_deprecated = all(route.get("deprecated") for method, route in methods.items() if method != "parameters")
+        assert named.isdisjoint({path, path.replace("/kits/{kit}", "")}) == is_deprecated, path
 
 
 def test_a_signature_is_shown_as_a_test_calls_it() -> None:

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from pykbroker import __version__
+from pykbroker import LATEST_KAFKA, __version__
 from pykbroker.cli.directories import shown, wipe_command
 from pykbroker.config.sources.environment import SETTINGS_REPORTED_VARIABLE
 from pykbroker.log.records import walk
@@ -21,7 +21,9 @@ _TEMPORARY = "a temporary directory, deleted on exit (--ephemeral)"
 
 
 def kafka_name(release: "Release | None") -> str:
-    return "Kafka 4.4" if release is None or release.also else f"Kafka {release}"
+    if release is None:
+        return f"Kafka {LATEST_KAFKA}"
+    return f"Kafka {release.name if release.also else release}"
 
 
 def log_release(release: "Release") -> None:

@@ -4,7 +4,7 @@ import re
 from argparse import ArgumentTypeError
 from typing import TYPE_CHECKING
 
-from pykbroker import __version__
+from pykbroker import LATEST_KAFKA, __version__
 from pykbroker.cli.directories import (
     data_dir,
     expand_home,
@@ -127,7 +127,7 @@ def add_kafka_options(command: Parser) -> None:
         "--kafka-version",
         metavar="VERSION",
         type=_kafka_version,
-        help="behave like this Kafka release, such as 2.8, 3.9 or 3.9-zookeeper (default: 4.4)",
+        help=f"behave like this Kafka release, such as 2.8, 3.9 or 3.9-zookeeper (default: {LATEST_KAFKA})",
     )
     command.add_argument(
         "--kafka-timing",

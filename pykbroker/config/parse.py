@@ -5,6 +5,7 @@ import re
 import stat
 from collections.abc import Mapping, Sequence
 
+from pykbroker import LATEST_KAFKA
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, Row
 from pykbroker.config.errors import ConfigError as ConfigError
@@ -257,7 +258,7 @@ def _is_known(setting: Setting, table: Mapping[str, Row]) -> bool:
     if source == COMMAND_LINE:
         suggestion = nearest(name)
         hint = _version_hint(setting) or (f"; did you mean {suggestion}?" if suggestion else "")
-        raise ConfigError(f"{source}: unknown setting {name}: Kafka 4.4 has no such config{hint}")
+        raise ConfigError(f"{source}: unknown setting {name}: Kafka {LATEST_KAFKA} has no such config{hint}")
     return False
 
 

@@ -5,6 +5,7 @@ Applies the options of the format commands on top of features.default_levels.
 
 from collections.abc import Iterable, Mapping
 
+from pykbroker import LATEST_KAFKA
 from pykbroker.metadata.features import KRAFT_VERSION, default_levels, highest_metadata_version
 from pykbroker.metadata.image import METADATA_VERSION
 from pykbroker.protocol.feature_levels import (
@@ -57,7 +58,9 @@ def initial_levels(
     """
     for name in chosen:
         if name not in FEATURES and name != METADATA_VERSION:
-            raise InvalidFeature(f"{name} is not a feature of Kafka 4.4; choose from {', '.join(sorted(FEATURES))}")
+            raise InvalidFeature(
+                f"{name} is not a feature of Kafka {LATEST_KAFKA}; choose from {', '.join(sorted(FEATURES))}"
+            )
     levels = default_levels(_metadata_version(release, chosen.get(METADATA_VERSION), unstable=unstable))
     levels[KRAFT_VERSION] = int(has_dynamic_quorum)
     levels |= chosen

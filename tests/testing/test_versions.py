@@ -4,6 +4,7 @@ import socket
 
 import pytest
 
+from pykbroker import LATEST_KAFKA
 from pykbroker.config.errors import ConfigError
 from pykbroker.dispatch.served import TELEMETRY
 from pykbroker.protocol.apis import API_TABLE, ApiKey
@@ -78,6 +79,10 @@ def test_3_9_advertises_the_same_versions_as_apache_kafka_3_9() -> None:
         assert finalized(answer) == {"metadata": 21}
         rejection = ask(kafka, HELLO, 5, response_version=0)
         assert (rejection.error_code, highest(rejection)) == (ErrorCode.UNSUPPORTED_VERSION, {ApiKey.API_VERSIONS: 4})
+
+
+def test_messages_and_help_name_the_latest_release() -> None:
+    assert RELEASES[-1] == LATEST_KAFKA
 
 
 def test_the_latest_release_equals_the_default_broker() -> None:

@@ -4,18 +4,18 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 
+from pykbroker import LATEST_KAFKA
 from pykbroker.admin.upgrade.observation import Observation
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.releases.tolerance import OWN_SETTINGS
 from pykbroker.config.values import checked_release
 from pykbroker.events.removed import MAX_USES, OTHER_CLIENTS, RemovedInKafka4
-from pykbroker.protocol.releases.release import RELEASES
 from pykbroker.text import words
 from pykbroker.text.escaping import one_line
 
 Outcomes = Mapping[str, Mapping[str, str]]  # "passed", "failed" or "skipped", by version and test
 
-_TARGET = f"Kafka {RELEASES[-1]}"
+_TARGET = f"Kafka {LATEST_KAFKA}"
 _MAX_SUBJECTS = 3
 _NOT_COVERED = (
     "This does not cover changed behavior, such as the limit on future timestamps, or the move from ZooKeeper to KRaft."
@@ -25,7 +25,7 @@ _NOT_COVERED = (
 def read_versions(text: str) -> list[str]:
     """Returns the distinct releases in a list with commas or spaces. Raises ConfigError."""
     if not (entries := re.findall(r"[^\s,]+", text)):
-        raise ConfigError("the list is empty: give versions, such as 2.8,3.9-zookeeper,4.4")
+        raise ConfigError(f"the list is empty: give versions, such as 2.8,3.9-zookeeper,{LATEST_KAFKA}")
     return list(dict.fromkeys(str(checked_release(entry)) for entry in entries))
 
 

@@ -6,6 +6,7 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from pykbroker import LATEST_KAFKA
 from pykbroker.cli.directories import expand_home, with_home
 from pykbroker.cli.output import run_quietly
 from pykbroker.cli.parser import Parser
@@ -63,7 +64,7 @@ def _format_parser() -> ArgumentParser:
         "--release-version",
         "-r",
         metavar="RELEASE",
-        help="start with the metadata.version and feature levels of this release (default: 4.4)",
+        help=f"start with the metadata.version and feature levels of this release (default: {LATEST_KAFKA})",
     )
     parser.add_argument(
         "--feature",

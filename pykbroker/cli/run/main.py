@@ -13,6 +13,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from pykbroker import LATEST_KAFKA
 from pykbroker.cli import serve_options
 from pykbroker.cli.parser import Parser
 from pykbroker.cli.run import variables
@@ -79,8 +80,8 @@ def parser() -> Parser:
         metavar="LIST",
         action="extend",
         type=_versions,
-        help="run the command on each of these Kafka releases, such as 2.8,3.9-zookeeper,4.4, and list what would "
-        "stop an upgrade to Kafka 4",
+        help=f"run the command on each of these Kafka releases, such as 2.8,3.9-zookeeper,{LATEST_KAFKA}, and list "
+        "what would stop an upgrade to Kafka 4",
     )
     result.added_in("0.5", "--kafka-versions")
     add(

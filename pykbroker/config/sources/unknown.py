@@ -3,6 +3,7 @@
 import re
 from collections.abc import Sequence
 
+from pykbroker import LATEST_KAFKA
 from pykbroker.config.definitions import BROKER, TOPIC, TOPIC_SYNONYMS
 from pykbroker.config.sources.setting import Setting, is_variable, on_one_line
 from pykbroker.text.near_names import most_similar
@@ -49,7 +50,7 @@ def remarks_on(settings: Sequence[Setting]) -> list[str]:
                 f"{setting.source}: Kafka has no setting {name}, so it has no effect; did you mean {suggestion}?"
             )
     if unrecognized:
-        remarks.append(f"ignoring settings that Kafka 4.4 does not have: {_places(unrecognized)}")
+        remarks.append(f"ignoring settings that Kafka {LATEST_KAFKA} does not have: {_places(unrecognized)}")
     return remarks
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 from weakref import WeakKeyDictionary
 
+from pykbroker import LATEST_KAFKA
 from pykbroker.admin import events, groups, report, topics
 from pykbroker.admin.acls import operations as acls
 from pykbroker.admin.local.options import as_texts
@@ -143,7 +144,7 @@ class TopicMethods(Face):
         name, settings = topic or saved.name, {}
         if name not in self.topics():
             # Every release leaves out the same settings, because a small segment.bytes would reject large records.
-            target = "Kafka 4.4" if self._call(transfer.emulates_release) else "the broker"
+            target = f"Kafka {LATEST_KAFKA}" if self._call(transfer.emulates_release) else "the broker"
             warn = partial(warnings.warn, stacklevel=3)
             settings = saved_topic.accepted_settings(saved.settings, _rejection, warn, target)
         elif saved.is_dump and not (by_key or partitioner or saved.fits(self.describe_topic(name).partitions)):

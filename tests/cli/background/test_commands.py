@@ -129,6 +129,16 @@ def test_it_survives_a_move_and_a_kill(cli, make_project, tmp_path):
     assert not project_brokers()
 
 
+@pytest.mark.usefixtures("cli")  # stops the broker
+def test_commands_that_start_a_broker_print_no_traceback_if_warnings_are_errors(make_project):
+    shop, variables = make_project(text=""), os.environ | {"PYTHONWARNINGS": "error"}
+    for line in ("up --port=0", "restart", "reset --yes"):
+        done = subprocess.run([*COMMAND, *line.split()], cwd=shop, env=variables, capture_output=True, text=True)
+        assert done.returncode == 0, done.stderr
+        assert "Traceback" not in done.stderr, line
+        assert "ResourceWarning" not in done.stderr, line
+
+
 def test_simultaneous_calls_start_one_broker_and_a_stuck_one_is_killed(cli, make_project, monkeypatch):
     shop = make_project(text="")
     calls = [subprocess.Popen([*COMMAND, "up", "--port=0", "--json"], cwd=shop, stdout=subprocess.PIPE) for _ in "ab"]

@@ -14,6 +14,7 @@ from kafka.errors import InvalidReplicationFactorError, TopicAlreadyExistsError
 from pykbroker import system
 from pykbroker.log import housekeeping_loop
 from pykbroker.testing import KafkaBroker
+from tests.support import subscriptions
 
 pytestmark = pytest.mark.own_broker
 with_authorizer = pytest.mark.kafka(
@@ -227,7 +228,7 @@ def test_a_rejected_group_protocol_is_over_once_the_client_has_fallen_back(kafka
     with subscribed(kafka, group_protocol="consumer"):
         kafka.wait_for_request("ConsumerGroupHeartbeat")
     assert "ConsumerGroupHeartbeat" in kafka.wait_for_event("repeated_error").text
-    with subscribed(kafka):
+    with subscriptions.subscribed(config(kafka, group_id="billing"), "orders"):
         kafka.wait_for_request("SyncGroup")
         assert [event.ended for event in kafka.events()] == [True]
 

@@ -122,12 +122,13 @@ def test_member_without_partitions_is_reported_once_records_arrive(kafka, billin
 @both_protocols
 def test_killed_member_is_reported_once_while_its_successor_waits(kafka, billing, protocol):
     billing.crash("app-1")
-    billing.start("app-2")
+    successor = billing.start("app-2")
     kafka.wait_for_request("JoinGroup" if protocol == "classic" else "ConsumerGroupHeartbeat", 2, client_id="app-2")
     assert billing.rules_after(6) == ["dead_member"]
     assert "app-1 has probably ended without leaving group billing" in billing.wait_for_diagnosis("dead_member")
     assert billing.rules_after(40) == ["dead_member"]
     assert "app-1 was removed from group billing: no heartbeat for 45 s" in billing.wait_for_diagnosis("dead_member")
+    billing.poll_until(successor.assignment)  # close() can hang while an assignment is queued
 
 
 def test_killed_member_without_a_successor_is_not_reported(billing):

@@ -5,6 +5,7 @@ from contextlib import closing
 from confluent_kafka import Consumer, KafkaException, Producer, ShareConsumer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from tests.support.subscriptions import subscribed
 from tests.support.waiting import eventually
 
 NOON = 4_070_952_000_000  # 2099-01-01T12:00Z, so retention never deletes the records
@@ -53,7 +54,9 @@ def _commits(consumer, rows):
 
 
 def member(api, group, topic, *, shares=False, **more):
-    consumer = (ShareConsumer if shares else Consumer)(settings(api, group, **more))
+    if not shares:
+        return subscribed(settings(api, group, **more), topic)
+    consumer = ShareConsumer(settings(api, group, **more))
     consumer.subscribe([topic])
     return closing(consumer)
 

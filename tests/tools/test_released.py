@@ -130,6 +130,21 @@ def test_a_package_that_shadows_the_installed_one_fails(repository, monkeypatch)
     assert "the tests used" in after
 
 
+def test_a_release_gets_todays_member_and_keeps_its_other_helpers(tmp_path, monkeypatch):
+    def extract(*_):
+        (tmp_path / "pykbroker").mkdir()
+        shutil.copytree(ROOT / "tests/support", tmp_path / "tests/support", ignore=lambda *_: ["subscriptions.py"])
+        text = (ROOT / tree.GROUP_CLIENTS).read_text().replace("from tests.support.subscriptions import subscribed", "")
+        text = text.replace("return subscribed(", "return closing(").replace("def fresh(", "def released_fresh(")
+        (tmp_path / tree.GROUP_CLIENTS).write_text(text)
+
+    monkeypatch.setattr(tree, "extract", extract)
+    tree.extract_tests(ROOT, "old", tmp_path)
+    text = (tmp_path / tree.GROUP_CLIENTS).read_text()
+    assert all(part in text for part in ("import subscribed", "return subscribed(", "def released_fresh("))
+    assert (tmp_path / "tests/support/subscriptions.py").exists()
+
+
 @needs_git
 def test_a_test_that_several_trees_have_runs_once(repository):
     (repository / "tests/test_inner.py").write_text(RELEASED["tests/test_inner.py"])

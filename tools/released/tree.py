@@ -1,5 +1,6 @@
 """Reads a release's files from git history."""
 
+import re
 import shutil
 import subprocess
 import tomllib
@@ -12,6 +13,11 @@ from tools.archives import unpack
 RELEASED_FOLDERS = ("manual", "sdk")
 # Today's version of this file installs the release's own lock files, but only once for all releases.
 NODE_INSTALLER = "compat_tests/node/programs.py"
+# Until 0.9.0, member() in this file closed a consumer without polling it, which can hang for ever.
+GROUP_CLIENTS = "tests/support/group_clients.py"
+_FORMER_GROUP_CLIENTS = "tests/web/group_clients.py"
+_SUBSCRIPTIONS = "tests/support/subscriptions.py"
+_MEMBER = re.compile(r"^def member\(.*\n(?: .*\n)+", re.MULTILINE)
 
 
 def why_unavailable(repository: Path, commit: str) -> str | None:
@@ -46,6 +52,19 @@ def extract_tests(repository: Path, commit: str, tree: Path) -> None:
             shutil.rmtree(path)
     if (tree / NODE_INSTALLER).exists():
         shutil.copy(repository / NODE_INSTALLER, tree / NODE_INSTALLER)
+    if not (tree / _SUBSCRIPTIONS).exists():
+        _replace_member(repository, tree)
+
+
+def _replace_member(repository: Path, tree: Path) -> None:
+    """Gives the release today's member(). The other helpers in that file stay the release's own."""
+    for file in (tree / GROUP_CLIENTS, tree / _FORMER_GROUP_CLIENTS):
+        if file.exists():
+            [todays] = _MEMBER.findall((repository / GROUP_CLIENTS).read_text("utf-8"))
+            before, after = _MEMBER.split(file.read_text("utf-8"))
+            file.write_text(f"{before}from tests.support.subscriptions import subscribed\n{todays}{after}", "utf-8")
+            (tree / _SUBSCRIPTIONS).parent.mkdir(exist_ok=True)
+            shutil.copy(repository / _SUBSCRIPTIONS, tree / _SUBSCRIPTIONS)
 
 
 def _git(folder: Path, *arguments: str) -> bytes:

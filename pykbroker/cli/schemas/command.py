@@ -160,7 +160,7 @@ def _entries(client: Client, options: Namespace) -> list[files.Entry]:
         return entries
     former = former_subjects.by_subject(entries, without_project, search.roots)
     try:
-        return former_subjects.continued(client, entries, former, search.roots, _warn) if former else entries
+        return former_subjects.continued(client.call, entries, former, search.roots, _warn) if former else entries
     except Denied as error:  # the user may have access only to the project's subjects
         _warn(f"cannot find out whether the files are registered as {words.names(former.values())}: {error}")
         return entries

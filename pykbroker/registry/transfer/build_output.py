@@ -4,7 +4,6 @@ These rules do not run Git, so they also apply on a machine without it, and in a
 """
 
 import fnmatch
-import glob
 import os
 import re
 from pathlib import Path
@@ -17,7 +16,8 @@ _COPIED_RESOURCE = re.compile(
     r"(?P<module>.*/)(?P<folder>target/(?:scala-[^/]+/)?(?:test-)?classes|(?:build/resources|bin)/(?P<set>\w+)"
     r"|out/(?:production|test)/resources)/(?P<name>.+)"
 )
-_PLACEHOLDER = re.compile(rb"\$\{[\w.-]+\}|@[\w.-]+@")
+# The placeholders of Maven's filtering and Gradle's expand(). A key such as "$ref" is none.
+_PLACEHOLDER = re.compile(rb'\$\{[^{}]*+\}|\$\w++(?!"\s*:)|<%|@[\w.-]+@')
 _TRAILING_SPACES = re.compile(r"(?<!\\) +$")
 _TOKEN = re.compile(
     r"(?P<folders>(?<=/)\*\*+/)|(?P<rest>(?<=/)\*\*+$)|(?P<name>\*+)|(?P<character>\?|\[[!^]?+.[^]]*])|\\?."
@@ -91,14 +91,13 @@ def is_output_folder(path: Path) -> bool:
 
 
 def source_of(output: Path) -> Path | None:
-    """Returns the file of its own module from which a build has copied `output`, such as src/main/resources/NAME."""
+    """Returns the file of its own module from which a build has copied `output`: src/SET/resources/NAME."""
     if (copy := _COPIED_RESOURCE.fullmatch(Path(os.path.abspath(output)).as_posix())) is None:
         return None
     source_set = copy["set"] or ("test" if "test" in copy["folder"] else "main")
-    pattern = f"src/{source_set}/*/{glob.escape(copy['name'])}"
-    sources = filter(Path.is_file, Path(copy["module"]).glob(pattern))
+    source = Path(copy["module"], "src", source_set, "resources", copy["name"])
     # If the build has filled in a placeholder, the source is a template, and the output is no copy.
-    return min((source for source in sources if _placeholders(source) <= _placeholders(output)), default=None)
+    return source if source.is_file() and _placeholders(source) <= _placeholders(output) else None
 
 
 def _placeholders(path: Path) -> set[bytes]:

@@ -103,6 +103,22 @@ def test_a_user_who_may_not_list_subjects_gets_those_of_the_project(schemas, mon
     assert "avro/v2/order.avsc" in schemas("register", "schemas/avro", warning="cannot find out")
 
 
+def test_a_former_subject_that_may_not_be_read_still_fails_the_check(schemas, monkeypatch):
+    allowed = Client.call
+
+    def call(client, method, path, *arguments, **query):
+        if "/subjects/v" in path:
+            raise Denied("HTTP 403")
+        return allowed(client, method, path, *arguments, **query)
+
+    write(orders("schemas/avro", "int"))
+    schemas("register", "schemas/avro")
+    monkeypatch.setattr(Client, "call", call)
+    write(orders("schemas/avro", "string") | PROJECT)
+    for verb in ("check", "register"):
+        schemas(verb, "schemas/avro", code=1, warning="HTTP 403")
+
+
 @pytest.mark.parametrize(
     ("suffix", "text"),
     [

@@ -239,6 +239,16 @@ def test_a_consumer_that_rebuilds_a_table_is_named_as_an_exception(kafka, has_fi
     assert "rebuilds a table" in events["no_commits" if has_fixed_id else "changing_group_id"].text
 
 
+def test_a_consumer_that_seeks_back_without_a_commit_is_told_that_a_table_needs_every_record(kafka):
+    with consumer(kafka) as one:
+        read(one)
+        for _ in range(6):
+            retry(kafka, one, 0)
+            events_by_rule(kafka)
+        before_command = events_by_rule(kafka)["stuck_record"].text.partition("To skip")[0]
+    assert "skip nothing if the program rebuilds a table" in before_command
+
+
 @pytest.mark.parametrize("restarts", [True, False])
 def test_a_stuck_record_names_rebalances_and_the_kit_and_keeps_the_group_from_being_well(kafka, restarts, caplog):
     run(kafka, commits=1)
@@ -252,6 +262,7 @@ def test_a_stuck_record_names_rebalances_and_the_kit_and_keeps_the_group_from_be
             events_by_rule(kafka)
         before_advice = events_by_rule(kafka)["stuck_record"].text.partition("skip the record")[0]
         assert ("has rebalanced" in before_advice) == restarts
+        assert "rebuilds a table" not in events_by_rule(kafka)["stuck_record"].text
         assert f"--to 2 -b {kafka.bootstrap_servers}`" in caplog.text
         commit(one, 3)
         events_by_rule(kafka)

@@ -26,6 +26,7 @@ _AFTER_REBALANCES = (
     "you skip a record, start and stop no consumer yourself for a while, and search the program's log for an "
     "error at that offset. If the committed offset then still does not move, the"
 )
+_UNLESS_TABLE = " But skip nothing if the program rebuilds a table from all records at each start."
 _Key = tuple[str, Uuid, int]
 
 
@@ -104,6 +105,7 @@ class StuckRecord(PositionRule):
             f"{words.count(loop.deliveries, 'time')} and has not committed past it. "
             f"{_AFTER_REBALANCES if loop.has_rebalanced else 'The'} program probably fails on "
             "that record or one soon after: catch the error, and skip the record or move it to another topic."
+            f"{_UNLESS_TABLE if committed < 0 else ''}"
             f"{_how_to_skip(start, fetched, committed, view)}"
         )
         return Finding(key, text, group=start.group, topic=topic, client=start.peer.client, lasts=_EPISODE_SECONDS)

@@ -62,7 +62,9 @@ def test_http_request_to_the_kafka_port_is_reported(kafka, listener):
         connection.request("GET", "/")
         with suppress(ConnectionResetError):
             connection.sock.recv(100)
-    assert "127.0.0.1 speaks HTTP to port PORT" in only_diagnosis(kafka, "http_to_kafka_port")
+    text = only_diagnosis(kafka, "http_to_kafka_port")
+    assert "127.0.0.1 speaks HTTP to port PORT" in text
+    assert text.endswith("The broker prints the port at its start.")
 
 
 def test_tls_client_on_a_plaintext_port_is_reported(kafka):

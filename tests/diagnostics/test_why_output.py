@@ -7,7 +7,11 @@ import pytest
 
 from pykbroker.admin.registry_rejections import RegistryRejections
 from pykbroker.cli.main import main
+from pykbroker.cli.why import _unknown
+from pykbroker.diagnostics.clients import text
+from pykbroker.diagnostics.clients.model import Transactions
 from pykbroker.node.advanceable_clock import MACHINE, AdvanceableClock
+from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from pykbroker.protocol.messages.metadata import MetadataRequest
 from pykbroker.serde.framing import framed
 from pykbroker.testing import KafkaBroker
@@ -166,6 +170,48 @@ def test_nothing_is_denied_for_a_stopped_broker(stopped):
             assert why(kafka)["recent"]["lines"][0].endswith(f"received nothing {scope}")
             assert why(kafka, "t")["about"][0].endswith(f"no group {scope} reads it now.")
             assert why(kafka, "app")["about"][0].endswith(f"in no group {scope}.")
+
+
+@pytest.mark.slow
+def test_a_stopped_broker_may_know_an_unknown_name_and_earlier_reads(capsys):
+    with KafkaBroker(brokers=3) as kafka:
+        kafka.create_topic("t", replicas=3)
+        kafka.move_leader("t", 0, 1)
+        kafka.produce("t", "v")
+        kafka.stop(2)
+        with RawClient(kafka.bootstrap_servers.split(",")[0], "app") as client:
+            fetch(client, 1)
+            assert "(unless it had read them from an earlier leader)" in why(kafka)["recent"]["lines"][0]
+        report = why(kafka, "other")
+    assert "has not responded may know it" in _unknown("other", "The cluster", report, is_remembered=False)
+
+
+def test_a_transaction_is_not_called_uncommitted_if_its_coordinator_may_be_the_stopped_broker():
+    transactions = Transactions("x", committed=0, aborted=0, is_open=False)
+    assert [*text._transactions(transactions, "")] == ["committed no transaction with transactional.id x"]
+    assert [*text._transactions(transactions, " at this broker")] == ["worked with transactional.id x"]
+
+
+def test_seeks_in_several_partitions_are_called_a_sum():
+    with KafkaBroker(topics={"t": 2}) as kafka, Wire(kafka) as wire:
+        for partition in (0, 1):
+            kafka.produce("t", "v", partition=partition)
+        for offset in (1, 0):
+            partitions = [FetchPartition(each, fetch_offset=offset, partition_max_bytes=1000) for each in (0, 1)]
+            wire.ask(FetchRequest(topics=[FetchTopic("t", partitions=partitions)]), 12)
+        assert "went back at least 2 times, summed over the partitions" in why(kafka)["recent"]["lines"][0]
+
+
+def test_a_start_that_was_the_end_is_not_called_the_end_after_further_writes():
+    with KafkaBroker(topics=["t"]) as kafka, Wire(kafka) as wire:
+        kafka.produce("t", "v")
+        look_up_offset(wire, "g")
+        eventually(lambda: commit(wire, 1) == 0)
+        with Wire(kafka, "restarted") as restarted:
+            look_up_offset(restarted, "g")
+            fetch(restarted, 1)
+            kafka.produce("t", "later")
+            assert "from its committed offset 1, which was the end" in "".join(why(kafka)["recent"]["lines"])
 
 
 def test_a_sleep_of_the_machine_ages_a_rejection_and_does_not_move_a_diagnosis(monkeypatch):

@@ -245,8 +245,8 @@ def test_a_consumer_that_seeks_back_without_a_commit_is_told_that_a_table_needs_
         for _ in range(6):
             retry(kafka, one, 0)
             events_by_rule(kafka)
-        before_command = events_by_rule(kafka)["stuck_record"].text.partition("To skip")[0]
-    assert "skip nothing if the program rebuilds a table" in before_command
+        text = events_by_rule(kafka)["stuck_record"].text
+    assert "skip nothing if the program rebuilds a table" in text
 
 
 @pytest.mark.parametrize("restarts", [True, False])

@@ -17,7 +17,7 @@ _COPIED_RESOURCE = re.compile(
     r"|out/(?:production|test)/resources)/(?P<name>.+)"
 )
 # The placeholders of Maven's filtering and Gradle's expand(). A key such as "$ref" is none.
-_PLACEHOLDER = re.compile(rb'\$\{[^{}]*+\}|\$\w++(?!"\s*:)|<%|@[\w.-]+@')
+_PLACEHOLDER = re.compile(rb'\{[\w.-]+\}|\$\{[^{}]*+\}|\$[A-Za-z_]\w*+(?!"\s*:)|<%|@[\w.-]+@')
 _TRAILING_SPACES = re.compile(r"(?<!\\) +$")
 _TOKEN = re.compile(
     r"(?P<folders>(?<=/)\*\*+/)|(?P<rest>(?<=/)\*\*+$)|(?P<name>\*+)|(?P<character>\?|\[[!^]?+.[^]]*])|\\?."

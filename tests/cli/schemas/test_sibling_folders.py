@@ -285,7 +285,7 @@ def test_the_caches_of_a_project_see_a_changed_import_and_a_nearer_one(monkeypat
             assert kit.produce("t", {"f0": value}, schema="Money").decoded == {"f0": value}
 
 
-@pytest.mark.parametrize("source", ["{", '{"$ref": "x"', record("Amount", "int")])
+@pytest.mark.parametrize("source", ["{", '{"$ref": "$5"', record("Amount", "int")])
 @pytest.mark.parametrize("output", ["target/classes", "build/resources/main"])
 def test_a_modules_old_copy_of_its_source_is_rejected(source, output):
     write({".gitignore": "target\nbuild", "shop/order.avsc": ORDER, f"common/{output}/avro/Money.avsc": MONEY})
@@ -306,7 +306,10 @@ def test_an_unpacked_schema_is_used_although_another_source_has_its_file_name(un
     [
         {"shop/src/test/resources/Money.avsc": record("Amount", "int")},
         {"shop/src/main/avro/Money.avsc": record("Amount", "int")},
-        *({"shop/src/main/resources/Money.avsc": record(name, "int")} for name in ("${name}", "$name", "<%= name %>")),
+        *(
+            {"shop/src/main/resources/Money.avsc": record(name, "int")}
+            for name in ("${name}", "$name", "#{name}", "{{name}}", "<%= name %>")
+        ),
         {"shop/src/main/resources/Money.avsc": "{", "lib/target/dependency/Money.avsc": MONEY},
     ],
 )

@@ -105,8 +105,7 @@ class StuckRecord(PositionRule):
             f"{words.count(loop.deliveries, 'time')} and has not committed past it. "
             f"{_AFTER_REBALANCES if loop.has_rebalanced else 'The'} program probably fails on "
             "that record or one soon after: catch the error, and skip the record or move it to another topic."
-            f"{_UNLESS_TABLE if committed < 0 else ''}"
-            f"{_how_to_skip(start, fetched, committed, view)}"
+            f"{_how_to_skip(start, fetched, committed, view)}{_UNLESS_TABLE if committed < 0 else ''}"
         )
         return Finding(key, text, group=start.group, topic=topic, client=start.peer.client, lasts=_EPISODE_SECONDS)
 

@@ -13,5 +13,3 @@ In the broker, only node/ imports tools, to attach them. README.md in this direc
 """
 
 __version__ = "0.9.1"
-# A test keeps this equal to RELEASES[-1]. Importing that table would slow every start, also of pytest.
-LATEST_KAFKA = "4.4"

@@ -6,11 +6,12 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from pykbroker import LATEST_KAFKA, __version__
+from pykbroker import __version__
 from pykbroker.cli.directories import shown, wipe_command
 from pykbroker.config.sources.environment import SETTINGS_REPORTED_VARIABLE
 from pykbroker.log.records import walk
 from pykbroker.observability.line_writer import say
+from pykbroker.protocol import LATEST_KAFKA
 from pykbroker.text.advice import directed
 from pykbroker.web.port import Page
 

@@ -4,7 +4,7 @@ import re
 from argparse import ArgumentTypeError
 from typing import TYPE_CHECKING
 
-from pykbroker import LATEST_KAFKA, __version__
+from pykbroker import __version__
 from pykbroker.cli.directories import (
     data_dir,
     expand_home,
@@ -12,6 +12,7 @@ from pykbroker.cli.directories import (
     shown,
 )
 from pykbroker.cli.parser import Parser
+from pykbroker.protocol import LATEST_KAFKA
 
 if TYPE_CHECKING:
     from pykbroker.cli.users import User

@@ -5,7 +5,6 @@ import re
 import stat
 from collections.abc import Mapping, Sequence
 
-from pykbroker import LATEST_KAFKA
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, Row
 from pykbroker.config.errors import ConfigError as ConfigError
@@ -35,6 +34,7 @@ from pykbroker.config.validation.validate import validate_broker
 from pykbroker.config.validation.validate_coordinator import clamp_intervals
 from pykbroker.config.values import definitions_for, is_enabled, release_in
 from pykbroker.isolation.kit import get_logger
+from pykbroker.protocol import LATEST_KAFKA
 
 LOG = get_logger("pykbroker.config")
 

@@ -5,9 +5,9 @@ Applies the options of the format commands on top of features.default_levels.
 
 from collections.abc import Iterable, Mapping
 
-from pykbroker import LATEST_KAFKA
 from pykbroker.metadata.features import KRAFT_VERSION, default_levels, highest_metadata_version
 from pykbroker.metadata.image import METADATA_VERSION
+from pykbroker.protocol import LATEST_KAFKA
 from pykbroker.protocol.feature_levels import (
     FEATURES,
     LATEST_METADATA_VERSION,

@@ -19,8 +19,6 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import pytest
 
-from pykbroker import LATEST_KAFKA
-
 if TYPE_CHECKING:
     from pykbroker.testing.fixture_order import FixtureOrder
     from pykbroker.testing.kafka_broker import KafkaBroker
@@ -82,8 +80,7 @@ LATE_OPTIONS: dict[str, dict[str, Any]] = {
         "dest": _VERSIONS,
         "action": "append",
         "metavar": "LIST",
-        "help": "run each test that uses the kit on each of these Kafka releases, "
-        f"such as 2.8,3.9-zookeeper,{LATEST_KAFKA}",
+        "help": "run each test that uses the kit on each of these Kafka releases, such as 2.8,3.9-zookeeper,4.4",
     },
     PROJECT_OPTION: {
         "dest": _PROJECT,

@@ -4,9 +4,9 @@ import socket
 
 import pytest
 
-from pykbroker import LATEST_KAFKA
 from pykbroker.config.errors import ConfigError
 from pykbroker.dispatch.served import TELEMETRY
+from pykbroker.protocol import LATEST_KAFKA
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_response_header, encode_request_header

@@ -4,12 +4,12 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 
-from pykbroker import LATEST_KAFKA
 from pykbroker.admin.upgrade.observation import Observation
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.releases.tolerance import OWN_SETTINGS
 from pykbroker.config.values import checked_release
 from pykbroker.events.removed import MAX_USES, OTHER_CLIENTS, RemovedInKafka4
+from pykbroker.protocol import LATEST_KAFKA
 from pykbroker.text import words
 from pykbroker.text.escaping import one_line
 

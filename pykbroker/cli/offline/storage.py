@@ -6,11 +6,11 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from pykbroker import LATEST_KAFKA
 from pykbroker.cli.directories import expand_home, with_home
 from pykbroker.cli.output import run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.config.directories import all_directories, metadata_directory
+from pykbroker.protocol import LATEST_KAFKA
 from pykbroker.system.exit_codes import BROKEN, MISUSED
 from pykbroker.system.paths import native, plain
 

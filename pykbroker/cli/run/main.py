@@ -13,10 +13,10 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from pykbroker import LATEST_KAFKA
 from pykbroker.cli import serve_options
 from pykbroker.cli.parser import Parser
 from pykbroker.cli.run import variables
+from pykbroker.protocol import LATEST_KAFKA
 from pykbroker.system.exit_codes import BROKEN, MISUSED
 
 if TYPE_CHECKING:

@@ -3,9 +3,9 @@
 import re
 from collections.abc import Sequence
 
-from pykbroker import LATEST_KAFKA
 from pykbroker.config.definitions import BROKER, TOPIC, TOPIC_SYNONYMS
 from pykbroker.config.sources.setting import Setting, is_variable, on_one_line
+from pykbroker.protocol import LATEST_KAFKA
 from pykbroker.text.near_names import most_similar
 
 # The minimum difflib similarity for a name to count as a typo. It allows about one or two wrong letters.

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from pykbroker import LATEST_KAFKA
 from pykbroker.admin import events, groups, report, topics
 from pykbroker.admin.acls import operations as acls
 from pykbroker.admin.local.options import as_texts
@@ -19,6 +18,7 @@ from pykbroker.admin.topics import Topic
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.validation.validate import validate_topic_overrides
 from pykbroker.errors import KafkaError
+from pykbroker.protocol import LATEST_KAFKA
 from pykbroker.serde import saved_topic
 from pykbroker.serde.data_types import NO_TYPES, DataType
 from pykbroker.serde.framing import without_schema_header

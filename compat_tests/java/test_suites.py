@@ -8,6 +8,7 @@ import pytest
 from compat_tests.java.suites.build import select_tests
 from compat_tests.java.suites.runner import run
 from compat_tests.suites import expected
+from compat_tests.suites.__main__ import JAVA, suite_of
 from compat_tests.suites.results import PASSED
 
 # With assignment batching, a delay of one second changes the epochs that a test sees. This variant disables it.
@@ -102,4 +103,6 @@ def test_kafkas_tests_pass(pattern, results):
 @pytest.mark.full
 def test_every_expected_failure_names_a_test():
     tests = select_tests(["*"])
-    assert [entry for entry in ENTRIES if not any(expected.matches(test, entry.pattern) for test in tests)] == []
+    entries = [entry for entry in ENTRIES if suite_of(entry.pattern) == JAVA]  # a Go suite's run checks its own
+    assert entries
+    assert [entry for entry in entries if not any(expected.matches(test, entry.pattern) for test in tests)] == []

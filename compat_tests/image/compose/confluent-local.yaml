@@ -17,4 +17,4 @@ services:
         kafka-cluster cluster-id -b kafka:29092 -c client.properties | grep -F DA0ODw==
         echo hi | kafka-console-producer --bootstrap-server kafka:29092 --topic a --producer.config /etc/kafka/producer.properties
         connect-standalone.sh 2>&1 | grep "lacks this script"
-        /usr/bin/kafka-avro-console-producer 2>&1 | grep "lacks this script"
+        /usr/bin/confluent-hub 2>&1 | grep "lacks this script"

@@ -16,8 +16,6 @@ _COPIED_RESOURCE = re.compile(
     r"(?P<module>.*/)(?P<folder>target/(?:scala-[^/]+/)?(?:test-)?classes|(?:build/resources|bin)/(?P<set>\w+)"
     r"|out/(?:production|test)/resources)/(?P<name>.+)"
 )
-# The placeholders of Maven's filtering and Gradle's expand(). A key such as "$ref" is none.
-_PLACEHOLDER = re.compile(rb'\{[\w.-]+\}|\$\{[^{}]*+\}|\$[A-Za-z_]\w*+(?!"\s*:)|<%|@[\w.-]+@')
 _TRAILING_SPACES = re.compile(r"(?<!\\) +$")
 _TOKEN = re.compile(
     r"(?P<folders>(?<=/)\*\*+/)|(?P<rest>(?<=/)\*\*+$)|(?P<name>\*+)|(?P<character>\?|\[[!^]?+.[^]]*])|\\?."
@@ -91,14 +89,9 @@ def is_output_folder(path: Path) -> bool:
 
 
 def source_of(output: Path) -> Path | None:
-    """Returns the file of its own module from which a build has copied `output`: src/SET/resources/NAME."""
+    """Returns the file of its own module that a build copies to `output`: src/SET/resources/NAME."""
     if (copy := _COPIED_RESOURCE.fullmatch(Path(os.path.abspath(output)).as_posix())) is None:
         return None
     source_set = copy["set"] or ("test" if "test" in copy["folder"] else "main")
     source = Path(copy["module"], "src", source_set, "resources", copy["name"])
-    # If the build has filled in a placeholder, the source is a template, and the output is no copy.
-    return source if source.is_file() and _placeholders(source) <= _placeholders(output) else None
-
-
-def _placeholders(path: Path) -> set[bytes]:
-    return set(_PLACEHOLDER.findall(path.read_bytes()))
+    return source if os.path.isfile(source) else None

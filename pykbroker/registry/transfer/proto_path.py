@@ -5,7 +5,7 @@ import stat
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from pykbroker.registry.transfer.build_output import IGNORE_FILE, BuildOutput, is_output_folder, source_of
+from pykbroker.registry.transfer.build_output import IGNORE_FILE, BuildOutput, is_output_folder
 from pykbroker.serde.schema_file import type_of_name
 
 _MAX_LEVELS_WITHOUT_REPOSITORY = 2
@@ -52,10 +52,6 @@ class ProtoPath:
 
     def all_in(self, folder: Path) -> Iterator[Path]:
         return self._walk(folder, None)
-
-    def originals_in(self, folder: Path) -> Iterator[Path]:
-        """Works like all_in(), without the copies that a build has made of its module's own files."""
-        return (path for path in self.all_in(folder) if source_of(path) is None)
 
     def sources_in(self, folder: Path) -> Iterator[Path]:
         """Yields the schema files at any depth without the build output, which may be stale."""

@@ -285,13 +285,13 @@ def test_the_caches_of_a_project_see_a_changed_import_and_a_nearer_one(monkeypat
             assert kit.produce("t", {"f0": value}, schema="Money").decoded == {"f0": value}
 
 
-@pytest.mark.parametrize("source", ["{", '{"$ref": "$5"', record("Amount", "int")])
+@pytest.mark.parametrize("source", ["{", record("Amount", "int")])
 @pytest.mark.parametrize("output", ["target/classes", "build/resources/main"])
-def test_a_modules_old_copy_of_its_source_is_rejected(source, output):
+def test_the_warning_for_a_modules_old_copy_names_its_source(source, output):
     write({".gitignore": "target\nbuild", "shop/order.avsc": ORDER, f"common/{output}/avro/Money.avsc": MONEY})
     write({"common/src/main/resources/avro/Money.avsc": source})
-    with pytest.raises(FileError, match=r"an old copy of .*src.main.resources.avro.Money\.avsc"):
-        subjects("shop/order.avsc")
+    [warning] = warnings_of("shop/order.avsc")
+    assert f"an old copy of {Path('common/src/main/resources/avro/Money.avsc').absolute()}," in warning
 
 
 @pytest.mark.parametrize("unpacked", ["shop/target/classes/Money.avsc", "common/target/dependency/Money.avsc"])
@@ -301,18 +301,16 @@ def test_an_unpacked_schema_is_used_although_another_source_has_its_file_name(un
     assert unpacked in subjects("shop/order.avsc").values()
 
 
-@pytest.mark.parametrize(
-    "files",
-    [
-        {"shop/src/test/resources/Money.avsc": record("Amount", "int")},
-        {"shop/src/main/avro/Money.avsc": record("Amount", "int")},
-        *(
-            {"shop/src/main/resources/Money.avsc": record(name, "int")}
-            for name in ("${name}", "$name", "#{name}", "{{name}}", "<%= name %>")
-        ),
-        {"shop/src/main/resources/Money.avsc": "{", "lib/target/dependency/Money.avsc": MONEY},
-    ],
-)
-def test_output_that_is_no_copy_of_a_source_is_used(files):
-    write({".gitignore": "target", "shop/order.avsc": ORDER, "shop/target/classes/Money.avsc": MONEY} | files)
-    assert len(warnings_of("shop/order.avsc")) == 1
+@pytest.mark.parametrize("source", [record("Amount", "int"), record("${name}", "int"), '{"size": %SIZE%}'])
+def test_a_resource_that_the_build_has_replaced_or_filled_in_is_used(source):
+    write({".gitignore": "target", "shop/order.avsc": ORDER, "shop/target/classes/Money.avsc": MONEY})
+    write({"shop/src/main/resources/Money.avsc": source, "lib/target/dependency/Money.avsc": record("Money", "long")})
+    assert "shop/target/classes/Money.avsc" in subjects("shop/order.avsc").values()
+
+
+@pytest.mark.parametrize("other", ["shop/src/test/resources/Money.avsc", "shop/src/main/avro/Money.avsc"])
+def test_the_warning_names_no_file_that_the_build_copies_elsewhere(other):
+    write({".gitignore": "target", "shop/order.avsc": ORDER, "shop/target/classes/Money.avsc": MONEY})
+    write({other: record("Amount", "int")})
+    [warning] = warnings_of("shop/order.avsc")
+    assert "an old copy" not in warning

@@ -362,7 +362,11 @@ class Member(Client):
 
 
 class Pipeline(Transactional):
-    """Consumes, transforms and produces, exactly once (KIP-447)."""
+    """Consumes, transforms and produces, exactly once (KIP-447). Its group needs commit_start().
+
+    If its assignment changes while an open transaction blocks OffsetFetch, librdkafka 2.16 applies auto.offset.reset,
+    on any broker. So the pipeline makes that reset an error, and restarts.
+    """
 
     group = "pipeline"
     target = ""
@@ -370,7 +374,7 @@ class Pipeline(Transactional):
     subscribed: Subscribed | None = None
 
     def open(self) -> None:
-        self.subscribed = Subscribed(self, self.topic, self.group, self.settings)
+        self.subscribed = Subscribed(self, self.topic, self.group, {**self.settings, "auto.offset.reset": "error"})
         super().open()
 
     def turn(self) -> bool:
@@ -462,12 +466,17 @@ def poll_one(
     group: str,
     is_ignored: Callable[[Record], bool] = lambda _: False,
 ) -> Record | None:
-    """Polls once and records the result in the history. Returns the record, or None."""
+    """Polls once and records the result in the history. Returns the record, or None.
+
+    Raises KafkaException if the consumer has no offset to start from.
+    """
     invoked = client.history.now()
     message = consumer.poll(seconds)
     if message is None:
         return None
     if (error := message.error()) is not None:
+        if error.code() == KafkaError._AUTO_OFFSET_RESET and "no previously committed offset" in error.str():
+            raise KafkaException(error)
         if error.code() in (KafkaError._AUTO_OFFSET_RESET, KafkaError.OFFSET_OUT_OF_RANGE):
             client.history.add(Refused(client.process, str(error)))
         return None
@@ -497,7 +506,7 @@ def commit(client: Client, consumer: Consumer, group: str, offsets: dict[Partiti
 
 
 def commit_start(client: Client, group: str) -> None:
-    """Commits offset 0 of every partition for a new classic group, so that its members never need auto.offset.reset.
+    """Commits offset 0 of every partition for a new group, so that its members never need auto.offset.reset.
 
     If a rebalance interrupts that reset, librdkafka 2.16 repeats it 500 ms later and rewinds, on any broker. The
     classic groups here risk that, because their heartbeat interval is short and their members restart.

@@ -106,8 +106,9 @@ class Run:
         return sorted({client.group for client in self.clients if isinstance(client, (Member, Pipeline))})
 
     def start(self) -> None:
-        members = [client for client in self.clients if isinstance(client, (Member, Pipeline))]
-        for group in sorted({member.group for member in members if "group.protocol" not in member.settings}):
+        members = [client for client in self.clients if isinstance(client, Member)]
+        classic = {member.group for member in members if "group.protocol" not in member.settings}
+        for group in sorted(classic | {client.group for client in self.clients if isinstance(client, Pipeline)}):
             commit_start(
                 PassiveClient(self.history, self.bootstrap, self.topic, PARTITIONS, f"first-{group}", ""), group
             )

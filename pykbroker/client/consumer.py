@@ -1,6 +1,7 @@
 """Reads records alone or as a member of a group. Kafka: KafkaConsumer."""
 
 from collections.abc import Callable, Iterable
+from math import inf
 from typing import TYPE_CHECKING
 
 from pykbroker.client.offsets import Offsets
@@ -30,11 +31,11 @@ class Consumer(Reader):
         self.leave()
         self.member = GroupMember(self._client, group, topics)
 
-    def join(self, default_start: Callable[[TopicPartition], int | None], *, retries_outage: bool = True) -> None:
+    def join(self, default_start: Callable[[TopicPartition], int | None], *, outage_seconds: float = inf) -> None:
         """Waits for the assignment. A partition without a committed offset starts at `default_start`, or is reset."""
         assert self.member is not None
         self._is_assigned = False
-        starts = self.member.join(retries_outage=retries_outage)
+        starts = self.member.join(outage_seconds=outage_seconds)
         self.assign({key: default_start(key) if start is None else start for key, start in starts.items()})
         self._is_assigned = True
 

@@ -1,5 +1,6 @@
 """Membership in a classic consumer group. Kafka: ConsumerCoordinator."""
 
+import math
 import threading
 import time
 from collections.abc import Iterable, Iterator
@@ -58,13 +59,14 @@ class GroupMember:
     def needs_join(self) -> bool:
         return self._generation_ended.is_set()
 
-    def join(self, *, retries_outage: bool = True) -> dict[TopicPartition, int | None]:
+    def join(self, *, outage_seconds: float = math.inf) -> dict[TopicPartition, int | None]:
         """Waits for the rebalance, and returns the assigned partitions with their committed offsets.
 
-        Without `retries_outage`, it waits for a missing coordinator only for the client's timeout.
+        It stops retrying for a missing coordinator after `outage_seconds`, but not before the client's timeout.
         """
         self._release()
         self.has_left = False
+        outage_deadline = time.monotonic() + outage_seconds
         deadline = time.monotonic() + _REBALANCE_SECONDS + self._client.timeout
         while True:
             try:
@@ -74,7 +76,7 @@ class GroupMember:
                 if error.code == ErrorCode.INCONSISTENT_GROUP_PROTOCOL:
                     raise BrokerError(error.code, self._describe_mismatch()) from None
                 must_rejoin = error.code in (*_MUST_REJOIN, ErrorCode.MEMBER_ID_REQUIRED)
-                may_retry = must_rejoin or (error.is_retriable and retries_outage)
+                may_retry = must_rejoin or (error.is_retriable and time.monotonic() < outage_deadline)
                 if not may_retry or time.monotonic() > deadline:
                     raise
                 if error.code == ErrorCode.UNKNOWN_MEMBER_ID:

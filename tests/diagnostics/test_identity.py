@@ -63,6 +63,7 @@ CASES = {
     ],
     "producers of different topics": [[writer(1)], [writer(2, topic="u", broker=2)]],
     "producers that follow each other": [[writer(1, 2)], [writer(3, broker=2)]],
+    "a short producer whose overlap is rounded away": [[writer(1, 1.002), writer(1.002, 1.003, broker=2)]],
     "producers on one broker": [[writer(1)], [writer(2)]],
     "a reader after a member": [[member("a", 1), reader(2)], [reader(3)]],
     "a reader before a member that has not fetched yet": [[reader(1)], [member("a", 2)]],

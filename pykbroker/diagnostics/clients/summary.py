@@ -42,9 +42,10 @@ class Summary:
 
     def __init__(self, broker: "Services", why: "Why", is_serving: Callable[[], bool]) -> None:
         self._broker, self._closed = broker, why.closed_connections
-        self._now = broker.clock.monotonic()
         self._wall_times = deepcopy(why.journal.wall_times)  # so that equal times stay equal between the steps
-        self._wall_times.observe(self._now, broker.clock.wall_ms())
+        # Any delay between these two readings would shift this broker's times against those of the others.
+        self._now, wall_ms = broker.clock.monotonic(), broker.clock.wall_ms()
+        self._wall_times.observe(self._now, wall_ms)
         self._reads = ReadCounter(broker, is_serving)
         self._awaited: set[tuple[str, str]] = set()  # the group and the id of each member that a rebalance waits for
         self._left_out_at: dict[tuple[str, str], float] = {}

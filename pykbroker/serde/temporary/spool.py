@@ -94,6 +94,7 @@ class Spool:
         try:
             place = f" in {tempfile.gettempdir()}"
             if self._file is None:
+                # The file stays open until the spool is collected.
                 self._file = tempfile.TemporaryFile(buffering=0, prefix="pykbroker-spool-")  # noqa: SIM115
                 weakref.finalize(self, self._file.close)
                 if self._is_optional:

@@ -133,7 +133,7 @@ class WindowCodec(Codec):
         self.format, self.message = WINDOWED, None
 
     @cached_property
-    def schema(self) -> Schema:  # type: ignore[override]
+    def schema(self) -> Schema:  # type: ignore[override]  # a plain attribute in Codec, but built only on demand
         """Describes the object that encode() takes, for the readers of files and for examples."""
         from pykbroker.schemas.example import example_of
 

@@ -5,6 +5,7 @@ from functools import partial
 from pykbroker.admin.catalog import catalog
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.json_values import shape_of, to_json
+from pykbroker.admin.operation import REMOVED_OPERATIONS
 from pykbroker.kit_server.fresh_kits import FreshKit, FreshKits, KitOptions, KitTestResult
 from pykbroker.kit_server.kit_records import response_with_decoded
 from pykbroker.kit_server.openapi import document
@@ -58,7 +59,7 @@ class KitRoutes:
         if name not in self._catalog:
             near = closest(name, self._catalog)
             advice = f"did you mean {near[0]}?" if near else "GET /api/openapi.json lists them"
-            raise HttpError(404, f"there is no operation {name}: {advice}")
+            raise HttpError(404, f"there is no operation {name}: {REMOVED_OPERATIONS.get(name, advice)}")
         entry = self._catalog[name]
         target = self._own.run if kit is None else partial(self._kits.call, kit)
         result = await target(entry.function, entry.parameters.read(request.json(), name))

@@ -5,7 +5,7 @@ from argparse import Namespace
 from pykbroker.cli.client import topic_changes, topic_facts, topics
 from pykbroker.cli.client.changing.matching import require_same_topics, topic_names
 from pykbroker.cli.client.connection import Kafka, describe
-from pykbroker.cli.client.screen import Failure, UsageError, confirm, result, table, warn
+from pykbroker.cli.client.screen import Failure, confirm, result, table, warn
 from pykbroker.client.errors import BrokerError
 from pykbroker.client.offsets import END, list_offsets
 from pykbroker.metadata.topic_names import is_internal
@@ -28,9 +28,6 @@ def delete(kafka: Kafka, options: Namespace) -> None:
 
 
 def purge(kafka: Kafka, options: Namespace) -> None:
-    if not options.names and options.match is None:
-        _describe_topic_named_purge(kafka, options)
-        return
     if not (names := topic_names(kafka, options)):
         return
     chosen = topics.deletable(kafka, names)
@@ -50,12 +47,6 @@ def purge(kafka: Kafka, options: Namespace) -> None:
             _purge(kafka, topic)
         text = f"{'Would delete' if options.dry_run else 'Deleted'} {count} from {name}."
         result(options, text, name=name, purged=not options.dry_run, **topics.count_fields(counted[name]))
-
-
-def _describe_topic_named_purge(kafka: Kafka, options: Namespace) -> None:
-    if options.dry_run or "purge" not in topic_facts.find(kafka):
-        raise UsageError("purge needs the name of a topic, or --match")
-    topics.run(kafka, Namespace(**vars(options) | {"verb": "describe", "names": ["purge"]}))
 
 
 def _counted(kafka: Kafka, chosen: list[Topic]) -> dict[str, Topic]:

@@ -67,9 +67,9 @@ def test_held_if_it_writes_a_running_total_as_declared(kafka):
     check(kafka, skips)
 
 
-def retry_when_idle(kafka, capacity):
-    """Keeps failed orders in a buffer that drops the oldest, and goes on consuming."""
-    failed, stop = deque(maxlen=capacity), threading.Event()
+def check_each_poll(kafka, handle):
+    """Works like check(), but also calls `handle` with None for each empty poll."""
+    stop = threading.Event()
 
     def serve():
         config = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
@@ -77,13 +77,7 @@ def retry_when_idle(kafka, capacity):
         with closing(Consumer({**kafka.client_config(), **config})) as consumer:
             consumer.subscribe(["orders"])
             while not stop.is_set():
-                if (order := consumer.poll(0.1)) is not None:
-                    if writes(producer, "bills", order) and not failed:
-                        commit(consumer, order)
-                    else:
-                        failed.append(order)
-                elif failed and writes(producer, "bills", failed[0]):
-                    commit(consumer, failed.popleft())
+                handle(consumer, producer, consumer.poll(0.1))
 
     for order in ORDERS:
         kafka.produce("orders", order)
@@ -94,6 +88,22 @@ def retry_when_idle(kafka, capacity):
     finally:
         stop.set()
         thread.join()
+
+
+def retry_when_idle(kafka, capacity):
+    """Keeps failed orders in a buffer that drops the oldest, and goes on consuming."""
+    failed = deque(maxlen=capacity)
+
+    def handle(consumer, producer, order):
+        if order is not None:
+            if writes(producer, "bills", order) and not failed:
+                commit(consumer, order)
+            else:
+                failed.append(order)
+        elif failed and writes(producer, "bills", failed[0]):
+            commit(consumer, failed.popleft())
+
+    check_each_poll(kafka, handle)
 
 
 def test_not_proven_if_the_next_failure_replaces_the_retried_record(kafka):
@@ -106,34 +116,22 @@ def test_held_if_it_queues_every_failed_record(kafka):
 
 def retry_one_slot(kafka, *, keeps_first=False, backoff=0.0, stamp=bytes):
     """Goes on consuming while it retries one order. A new order replaces that one, or is dropped."""
-    stop = threading.Event()
+    slot, pause, due = None, backoff, 0.0
 
-    def serve():
-        config = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
-        producer, slot, pause, due = Producer(kafka.client_config()), None, backoff, 0.0
-        with closing(Consumer({**kafka.client_config(), **config})) as consumer:
-            consumer.subscribe(["orders"])
-            while not stop.is_set():
-                if (order := consumer.poll(0.1)) is not None and not (keeps_first and slot):
-                    slot = order.value()
-                if slot and time.monotonic() >= due:
-                    try:
-                        write(producer, "bills", slot + stamp())
-                    except KafkaException:
-                        due, pause = time.monotonic() + pause, 2 * pause
-                    else:
-                        consumer.commit(asynchronous=False)
-                        slot = None
+    def handle(consumer, producer, order):
+        nonlocal slot, pause, due
+        if order is not None and not (keeps_first and slot):
+            slot = order.value()
+        if slot and time.monotonic() >= due:
+            try:
+                write(producer, "bills", slot + stamp())
+            except KafkaException:
+                due, pause = time.monotonic() + pause, 2 * pause
+            else:
+                consumer.commit(asynchronous=False)
+                slot = None
 
-    for order in ORDERS:
-        kafka.produce("orders", order)
-    thread = threading.Thread(target=serve)
-    thread.start()
-    try:
-        kafka.wait_until_consumed("billing", "orders", timeout=60)
-    finally:
-        stop.set()
-        thread.join()
+    check_each_poll(kafka, handle)
 
 
 def now():

@@ -49,6 +49,7 @@ class World(NamedTuple):
     levels: dict[str, int]
     replication_factor: int
     min_isr: int
+    max_min_isr: int
     partitions: int
     log_directories: int
     durability: Durability
@@ -88,7 +89,9 @@ def draw(seed: int, workloads: Sequence[str], faults: Sequence[str]) -> World:
     is_dynamic = _LEVEL_OF[metadata_version] >= _LEVEL_OF["3.9-IV0"] and random.random() < 0.4
     replicas = min(brokers, random.choice((1, 2, 2, 3, 3, 3, 4)))
     durability = random.choices(list(Durability), (4, 4, 2))[0]
-    settings = _settings(random, brokers, replicas)
+    # Kafka 3.6 rejects all writes to a partition with fewer replicas than its minimum, and reassignments can leave one.
+    max_min_isr = 1 if release == "3.6" else 3
+    settings = _settings(random, brokers, replicas, max_min_isr)
     if durability is Durability.FLUSHED:
         settings["log.flush.interval.messages"] = 1
     if release:
@@ -98,7 +101,8 @@ def draw(seed: int, workloads: Sequence[str], faults: Sequence[str]) -> World:
         is_quorum_dynamic=is_dynamic,
         levels=_levels(random, _LEVEL_OF[metadata_version]),
         replication_factor=replicas,
-        min_isr=random.choice((1, 2, 2, 3)),
+        min_isr=min(max_min_isr, random.choice((1, 2, 2, 3))),
+        max_min_isr=max_min_isr,
         partitions=random.randint(1, 3),
         log_directories=random.choice((1, 1, 2)) if _LEVEL_OF[metadata_version] >= _LEVEL_OF["3.7-IV2"] else 1,
         durability=durability,
@@ -136,7 +140,7 @@ def _levels(random: Random, metadata_version: int) -> dict[str, int]:
     return levels
 
 
-def _settings(random: Random, brokers: int, replicas: int) -> dict[str, object]:
+def _settings(random: Random, brokers: int, replicas: int, max_min_isr: int) -> dict[str, object]:
     internal_replicas = random.choice((replicas, min(brokers, 3)))
     settings: dict[str, object] = {
         "auto.create.topics.enable": "false",
@@ -159,7 +163,7 @@ def _settings(random: Random, brokers: int, replicas: int) -> dict[str, object]:
         settings[f"{topic}.replication.factor"] = internal_replicas
         settings[f"{topic}.segment.bytes"] = random.choice((4000, 1 << 20))
         if topic != "offsets.topic":
-            settings[f"{topic}.min.isr"] = random.randint(1, min(2, internal_replicas))
+            settings[f"{topic}.min.isr"] = min(max_min_isr, random.randint(1, min(2, internal_replicas)))
     if random.random() < 0.4:  # followers then need snapshots
         settings |= {"internal.metadata.log.segment.bytes": 8000, "metadata.max.retention.bytes": 8000}
     return settings | (_SHORT_TIMEOUTS if random.random() < 0.8 else {})

@@ -131,7 +131,7 @@ class Administrator(_Operator):
         topic = self.any_partition().topic
         name, value = self.random.choice(
             [
-                ("min.insync.replicas", self.random.randint(1, 3)),
+                ("min.insync.replicas", min(self.world.max_min_isr, self.random.randint(1, 3))),
                 ("compression.type", self.random.choice(("producer", "uncompressed", "zstd"))),
                 ("segment.ms", self.random.choice((1000, 10**9))),
             ]

@@ -6,7 +6,7 @@ import pytest
 
 from pykbroker.ids import TopicPartition
 from pykbroker.project.service import Service
-from pykbroker.shake.loss_check.ending import Activity, has_stopped_by_itself, may_react, outage_ends_in, why_over
+from pykbroker.shake.loss_check.ending import Activity, has_given_up, has_stopped_by_itself, may_react, why_over
 from pykbroker.shake.loss_check.proof import find_proof
 from pykbroker.shake.observation.history import Start
 from tests.shake.test_shake_damage import ORDERS, evidence
@@ -167,8 +167,8 @@ def test_a_stop_is_told_from_a_close_by_the_test(left_after, blocked_after, work
 
 
 @pytest.mark.parametrize(
-    ("idle", "has_enough_rejections", "seconds"),
-    [(2, True, None), (2.25, True, 0.75), (3, False, None), (4.5, False, 1.5)],
+    ("idle", "has_enough_rejections", "has_ended"),
+    [(2, True, False), (3, True, True), (3, False, False), (6, False, True)],
 )
-def test_an_outage_ends_only_after_the_last_attempt_and_the_next_input(idle, has_enough_rejections, seconds):
-    assert outage_ends_in(Activity(9, idle, -inf, 0, 1), 6, has_enough_rejections) == seconds
+def test_an_outage_ends_only_after_the_last_attempt(idle, has_enough_rejections, has_ended):
+    assert has_given_up(Activity(9, idle, -inf, 0, 1), 6, has_enough_rejections) is has_ended

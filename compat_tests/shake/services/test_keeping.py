@@ -53,6 +53,15 @@ def test_not_proven_if_it_skips_after_more_attempts_than_in_the_first_run(kafka)
     check(kafka, handle)
 
 
+@declared(after_failure="waits")
+def test_not_proven_if_it_skips_one_of_two_equal_records_after_a_retry(kafka):
+    def handle(consumer, producer, order):
+        if any(writes(producer, "bills", order) for _ in range(2)):
+            commit(consumer, order)
+
+    check(kafka, handle, ["tea", "tea"])
+
+
 def test_not_proven_if_it_pauses(kafka):
     check(kafka, pauses)
 

@@ -114,7 +114,10 @@ def large_record(scene: Scene) -> None:
 
 def wrong_address(scene: Scene) -> None:
     scene.create_topic()
-    consumer, producer = scene.consumer(), scene.producer()
+    producer = scene.producer()
+    # Sarama starts by listing all topics, after which the rule forgets the lookups of a consumer with the same id.
+    eventually(lambda: scene.kafka.requests("Metadata"))
+    consumer = scene.consumer()
     if scene.is_wrong:
         refused = r"(?i)connection refused|ECONNREFUSED|could not be established|Connect call failed"
         eventually(lambda: re.search(refused, scene.process.output()))

@@ -30,6 +30,7 @@ class FrontEnd(NamedTuple):
 
     `loader` is the way to restore a saved topic or a dump. `keeping` tells the user how to set the config `name` to -1,
     and may use the `command` that does so. With `has_event_time`, the timestamps are from `timestamp_field`.
+    With `has_line_options`, the user can set a fixed key, a key separator and `value_type`.
     """
 
     syntax: Literal["shell", "python", "form", "toml"]
@@ -37,6 +38,7 @@ class FrontEnd(NamedTuple):
     keeping: str
     has_options: bool = True
     has_event_time: bool = False
+    has_line_options: bool = False
 
     def name(self, option: str) -> str:
         """Returns the name of an option as the user types it."""
@@ -70,11 +72,13 @@ class FrontEnd(NamedTuple):
         return f"leave out {self.name('timestamp_field')}" if self.has_event_time else f"use {self.option('now')}"
 
 
-COMMAND: Final = FrontEnd("shell", "`pykbroker load`", "run {command}")
+COMMAND: Final = FrontEnd("shell", "`pykbroker load`", "run {command}", has_line_options=True)
 KIT: Final = FrontEnd("python", "load()", "give the topic the config {name}=-1")
 COPY: Final = KIT._replace(has_options=False)
 PAGE: Final = FrontEnd("form", "`load_dump`", "set {name}=-1 in Edit configs")
-PROJECT: Final = FrontEnd("toml", "`records` without `input`", 'add `"{name}" = -1` to the topic\'s `config`')
+PROJECT: Final = FrontEnd(
+    "toml", "`records` without `input`", 'add `"{name}" = -1` to the topic\'s `config`', has_line_options=True
+)
 
 
 class ReadOptions:
@@ -82,6 +86,7 @@ class ReadOptions:
 
     With `no_header`, the columns are named by `column_names`, which may be one string with commas, or by the schema.
     With `header_row`, `column_names` replaces the names in that line. With both, that line is the first record.
+    With `last_row`, all rows up to that line are records, and the lines after it are not read.
 
     The options from `decimal` on say how cells are converted to the types of a schema. `units` has entries UNIT or
     COLUMN=UNIT, and `decimal` has entries MARK or COLUMN=MARK. `columns` has entries COLUMN=FIELD, or COLUMN= to leave
@@ -97,6 +102,7 @@ class ReadOptions:
         header_row: int | None = None,
         encoding: str | None = None,
         *,
+        last_row: int | None = None,
         no_header: bool = False,
         column_names: str | Iterable[str] | None = None,
         decimal: str | Iterable[str] | None = None,
@@ -115,12 +121,14 @@ class ReadOptions:
         self.front_end = front_end
         self.delimiter = "\t" if delimiter in (r"\t", "tab") else delimiter
         self.header_row = header_row
+        self.last_row = last_row
         self.encoding = None if encoding is None else self._codec_name(encoding)
         if self.delimiter is not None and (len(self.delimiter) != 1 or self.delimiter in '"\r\n'):
             expected = "one character other than a quote or a line end, or the word tab"
             raise ValueError(f"{self.name('delimiter')} must be {expected}, not {delimiter!r:.40}")
-        if header_row is not None and header_row < 1:
-            raise ValueError(f"{self.name('header_row')} must be a line number, 1 or more, not {header_row}")
+        for option, line, lowest in (("header_row", header_row, 1), ("last_row", last_row, header_row or 1)):
+            if line is not None and line < lowest:
+                raise ValueError(f"{self.name(option)} must be a line number, {lowest} or more, not {line}")
         self.no_header = no_header
         self.column_names = [] if column_names is None else self._column_names(column_names)
         self.decimal = self._marks(() if decimal is None else decimal)
@@ -147,6 +155,7 @@ class ReadOptions:
             given.delimiter,
             given.header_row,
             given.encoding,
+            last_row=getattr(given, "last_row", None),
             no_header=given.no_header,
             column_names=names[0] if isinstance(names, tuple) and len(names) == 1 else names,
             decimal=given.decimal,
@@ -167,7 +176,7 @@ class ReadOptions:
 
     @property
     def implies_csv(self) -> bool:
-        return self.delimiter is not None or self.header_row is not None or self.no_header
+        return bool(self.delimiter or self.header_row or self.last_row or self.no_header)
 
     @property
     def has_given_names(self) -> bool:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from itertools import chain, tee
 from pathlib import Path
-from typing import Any, NamedTuple, TextIO
+from typing import TYPE_CHECKING, Any, NamedTuple, TextIO, TypeAlias
 
 from pykbroker.serde import damage
 from pykbroker.serde.json_bytes import bytes_from_json, bytes_text, bytes_to_json, headers_text
@@ -20,6 +20,12 @@ from pykbroker.serde.options import COMMAND, ReadOptions
 from pykbroker.serde.record import NewRecord, Record, new_record
 from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.serde.text import File, decoded_lines, in_memory, raw_text
+
+if TYPE_CHECKING:
+    from pykbroker.serde.schema_records import Encoder
+
+# Returns the encoders that a project declares for a topic's values and keys. Raises ValueError.
+Encoders: TypeAlias = Callable[[str], "tuple[Encoder | None, Encoder | None]"]
 
 FORMAT = "pykbroker topic 1"
 _END = {"end": True}
@@ -41,6 +47,7 @@ class SavedTopic(NamedTuple):
     is_dump: bool = False  # if so, `partitions` is only a minimum
     has_settings: bool = True  # false if the broker did not show them to `save`
     loss: str = ""  # why the file lacks some of its source's records
+    is_handwritten: bool = False  # if so, it also counts as a dump
 
     def fits(self, partitions: int) -> bool:
         """Returns whether the records can keep their partitions in a topic with that many."""
@@ -136,11 +143,21 @@ def read(
     target: str | None = None,
     warn: Callable[[str], object] = warnings.warn,
     options: ReadOptions | None = None,
+    *,
+    encoders: Encoders | None = None,
+    is_handwritten: bool | None = None,
 ) -> SavedTopic:
     """Works like stream_file(), but returns the topic with all its records. Raises OSError, ValueError."""
     try:
         with path.open("rb") as file:
-            topic, records = stream_file(file, target, lambda text: warn(f"{path}: {text}"), options)
+            topic, records = stream_file(
+                file,
+                target,
+                lambda text: warn(f"{path}: {text}"),
+                options,
+                encoders=encoders,
+                is_handwritten=is_handwritten,
+            )
             return topic._replace(records=list(records))
     except NotSavedTopic as error:
         raise ValueError(f"{path}: not a saved topic ({error}); fill() reads JSON lines and CSV") from None
@@ -155,6 +172,8 @@ def stream_file(
     options: ReadOptions | None = None,
     *,
     may_be_partial: bool = False,
+    encoders: Encoders | None = None,
+    is_handwritten: bool | None = None,
 ) -> tuple[SavedTopic, Iterator[NewRecord]]:
     """Works like stream(), but also reads a dump. `target` is the topic to load into.
 

@@ -37,6 +37,7 @@ class RecordsFile(NamedTuple):
     input: str | None = None
     delimiter: str | None = None
     header_row: int | None = None
+    last_row: int | None = None
     no_header: bool = False
     columns: tuple[str, ...] = ()
     encoding: str | None = None
@@ -58,11 +59,15 @@ class RecordsFile(NamedTuple):
 
     @property
     def has_keys(self) -> bool:
-        return bool(self.key or self.fixed_key or self.key_separator)
+        return bool(self.key or self.fixed_key or self.key_separator or self.input == "records")
 
 
 class DeclaredTopic(NamedTuple):
-    """A number is None if the file does not give it. The `types` lack their schemas."""
+    """A number is None if the file does not give it. The `types` lack their schemas.
+
+    A changelog or repartition topic that declares only types `is_left_to_streams`. Kafka Streams must create it,
+    because it does not add its configs, such as compaction, to an existing topic.
+    """
 
     partitions: int | None
     replication_factor: int | None
@@ -71,6 +76,7 @@ class DeclaredTopic(NamedTuple):
     types: TopicTypes = NO_TYPES
     partitioner: str | None = None
     plain: tuple[str, ...] = ()  # "key" and "value", if that type is declared as none
+    is_left_to_streams: bool = False
 
 
 class Project(NamedTuple):

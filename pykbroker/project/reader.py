@@ -28,6 +28,8 @@ _RESERVED_TOPICS = {
     topic_names.PROJECT_TOPIC,
 }
 _PORT_OPTIONS = {"port": "kafka", "http_port": "http", "registry_port": "registry"}
+_STREAMS_ENDINGS = ("-changelog", "-repartition")
+_NOT_FOR_INPUT = {"lines": ROW_KEYS, "binary": (*ROW_KEYS, "key_separator"), "records": (*ROW_KEYS, "key_separator")}
 _CONFIG_HEADER = r"(?m)^[ \t]*\[ *topics *\. *([\w-]+) *\. *config *\]"
 
 
@@ -302,7 +304,9 @@ def _topic(values: Table, place: Place, broker: BrokerConfig, folder: Path) -> D
     records = _records_file(values, place, types) if "records" in values else None
     partitions, replicas = values.get("partitions"), values.get("replication_factor")
     plain = tuple(role for role in ("key", "value") if values.get(f"{role}_type", "").lower() == "none")
-    return DeclaredTopic(partitions, replicas, config, records, types, values.get("partitioner"), plain)
+    has_only_types = bool(any(types) or plain) and not (partitions or replicas or config or records)
+    is_left = has_only_types and place[-1].endswith(_STREAMS_ENDINGS)
+    return DeclaredTopic(partitions, replicas, config, records, types, values.get("partitioner"), plain, is_left)
 
 
 def _type(text: str | None, place: Place, folder: Path) -> DataType | None:
@@ -322,7 +326,9 @@ def _records_file(values: Table, place: Place, types: TopicTypes) -> RecordsFile
     file = RecordsFile(values["records"], place[-1], types=types, **options)
     if not file.path.is_file():
         raise Mistake((*place, "records"), f"{file.path} is not a regular file")
-    for name in ROW_KEYS if file.input == "lines" else ("key_separator",) if file.input else ():
+    if file.key_schema and not file.has_keys:
+        raise Mistake((*place, "key_schema"), "needs key or fixed_key or key_separator")
+    for name in _NOT_FOR_INPUT.get(file.input, ("key_separator",)) if file.input else ():
         if name in values:
             raise Mistake((*place, name), f'cannot be combined with input = "{file.input}"')
     if not all(name.strip() and sign for name, sign, _ in (entry.partition("=") for entry in file.header)):

@@ -92,14 +92,23 @@ class TopicTypes(NamedTuple):
         return self.key.window.name if self.key and self.key.window else None
 
 
+class DeclaredShape(NamedTuple):
+    """How a project creates a topic. None is the broker's default."""
+
+    partitions: int | None
+    replicas: int | None
+    config: dict[str, str]
+
+
 class WriteRules(NamedTuple):
     """A project's declarations for all writers of a topic. `schema` and `key_schema` are subjects."""
 
     partitioner: str | None = None
     schema: str | None = None
     key_schema: str | None = None
-    is_applied: bool = False  # `pykbroker apply` creates the topic, with declared partitions or configs
+    shape: DeclaredShape | None = None  # for a writer that finds the topic missing
     window: str | None = None  # see TopicTypes
+    is_left_to_streams: bool = False  # see DeclaredTopic
 
     @property
     def inner_key(self) -> Callable[[bytes], bytes] | None:

@@ -54,7 +54,7 @@ class KitProject:
 
     def _state_with(self, topics: Mapping[str, int | None]) -> StartState:
         """Only another partition count for a declared topic needs a new check of the records."""
-        declared = self.declared.topics
+        declared = self._state.topics
         counts = tuple((name, count) for name, count in topics.items() if count and name in declared)
         state = self._with_partitions(counts) if counts else self._state
         others = prepare(None, {name: count for name, count in topics.items() if name not in declared}, self._warn)

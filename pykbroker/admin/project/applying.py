@@ -42,12 +42,11 @@ async def apply(cluster: Cluster, state: StartState, *, is_shared: bool = False)
         if message not in state.warnings:
             LOG.warning("%s", message)
 
-    can_apply = cluster.part(ServedProject).declarations is not None
     try:
-        if state.types or state.rules or state.compatibility or can_apply:
+        if state.types or state.rules or state.compatibility:
             from pykbroker.admin.project.types import declare
 
-            await declare(cluster, state, warn, can_apply=can_apply)
+            await declare(cluster, state, warn)
         if is_shared or cluster.has_persistent_data:
             with _Waiting(cluster) as waiting:
                 if is_shared:

@@ -21,6 +21,7 @@ _MODULES: Final = {
     "RecordsFile": "project.model",
     "Entry": "registry.transfer.files",
     "DataType": "serde.data_types",
+    "DeclaredShape": "serde.data_types",
     "TopicTypes": "serde.data_types",
     "WriteRules": "serde.data_types",
     "NewRecord": "serde.record",

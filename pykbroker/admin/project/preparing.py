@@ -88,7 +88,8 @@ def _check(
         if folder is None and project.subjects:
             folder = SchemaFolder("subjects", None)
         for name, own in project.topics.items():
-            wanted[name] = StartTopic(str(project.path), own.partitions, own.replication_factor, own.config)
+            if not own.is_left_to_streams:
+                wanted[name] = StartTopic(str(project.path), own.partitions, own.replication_factor, own.config)
     for name, partitions in topics.items():
         if name not in wanted or partitions is not None:
             wanted[name] = wanted.get(name, StartTopic(origin))._replace(origin=origin, partitions=partitions)
@@ -97,10 +98,6 @@ def _check(
     state = StartState(wanted, folder, compatibility=project.compatibility if project else None)
     if folder is not None or _has_types(project):
         state = _with_schema_files(state, project, warn_once)
-    if project:
-        from pykbroker.admin.project.types import with_rules
-
-        state = with_rules(state, project)
     if project and _has_files(project):
         from pykbroker.admin.project.checking import with_files
 
@@ -108,6 +105,10 @@ def _check(
     elif folder is not None:
         # There is no rehearsal, because a file of --schemas may reference a subject of the existing data.
         state = state._replace(registry_records=None)
+    if project:
+        from pykbroker.admin.project.types import with_rules
+
+        state = with_rules(state, project)
     return state._replace(warnings=frozenset(warnings)), until
 
 

@@ -54,7 +54,7 @@ async def create_missing(cluster: Cluster, topics: Mapping[str, StartTopic], war
     Raises ConfigError, or KafkaError if a retry may help. Before a Conflict is raised, the other topics are created.
     """
     survey = await cluster.brokers.call_any(survey_topics, list(topics))
-    may_grow = survey.may_grow and cluster.controller is None
+    may_grow = max_replicas(cluster, survey) is None
     missing: dict[str, Shape] = {}
     lowered = [name for name, topic in topics.items() if topic.inherits_min_isr and not topic.replicas]
     for name, topic in topics.items():
@@ -100,6 +100,11 @@ async def create_missing(cluster: Cluster, topics: Mapping[str, StartTopic], war
     if colliding:
         raise _collision(colliding[0], topics[colliding[0]], survey.collisions[colliding[0]])
     return created
+
+
+def max_replicas(cluster: Cluster, survey: Survey) -> int | None:
+    """Returns the number of brokers, or None if more of them may be starting."""
+    return None if survey.may_grow and cluster.controller is None else survey.brokers
 
 
 def _collision(name: str, topic: StartTopic, other: str) -> Conflict:

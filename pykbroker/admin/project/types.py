@@ -1,5 +1,6 @@
 """Finds a project's types and its rules for writers, and hands them to the operations and the commands."""
 
+from collections.abc import Mapping
 from contextlib import ExitStack
 from functools import cache
 from typing import TYPE_CHECKING
@@ -11,11 +12,12 @@ from pykbroker.admin.json_values import to_json
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.project.state import StartState, Warn
+from pykbroker.admin.project.topics import max_replicas, survey_topics
 from pykbroker.admin.records.types import DeclaredTypes
 from pykbroker.discovery.declared_types import RULES, TYPES, published_types
 from pykbroker.project.document import spelled
 from pykbroker.project.model import Project, ProjectError
-from pykbroker.serde.data_types import DataType, TopicTypes, WriteRules
+from pykbroker.serde.data_types import NO_RULES, DataType, DeclaredShape, TopicTypes, WriteRules
 from pykbroker.text.escaping import one_line
 
 if TYPE_CHECKING:
@@ -51,30 +53,24 @@ def with_rules(state: StartState, project: Project) -> StartState:
     def usual(subject: str, declared: DataType | None) -> str | None:
         return subject if subject in subjects and declared is None else None
 
-    rules = {}
+    shapes = {name: DeclaredShape(own.partitions, own.replicas, dict(own.config)) for name, own in state.topics.items()}
+    rules = {name: WriteRules(shape=shape) for name, shape in shapes.items() if any(shape)}
     for name, topic in project.topics.items():
         schema, key_schema = usual(f"{name}-value", topic.types.value), usual(f"{name}-key", topic.types.key)
         schema, key_schema = None if "value" in topic.plain else schema, None if "key" in topic.plain else key_schema
         if topic.records:
             schema, key_schema = topic.records.schema or schema, topic.records.key_schema or key_schema
-        rules[name] = WriteRules(topic.partitioner, schema, key_schema, window=topic.types.window)
+        shape, window = rules.get(name, NO_RULES).shape, topic.types.window
+        rules[name] = WriteRules(topic.partitioner, schema, key_schema, shape, window, topic.is_left_to_streams)
     return state._replace(rules={name: own for name, own in rules.items() if any(own)})
 
 
-async def declare(cluster: Cluster, state: StartState, warn: Warn, *, can_apply: bool) -> None:
-    """Makes the operations follow the declarations, and also the commands as long as the cluster runs.
-
-    `can_apply` means that `pykbroker apply` works with this cluster.
-    """
-    declared = cluster.part(DeclaredTypes)
-    declared.topics, declared.rules, declared.compatibility = state.types, state.rules, state.compatibility
+async def declare(cluster: Cluster, state: StartState, warn: Warn) -> None:
+    """Makes the operations follow the declarations, and also the commands as long as the cluster runs."""
+    declared, rules = cluster.part(DeclaredTypes), await _with_possible_replicas(cluster, state.rules)
+    declared.topics, declared.rules, declared.compatibility = state.types, rules, state.compatibility
     identity, held = await cluster.brokers.call_any(cluster_id), cluster.part(_published)
     addresses = ",".join(cluster.listeners().values()).split(",")
-    rules = dict(state.rules)
-    if can_apply:
-        for name, topic in state.topics.items():
-            if topic.partitions or topic.replicas or topic.config:
-                rules[name] = rules.get(name, WriteRules())._replace(is_applied=True)
     kinds = (
         (TYPES, state.types, "types, so give them --key-type and --value-type"),
         (RULES, rules, "partitioners and subjects, so give them --partitioner and --schema"),
@@ -86,6 +82,15 @@ async def declare(cluster: Cluster, state: StartState, warn: Warn, *, can_apply:
                     held.enter_context(published_types(identity, addresses, to_json(topics), kind))
             except OSError as error:
                 warn(f"The commands will not find the project's {advice}: {error}")
+
+
+async def _with_possible_replicas(cluster: Cluster, rules: Mapping[str, WriteRules]) -> Mapping[str, WriteRules]:
+    """Lowers the declared replica counts, as a start does."""
+    limit, lowered = max_replicas(cluster, await cluster.brokers.call_any(survey_topics, [])), dict(rules)
+    for name, own in rules.items():
+        if limit and own.shape and (own.shape.replicas or 0) > limit:
+            lowered[name] = own._replace(shape=own.shape._replace(replicas=limit))
+    return lowered
 
 
 def _published(cluster: Cluster) -> ExitStack:

@@ -30,7 +30,7 @@ async def update(cluster: Cluster, project: Project, state: StartState, warn: Wa
         configs.setdefault(each.name, {})[each.key or ""] = each.declared
     for name, changes in configs.items():
         await alter_configs(cluster, name, changes)
-    await types.declare(cluster, state, warn, can_apply=True)
+    await types.declare(cluster, state, warn)
     if files := {each.name: state.files[each.name] for each in _planned(plan, Kind.RECORDS)}:
         await loading.load_once(cluster, files, warn)
     return await compare(cluster, project, state)

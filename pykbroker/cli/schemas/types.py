@@ -9,7 +9,6 @@ from contextlib import closing
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
-from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.client_config import addresses
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, UsageError, warn
@@ -55,28 +54,13 @@ def types_of(
 
 
 def rules_of(kafka: Kafka, options: Namespace, topic: str) -> "WriteRules":
-    """Returns what the broker's project declares for the writers of the topic. Warns if the topic is missing."""
-    from pykbroker.serde.data_types import WriteRules
+    """Returns what the broker's project declares for the writers of the topic."""
+    from pykbroker.serde.data_types import DeclaredShape, WriteRules
 
     declared = _declared(kafka, options, [topic], RULES).get(topic, {})
-    rules = WriteRules(*map(declared.get, WriteRules._fields))
-    if rules.is_applied and topic not in topic_facts.find(kafka, [topic]):
-        warn(
-            f"the topic {topic} is missing, and this command does not create it with the project's partitions and "
-            f"configs. Run `{_apply_command(kafka, options)}` afterwards"
-        )
-    return rules
-
-
-def _apply_command(kafka: Kafka, options: Namespace) -> str:
-    """Names the broker's project if an option has selected that broker."""
-    from pykbroker.cli.background.folder import Folder
-    from pykbroker.discovery.projects import broker_with_port
-
-    if options.bootstrap is None and options.config is None:
-        return "pykbroker apply"
-    broker = next(filter(None, map(broker_with_port, _ports(kafka, options))), None)
-    return Folder(None, broker.folder, is_named=True).command("apply") if broker else "pykbroker apply --project DIR"
+    # A broker of another release publishes other fields.
+    rules = WriteRules(**{name: declared[name] for name in WriteRules._fields if name in declared})
+    return rules._replace(shape=DeclaredShape(**declared["shape"])) if rules.shape else rules
 
 
 def _ports(kafka: Kafka, options: Namespace) -> set[int]:

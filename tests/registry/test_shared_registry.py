@@ -16,7 +16,7 @@ from pykbroker.registry.transfer.calls import NoRegistry, in_memory
 from pykbroker.registry.transfer.folder import folder_files
 from pykbroker.registry.transfer.frames import Rewriter
 from pykbroker.registry.transfer.references import in_order
-from pykbroker.registry.transfer.restore import NotRestored, restore
+from pykbroker.registry.transfer.restore import NotRestored, forecast, restore
 from pykbroker.registry.transfer.target import Target
 from pykbroker.serde.framing import VALUE_HEADER, framed
 from pykbroker.serde.record import NewRecord
@@ -504,3 +504,30 @@ def test_metadata_that_the_registry_drops_is_reported():
     assert (
         "has not stored the metadata" in load(target, saved(7, contract=(("metadata", {"tags": {"a": ["PII"]}}),)))[1]
     )
+
+
+@pytest.mark.parametrize("maker", MAKERS)
+@pytest.mark.parametrize(("saved_id", "subject"), [(1, "a"), (2, "a"), (9, "a"), (9, "t-key")])
+def test_a_schema_that_the_registry_has_gets_its_id_as_predicted(maker, saved_id, subject):
+    target = Shared({"people": PERSON, subject: json.dumps(ORDER, indent=1)}, maker)
+    schema, log = saved(saved_id, subject="source-key", used_by=("key",)), list(target.log)
+    assert (forecast(target.call, [schema], "t")[schema.place].id, target.log) == (2, log)
+    assert load(target, schema)[0] == [2]
+
+
+@pytest.mark.parametrize(("saved_id", "new_id"), [(9, 9), (1, 2)])
+def test_keep_ids_keeps_a_free_id_of_a_schema_that_the_registry_has(saved_id, new_id):
+    assert load(Shared({"people": PERSON, "a": ORDER}), saved(saved_id), keep_ids=True)[0] == [new_id]
+
+
+def test_keys_get_the_id_of_their_topic_if_a_schema_has_two():
+    target, schema = Shared({"t-key": ORDER}), saved(9, subject="source-key", used_by=("key",))
+    assert [load(target, schema, keep_ids=True)[0], load(target, schema)[0]] == [[9], [1]]
+
+
+@pytest.mark.parametrize(("maker", "saved_id", "is_kept"), [(OURS, 9, True), (OURS, 1, False), (CONFLUENT, 9, False)])
+def test_the_forecast_says_whether_a_new_schema_keeps_its_id(maker, saved_id, is_kept):
+    target, schema = Shared({"people": PERSON}, maker), saved(saved_id, subject="t-key", used_by=("key",))
+    log = list(target.log)
+    assert (forecast(target.call, [schema], "t")[schema.place].id == saved_id, target.log) == (is_kept, log)
+    assert (load(target, schema)[0] == [saved_id]) == is_kept

@@ -13,6 +13,7 @@ from http import HTTPStatus
 from typing import Any
 
 from pykbroker.registry import subjects
+from pykbroker.registry.content import MAX_NUMBER
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
 from pykbroker.registry.transfer.calls import Call, NoRegistry, NotRestored, Warn, find, is_rejection
@@ -20,10 +21,10 @@ from pykbroker.registry.transfer.export import level_of
 from pykbroker.registry.transfer.references import are_equal, in_order, is_compatible, targets, with_references
 from pykbroker.registry.transfer.responses import expect, expect_list, rejection, saved_schema
 from pykbroker.registry.transfer.target import Target
-from pykbroker.serde.saved_schema import Place, SavedSchema
+from pykbroker.serde.saved_schema import KEY, Place, SavedSchema
 from pykbroker.text import words
 
-__all__ = ["NotRestored", "Restorer", "restore", "topic_of", "warn_of_renaming"]
+__all__ = ["NotRestored", "Restorer", "forecast", "restore", "topic_of", "warn_of_renaming"]
 
 
 def restore(
@@ -48,6 +49,24 @@ def restore(
         if lost:
             _warn_of_skipped({own.subject: error for own in lost}, warn)
     return restorer.restored
+
+
+def forecast(
+    call: Call, schemas: Sequence[SavedSchema], topic: str, *, keep_ids: bool = False
+) -> dict[Place, SavedSchema]:
+    """Predicts the ids that restore() gives to the schemas of keys. Writes nothing. Raises NotRestored.
+
+    An id that the registry has yet to issue is predicted as some id that no schema has.
+    """
+    restorer = Restorer(call, schemas, lambda _: None, topic, keep_ids=keep_ids)
+    ordered = in_order(schemas)
+    of_keys = [schema for schema in ordered if KEY in schema.used_by]
+    needed = with_references([schema.place for schema in of_keys], ordered)
+    try:
+        restorer.check(schema for schema in ordered if schema.place in needed)
+        return {schema.place: restorer.predicted(schema) for schema in of_keys}
+    except RegistryError as error:
+        raise NotRestored(f"{_cannot_register(of_keys)}: {rejection(error)}") from None
 
 
 def _add_all(restorer: "Restorer", schemas: Sequence[SavedSchema], needed: set[Place], warn: Warn) -> None:
@@ -117,7 +136,7 @@ class Restorer:
         *,
         keep_ids: bool = False,
     ) -> None:
-        self._call, self._warn, self._topic = call, warn, topic
+        self._call, self._warn, self._topic, self._keep_ids = call, warn, topic, keep_ids
         self._target = Target(call, warn, keep_ids=keep_ids)
         self._max_id = max((schema.id for schema in schemas), default=0)
         self._new_ids: dict[tuple[str, int], int] = {}  # by context and former id
@@ -148,6 +167,14 @@ class Restorer:
             except RegistryError as error:
                 if not (_is_invalid(error) or (is_rejection(error) and self.reuse(schema))):
                     raise
+
+    def predicted(self, schema: SavedSchema) -> SavedSchema:
+        """Returns the schema with the id that add() will give it. Call check() first. Writes nothing."""
+        if existing := self.restored.get(schema.place):
+            return existing
+        if all(target in self.restored for target in targets(schema)):
+            schema = self._with_new_references(schema)
+        return self._chosen(schema) or schema._replace(id=self._present_id(schema) or MAX_NUMBER)
 
     def without_needless(self, schemas: Sequence[SavedSchema]) -> list[SavedSchema]:
         """Leaves out the earlier versions of subjects that the registry has, and what only those versions reference."""
@@ -253,8 +280,17 @@ class Restorer:
         """Returns the schema as it is to be registered, and the version that already has it."""
         wanted = self._with_new_references(schema)
         if (existing := self._existing(wanted)) or self._has_room(wanted):
-            return wanted, existing
-        return _moved(wanted), self._existing(_moved(wanted))
+            return wanted, existing and self._of_producers(wanted, existing)
+        existing = self._existing(_moved(wanted))
+        return _moved(wanted), existing and self._of_producers(wanted, existing)
+
+    def _of_producers(self, wanted: SavedSchema, existing: SavedSchema) -> SavedSchema:
+        """Returns `existing`, unless the topic's own subject for keys has the same schema with another id."""
+        subject = f"{self._topic}-{KEY}"
+        if self._topic and KEY in wanted.used_by and subject != existing.subject:
+            same = (own for own in self._target.similar(wanted) if own.subject == subject and own.id != existing.id)
+            return next((own for own in same if are_equal(own, wanted, self._known)), existing)
+        return existing
 
     def _readers(self, schema: SavedSchema) -> list[str]:
         """Returns the subjects with which deserializers will look up the id."""
@@ -383,6 +419,13 @@ class Restorer:
             )
         return chosen
 
+    def _present_id(self, schema: SavedSchema) -> int | None:
+        """Returns the id that any subject of the schema's context had for it before this load."""
+        readers = self._readers(schema)
+        same = [own for own in self._target.similar(schema) if are_equal(own, schema, self._known)]
+        same.sort(key=lambda own: (own.subject not in readers, own.text != schema.text, own.id != schema.id, own.id))
+        return same[0].id if same else None
+
     def _with_usable_id(self, schema: SavedSchema) -> SavedSchema | None:
         """Returns the schema with an id that has never meant another, or None if the registry must assign one.
 
@@ -391,6 +434,10 @@ class Restorer:
         context = subjects.context_of(schema.subject)
         number = self._new_ids.get((context, schema.id), schema.id)
         max_id, max_deleted_id = self._highest_ids(schema)
+        # Producers use the id that the registry has for the schema, and a second id would give their keys other bytes.
+        present = self._present_id(schema) if self._topic else None
+        if present and not self._keep_ids:
+            number, present = present, None
         while True:
             responses = (self._target.holder(number, subject) for subject in (f":{context}:", *self._readers(schema)))
             holders = [holder for holder in responses if holder]
@@ -398,6 +445,9 @@ class Restorer:
                 return schema._replace(id=number, text=_held(holders[0], schema).text)  # an id has only one spelling
             if not holders and (number > max_deleted_id or not max_deleted_id):
                 return schema._replace(id=number)
+            if present:
+                number, present = present, None
+                continue
             if not self._target.may_invent_ids(schema.subject) or self._target.may_be_mirror(schema.subject):
                 return None
             highest = (expect(holder.get("maxId") or 0, int) for holder in holders)

@@ -7,6 +7,7 @@ import nothing, or else it assigns the ids itself.
 A registry whose own mode is IMPORT may be a mirror. Its original issues the ids, so the client never invents one there.
 """
 
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cached_property
@@ -18,12 +19,17 @@ from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
 from pykbroker.registry.settings import FORWARD, IMPORT, LEVEL, READONLY, READONLY_OVERRIDE, READWRITE
 from pykbroker.registry.transfer.calls import Call, NotRestored, Warn, find, is_rejection
-from pykbroker.registry.transfer.responses import expect, expect_list
+from pykbroker.registry.transfer.responses import expect, expect_list, saved_schema
+from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.text import words
 
 _RESET_ATTEMPTS: Final = 3
 # The member that has a setting in a request and in a response, by the first part of its path.
 _MEMBERS: Final = {"mode": ("mode", "mode"), "config": ("compatibility", LEVEL)}
+
+
+def _words_of(schema: SavedSchema) -> str:
+    return " ".join(sorted(re.findall(r"\w+", schema.text)))
 
 
 class Target:
@@ -33,6 +39,7 @@ class Target:
         self._call, self._warn, self._keep_ids = call, warn, keep_ids
         self._modes: dict[str, str | None] = {}
         self._scopes: dict[str, dict[str, Any]] = {}
+        self._schemas: dict[str, dict[str, list[SavedSchema]]] = {}  # by context and by the words of their texts
         self._contexts: list[str] | None = None
         self._may_change = dict.fromkeys(_MEMBERS, True)
 
@@ -43,6 +50,28 @@ class Target:
         """Returns the schema that a deserializer of `subject` gets for the id, or an empty dict."""
         response = find(self._call, "GET", path_of("schemas", "ids", schema_id), subject=subject, fetchMaxId=True)
         return dict(expect(response or {}, dict))
+
+    def similar(self, schema: SavedSchema) -> list[SavedSchema]:
+        """Returns the versions in the schema's context whose texts have the same words. That is faster than parsing.
+
+        The result is from the first call for the context. It is empty if the registry does not list its schemas.
+        """
+        context = subjects.context_of(schema.subject)
+        if context not in self._schemas:
+            self._schemas[context] = by_words = {}
+            for listed in map(saved_schema, self._all_versions(context)):
+                if subjects.context_of(listed.subject) == context:
+                    by_words.setdefault(_words_of(listed), []).append(listed)
+        return self._schemas[context].get(_words_of(schema), [])
+
+    def _all_versions(self, context: str) -> list[dict[str, Any]]:
+        query: dict[str, bool | str] = {"subjectPrefix": prefix} if (prefix := subjects.join(context, "")) else {}
+        try:
+            return expect_list(self._call("GET", "/schemas", deleted=True, **query), dict)
+        except RegistryError as error:
+            if not is_rejection(error):
+                raise
+            return []
 
     def mode(self, subject: str) -> str | None:
         """Returns the mode that applies to the subject, or None if the registry does not report it."""

@@ -31,10 +31,7 @@ FORMAT = "pykbroker topic 1"
 _END = {"end": True}
 END_LINE = json.dumps(_END) + "\n"
 _START = f'{{"format": "{FORMAT}"'
-_OTHER_FORMAT = (
-    f"its first line does not name the format {FORMAT!r}, "
-    "and it does not start with a whole JSON record of kcat -J, rpk, kafkactl, a web console or consume --json"
-)
+_OTHER_FORMAT = f"it starts neither with the format {FORMAT!r}, nor with a record as a JSON object"
 _MAX_STEM = 50  # characters; the name of the temporary file must fit into 255 bytes
 
 
@@ -135,7 +132,7 @@ def is_start(head: bytes, options: ReadOptions | None = None) -> bool:
 
 def check_syntax(file: File) -> None:
     """Reads a saved topic to its end. Raises Damaged, and ValueError for other problems."""
-    deque(stream_file(file, None, lambda _: None)[1], maxlen=0)
+    deque(stream_file(file, None, lambda _: None, is_handwritten=False)[1], maxlen=0)
 
 
 def read(
@@ -160,7 +157,9 @@ def read(
             )
             return topic._replace(records=list(records))
     except NotSavedTopic as error:
-        raise ValueError(f"{path}: not a saved topic ({error}); fill() reads JSON lines and CSV") from None
+        raise ValueError(
+            f"{path}: not a saved topic, a dump or records ({error}); fill() reads JSON lines and CSV"
+        ) from None
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None
 
@@ -175,11 +174,13 @@ def stream_file(
     encoders: Encoders | None = None,
     is_handwritten: bool | None = None,
 ) -> tuple[SavedTopic, Iterator[NewRecord]]:
-    """Works like stream(), but also reads a dump. `target` is the topic to load into.
+    """Works like stream(), but also reads a dump, or records written by hand. `target` is the topic to load into.
 
-    A dump is read to its end, so its topic has `records`, which can be iterated repeatedly. A dump that says
+    These two are read to their end, so their topic has `records`, which can be iterated repeatedly. A dump that says
     that it lacks records is rejected, unless `may_be_partial` says that the caller reports the topic's `loss`.
-    Of `options`, only the encoding applies. With it, a dump's text is loaded even if it may be garbled."""
+    Of `options`, only the encoding applies. With it, a dump's text is loaded even if it may be garbled.
+    `encoders` is called only if a record needs it. If `is_handwritten` is None, the file's first object decides."""
+    encoders = encoders or (lambda _: (None, None))
     head, front_end = file.peek(1), options.front_end if options else COMMAND
     options = options if options and options.encoding else None  # without one, the file is Unicode
     lines, encoding, has_mark = raw_text(file, options)
@@ -188,24 +189,41 @@ def stream_file(
     first = up_to_text(lines)
     lines = chain(first, lines)
     start = "".join(first)[: len(_START)]
-    if FORMAT not in start and not _START.startswith(start):
+    if not is_handwritten and FORMAT not in start and not _START.startswith(start):
         from pykbroker.serde.dumps import reader
 
         lines, probe = tee(lines)
-        tool, missing = reader.tool_in(probe)
+        found = reader.start_of(probe)
         del probe  # otherwise tee() would keep all lines
-        if tool:
+        if found.tool:
             settling = None if options else front_end.setting("encoding", encoding.removesuffix("-sig"))
-            dump = reader.read(lines, target, warn, is_converted=has_mark or encoding != "utf-8", settling=settling)
+            is_converted = has_mark or encoding != "utf-8"
+            dump = reader.read(lines, target, warn, encoders, is_converted=is_converted, settling=settling)
             if dump.loss and not may_be_partial:
                 raise ValueError(f"the dump is incomplete: {dump.loss}")
             topic = SavedTopic(dump.topic, dump.partitions, {}, dump.records, is_dump=True, loss=dump.loss)
             return topic, iter(dump.records)
         if problem := reader.csv_problem(head, front_end.loader):
             raise ValueError(problem)
-        if missing:
-            raise NotSavedTopic(_OTHER_FORMAT + missing)
+        # A saved topic whose fields were sorted names its format later in the line.
+        if found.problem and FORMAT[:-1] not in "".join(first):
+            raise NotSavedTopic(found.problem)
+        if found.is_handwritten and is_handwritten is False:
+            raise NotSavedTopic(f"records that are written by hand need {front_end.setting('input', 'records')}")
+        is_handwritten = found.is_handwritten
+    if is_handwritten:
+        topic = _handwritten(decoded_lines(lines, encoding, options), target, encoders)
+        return topic, iter(topic.records)
     return stream(decoded_lines(lines, encoding, options))
+
+
+def _handwritten(lines: Iterator[str], target: str | None, encoders: Encoders) -> SavedTopic:
+    from pykbroker.serde.dumps import handwritten
+
+    if not target:
+        raise ValueError("the records do not name their topic: give a topic after the file")
+    records, partitions = handwritten.read(lines, lambda: encoders(target))
+    return SavedTopic(target, partitions, {}, records, is_dump=True, is_handwritten=True)
 
 
 def stream(lines: Iterable[str]) -> tuple[SavedTopic, Iterator[NewRecord]]:

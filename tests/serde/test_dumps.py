@@ -34,6 +34,10 @@ def without(fields, *names):
     return {name: value for name, value in fields.items() if name not in names}
 
 
+def redpanda(payload, encoding, size):
+    return lines(REDPANDA | {"value": {"payload": payload, "encoding": encoding, "size": size}})
+
+
 def read(data, topic="t"):
     warnings = []
     _, records = saved_topic.stream_file(in_memory(data), topic, warnings.append)
@@ -99,7 +103,7 @@ def test_the_target_chooses_among_several_topics():
 
 
 REJECTED = {
-    "line 2: the payload was decoded": lines(KCAT, KCAT | {"payload": {"id": 1}}),
+    "line 2: the value was decoded": lines(KCAT, KCAT | {"payload": {"id": 1}}),
     "the key was decoded": lines(KCAT | {"key_schema_id": 1}),
     "without -s": lines(KCAT | {"payload": None, "payload_error": "bad magic"}),
     "--no-decode": lines(CONSUME | {"value_schema": 1}),
@@ -125,6 +129,15 @@ REJECTED = {
     "value '/w==' is text or base64": lines(KAFKACTL | {"Value": "/w=="}),
     "key 'aw==' is text or base64": lines(without(CONFLUENT, "__confluent_index") | {"key": "aw=="}),
     "too large": lines(CONFLUENT | {"value": None, "exceededFields": {"key": False, "value": True}}),
+    "declare the topic's schema": lines(KAFKACTL | {"valueSchema": "{}", "valueSchemaId": 1}),
+    "seems to be decoded Avro": lines(CONFLUENT | {"value": {"name": {"string": "Ann"}}}),
+    "rounded the number 1234567890123456800": lines(CONFLUENT | {"value": {"id": 1234567890123456800}}),
+    "left out the value, which has 30,000": redpanda("", "json", 30_000),
+    "long number of the value in quotes": redpanda({"id": "1234567890123456789"}, "json", 26),
+    "may have put a long number": redpanda({"a": 10, "b": "0.30000000000000004"}, "json", 34),
+    "may have put a long": redpanda({"a": {"b": "1234567890123456789"}}, "json", 33),
+    "changed the value, whose size was 4": redpanda(1.5, "text", 4),
+    "value was decoded, so the dump does not have its bytes: save": redpanda({"a": "1"}, "xml", 8),
     "Include raw data": lines(REDPANDA | {"value": {"payload": {"a": 1}, "encoding": "avro", "schemaId": 1}}),
 }
 # A dump with one reading, and its values.
@@ -143,6 +156,13 @@ PLAIN = {
     "Redpanda's JSON": (lines(REDPANDA | {"value": {"payload": {"a": 1}, "encoding": "json"}}), [b'{"a":1}']),
     "Redpanda's null": (lines(REDPANDA | {"value": {"payload": "", "isPayloadNull": True}}), [None]),
     "Redpanda's bytes": (lines(REDPANDA | {"value": {"rawPayload": "/w==", "encoding": "avro"}}), [b"\xff"]),
+    "Redpanda's long digits": (redpanda({"n": "4111111111111111"}, "json", 25), [b'{"n":"4111111111111111"}']),
+    "Redpanda's lines": (redpanda("5 €\n", "utf8WithControlChars", 6), ["5 €\n".encode()]),
+    "Redpanda's long": (redpanda(200, "uint", 8), [(200).to_bytes(8)]),
+    "Confluent's exact numbers": (
+        lines(CONFLUENT | {"value": [10**18, 10**18 + 1]}),
+        [b"[%d,%d]" % (10**18, 10**18 + 1)],
+    ),
     "Confluent's JSON": (lines(CONFLUENT | {"value": {"a": 1}}), [b'{"a":1}']),
 }
 
@@ -249,7 +269,6 @@ NEARLY = {
     "rpk also needs 'timestamp'": PLACE | {"value": "dg=="},
     "rpk has another type in 'value'": without(RPK, "key", "headers") | {"value": {"a": 1}},
     "--meta-only leaves out the values": without(RPK, "value") | {"value_size": 1},
-    "kafkactl has decoded the value": KAFKACTL | {"valueSchema": "{}", "valueSchemaId": 1},
     "kafkactl has another type in 'Value'": {"Partition": 2, "Offset": 7, "Value": 1.5},
 }
 

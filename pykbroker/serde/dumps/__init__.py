@@ -1,10 +1,14 @@
 """Dumps: the JSON in which kcat, rpk, kafkactl, web consoles and `consume --json` print records.
 
-saved_topic.py loads them.
+saved_topic.py loads them, and also records that are written by hand.
 
-objects    splits the text into JSON objects, however they are laid out
-formats    recognizes the object that each tool prints for a record, and objects that resemble one
-envelopes  unpacks that object
-reader     recognizes a dump, chooses its topic, and rejects it if its data may be garbled
-ordering   orders the records, in constant memory
+objects       splits the text into JSON objects, however they are laid out
+formats       recognizes the object that each tool prints for a record, and objects that resemble one
+envelopes     unpacks that object
+long_numbers  finds the numbers that a web console may have changed
+decoded       encodes the keys and values that a tool has decoded
+avro_json     reads the JSON of the tools' Avro libraries
+reader        recognizes a dump, chooses its topic, and rejects it if its data may be garbled
+ordering      orders the records, in constant memory
+handwritten   reads records that are written by hand
 """

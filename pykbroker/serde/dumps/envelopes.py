@@ -8,16 +8,19 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple, TypeAlias, TypeGuard
 
-from pykbroker.serde.dumps import formats
+from pykbroker.serde.dumps import formats, long_numbers
 from pykbroker.serde.dumps.formats import Fields, Format
+from pykbroker.serde.framing import FRAME_BYTES
 from pykbroker.serde.json_bytes import bytes_from_json, bytes_to_json
 from pykbroker.serde.record import NewRecord, name_bytes
-from pykbroker.text.json_text import pairs_of, to_bytes
+from pykbroker.text.json_text import dumps, pairs_of, to_bytes
 
 _Headers: TypeAlias = list[tuple[str | bytes, bytes | None]]
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 COPY_AGAIN = "copy the topic with `pykbroker save` instead"
+REPLACED = "the data has U+FFFD, with which jq and most tools replace binary bytes"
+REPLACEMENT = "\ufffd".encode()
 # Many words are valid base64, so this needs padding, or the start of a schema id or of a JSON object.
 _BASE64 = re.compile(r"(?=AAAA|eyJ|.*=$)(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{3}=|[A-Za-z0-9+/]{2}==)?")
 _BINARY = re.compile(r"[\x00-\x08\x0e-\x1f\ufffd]")
@@ -32,14 +35,36 @@ _SERDES: dict[str, Callable[[str], bytes]] = {
     "UInt32": lambda text: int(text).to_bytes(4),
     "UInt64": lambda text: int(text).to_bytes(8),
 }
+# The encodings of Redpanda Console that leave the data as it is, and those that need a schema.
+_PLAIN_ENCODINGS = (None, "text", "utf8WithControlChars", "json")
+_SCHEMA_ENCODINGS = ("avro", "protobuf", "protobufSchema", "protobufBSR", "jsonSchema")
+_MAX_EMPTY_BYTES = 32  # an empty string with a schema id
+_INCLUDE_RAW = f'save the messages again with "Include raw data", or {COPY_AGAIN}'
+
+
+class Shown(NamedTuple):
+    """Marks a key or value that a tool may have decoded. If it surely has, the data is JSON, and there is a `remedy`.
+
+    `is_string` says that the data is the content of a JSON string. `size` is that of the original."""
+
+    remedy: str = ""
+    is_string: bool = False
+    size: int | None = None
+
+
+_UNMARKED, _UNMARKED_STRING = Shown(), Shown(is_string=True)
+_Part: TypeAlias = tuple[bytes | None, Shown | None]
 
 
 class Envelope(NamedTuple):
-    """`is_exact` says that the tool cannot have replaced bytes that are not UTF-8."""
+    """`is_exact` says that the tool cannot have replaced bytes that are not UTF-8. `doubt` is a likely loss."""
 
     offset: int
     record: NewRecord
     is_exact: bool = False
+    value: Shown | None = None
+    key: Shown | None = None
+    doubt: str | None = None
 
 
 def unpack(form: Format, fields: Fields) -> Envelope:
@@ -57,6 +82,10 @@ def unpack(form: Format, fields: Fields) -> Envelope:
     if form is formats.CONFLUENT:
         return _of_confluent(fields)
     return _of_export(fields) if form is formats.UI_EXPORT else _of_api(fields)
+
+
+def doubt_error(doubt: str, settling: str, remedy: str = COPY_AGAIN) -> ValueError:
+    return ValueError(f"{doubt}. To load the text as it is, set {settling}. Otherwise {remedy}")
 
 
 def base64_doubt(form: Format, fields: Fields) -> str | None:
@@ -80,18 +109,25 @@ def _base64_or_text(name: str, text: str) -> str:
 
 
 def _of_kcat(fields: Fields) -> Envelope:
-    for name, (schema_id, error) in formats.KCAT_DECODING.items():
-        # If decoding fails, kcat prints null, which is no tombstone.
-        if schema_id in fields or error in fields or not isinstance(fields[name], str | None):
-            raise _decoded(name, "dump the topic again without -s, and leave the field a string")
+    (key, shown_key), (value, shown_value) = _kcat_part(fields, "key"), _kcat_part(fields, "payload")
     record = NewRecord(
-        _raw(fields["payload"]),
-        _raw(fields["key"]),
+        value,
+        key,
         [_header(_raw(name), _raw(value)) for name, value in _kcat_headers(fields.get("headers"))],
         _partition(fields, "partition"),
         None if "ts" not in fields or fields.get("tstype") == "unknown" else _number(fields, "ts", -1),
     )
-    return Envelope(_number(fields, "offset"), record)
+    return Envelope(_number(fields, "offset"), record, False, shown_value, shown_key)
+
+
+def _kcat_part(fields: Fields, name: str) -> _Part:
+    (schema_id, error), shown = formats.KCAT_DECODING[name], fields[name]
+    remedy = "dump the topic again without -s, and leave the field a string"
+    if error in fields:  # kcat then prints null, which is no tombstone
+        raise ValueError(f"kcat could not decode the {name}, so the dump does not have it: {remedy}")
+    if schema_id in fields or not isinstance(shown, str | None):
+        return dumps(shown), Shown(remedy)
+    return _raw(shown), None
 
 
 def _kcat_headers(headers: Any) -> list[tuple[Any, Any]]:
@@ -111,20 +147,24 @@ def _raw(text: Any) -> bytes | None:
 
 
 def _of_consume(fields: Fields) -> Envelope:
-    for name in ("key", "value"):
-        if f"{name}_schema" in fields:
-            raise _decoded(name, "dump the topic again with --no-decode, or use `pykbroker save`")
+    (key, shown_key), (value, shown_value) = _consume_part(fields, "key"), _consume_part(fields, "value")
     pairs = fields["headers"]
     if not isinstance(pairs, list) or not all(isinstance(pair, list) and len(pair) == 2 for pair in pairs):
         raise _invalid_headers()
     record = NewRecord(
-        _text_or_base64(fields["value"]),
-        _text_or_base64(fields["key"]),
+        value,
+        key,
         [_header(_text_or_base64(name), _text_or_base64(value)) for name, value in pairs],
         _partition(fields, "partition"),
         _number(fields, "timestamp", -1),
     )
-    return Envelope(_number(fields, "offset"), record, is_exact=True)
+    return Envelope(_number(fields, "offset"), record, True, shown_value, shown_key)
+
+
+def _consume_part(fields: Fields, name: str) -> _Part:
+    if f"{name}_schema" in fields:
+        return dumps(fields[name]), Shown("dump the topic again with --no-decode, or use `pykbroker save`")
+    return _text_or_base64(fields[name]), None
 
 
 def _text_or_base64(value: Any) -> bytes | None:
@@ -142,32 +182,30 @@ def _of_export(fields: Fields) -> Envelope:
         _partition(fields, "Partition"),
         _milliseconds(fields["Timestamp"]),
     )
-    return Envelope(_number(fields, "Offset"), record)
+    return Envelope(_number(fields, "Offset"), record, False, _UNMARKED, _UNMARKED)
 
 
 def _of_api(event: Fields) -> Envelope:
     fields = formats.message_in(event)
     headers = _ui_headers(fields["headers"])
-    record = NewRecord(
-        _serialized(fields, "value", fields.get("value", fields.get("content"))),
-        _serialized(fields, "key", fields.get("key")),
-        headers,
-        _partition(fields, "partition"),
-        _milliseconds(fields["timestamp"]),
-    )
+    value, shown_value = _serialized(fields, "value", fields.get("value", fields.get("content")))
+    key, shown_key = _serialized(fields, "key", fields.get("key"))
+    record = NewRecord(value, key, headers, _partition(fields, "partition"), _milliseconds(fields["timestamp"]))
     if fields.get("headersSize") not in (None, sum(len(name_bytes(name) + (data or b"")) for name, data in headers)):
         problem = "the headers do not match headersSize, because kafka-ui loses repeated and binary ones"
         raise ValueError(f"{problem}: {COPY_AGAIN}, or remove headersSize to load the others")
     is_exact = isinstance(fields.get("valueSize"), int) or fields.get("valueSerde") in ("Base64", "Hex")
-    return Envelope(_number(fields, "offset"), record, is_exact)
+    return Envelope(_number(fields, "offset"), record, is_exact, shown_value, shown_key)
 
 
-def _serialized(fields: Fields, name: str, text: Any) -> bytes | None:
+def _serialized(fields: Fields, name: str, text: Any) -> _Part:
     """Reverses the serde of a key or value, and compares the result with the original's size."""
     remedy = f"request the messages again with {name}Serde=Base64"
     serde, size = str(fields.get(f"{name}Serde") or "String"), fields.get(f"{name}Size")
     if (data := _utf8(text)) is not None:
-        if serde not in _SERDES or fields.get(f"{name}SchemaId"):
+        if serde in ("SchemaRegistry", "ProtobufFile") or fields.get(f"{name}SchemaId"):
+            return data, Shown(remedy)
+        if serde not in _SERDES:
             raise _decoded(name, remedy)
         try:
             data = _SERDES[serde](text)
@@ -176,7 +214,7 @@ def _serialized(fields: Fields, name: str, text: Any) -> bytes | None:
     if isinstance(size, int) and max(size, 0) != len(data or b""):
         problem = f"the size of the {name} is {len(data or b'')}, but {name}Size is {size}"
         raise ValueError(f"{problem}, so it was decoded, masked or edited: {remedy}, or remove {name}Size")
-    return data
+    return data, None
 
 
 def _ui_headers(headers: Any) -> _Headers:
@@ -201,7 +239,7 @@ def _of_rpk(fields: Fields) -> Envelope:
         _partition(fields, "partition"),
         _number(fields, "timestamp", -1),
     )
-    return Envelope(_number(fields, "offset"), record)
+    return Envelope(_number(fields, "offset"), record, False, _UNMARKED, _UNMARKED)
 
 
 def _of_kafkactl(fields: Fields) -> Envelope:
@@ -214,40 +252,77 @@ def _of_kafkactl(fields: Fields) -> Envelope:
         _partition(fields, "Partition"),
         _milliseconds(fields["Timestamp"]) if has_time else None,
     )
-    return Envelope(_number(fields, "Offset"), record)
+    value = Shown(COPY_AGAIN) if "valueSchemaId" in fields else _UNMARKED
+    key = Shown(COPY_AGAIN) if "keySchemaId" in fields else _UNMARKED
+    return Envelope(_number(fields, "Offset"), record, False, value, key)
 
 
 # The exports of Redpanda Console and Confluent's console. They have parsed JSON, whose white space is lost.
 
 
 def _of_redpanda(fields: Fields) -> Envelope:
-    key, value = fields.get("key", {}), fields.get("value", {})
+    parts = fields.get("key", {}), fields.get("value", {})
+    (key, shown_key), (value, shown_value) = _payload(parts[0], "key"), _payload(parts[1], "value")
     headers = [_header(_utf8(own["key"]), _redpanda_header(own.get("value"))) for own in _header_objects(fields)]
-    record = NewRecord(
-        _payload(value, "value"),
-        _payload(key, "key"),
-        headers,
-        _partition(fields, "partitionID"),
-        _number(fields, "timestamp", -1),
-    )
-    return Envelope(_number(fields, "offset"), record, is_exact="rawPayload" in key or "rawPayload" in value)
+    record = NewRecord(value, key, headers, _partition(fields, "partitionID"), _number(fields, "timestamp", -1))
+    is_exact = bool(parts[0].get("rawPayload") or parts[1].get("rawPayload"))
+    # The raw data does not cover the headers.
+    doubt = REPLACED if headers and any(REPLACEMENT in (data or b"") for _, data in headers) else None
+    return Envelope(_number(fields, "offset"), record, is_exact, shown_value, shown_key, doubt)
 
 
-def _payload(part: Fields, name: str) -> bytes | None:
-    if part.get("isPayloadNull") or part.get("encoding") in ("null", "none"):
-        return None
-    if (raw := part.get("rawPayload")) is not None:
-        return bytes_from_json({"base64": raw})
-    if part.get("schemaId") or part.get("encoding") not in (None, "text", "json", "xml"):
-        raise _decoded(name, f'save the messages again with "Include raw data", or {COPY_AGAIN}')
-    return _text_or_json(part.get("payload"))
+def _payload(part: Fields, name: str) -> _Part:
+    payload, encoding, size = part.get("payload"), part.get("encoding"), part.get("size")
+    if part.get("isPayloadNull") or encoding in ("null", "none"):
+        return None, None
+    if raw := part.get("rawPayload"):  # it is empty if the page had not fetched it
+        return bytes_from_json({"base64": raw}), None
+    if payload in ("", None) and isinstance(size, int) and size > _MAX_EMPTY_BYTES:
+        raise ValueError(f"the export has left out the {name}, which has {size:,} bytes: {_INCLUDE_RAW}")
+    if part.get("schemaId") or encoding in _SCHEMA_ENCODINGS:
+        data = dumps(payload)
+        if str(encoding).startswith("json") and isinstance(size, int):
+            _check_numbers(data, size - FRAME_BYTES, name)
+        return data, Shown(_INCLUDE_RAW, size=size)
+    if encoding == "uint" and size in (1, 2, 4, 8):
+        with suppress(ValueError, OverflowError):
+            return int(str(payload)).to_bytes(int(size)), None
+    if encoding not in _PLAIN_ENCODINGS:
+        raise _decoded(name, _INCLUDE_RAW)
+    return _plain_payload(payload, size, name), None
+
+
+def _plain_payload(payload: Any, size: object, name: str) -> bytes | None:
+    """The console parses any text that is valid JSON. The original's size shows how it was spelled."""
+    data = _text_or_json(payload)
+    if isinstance(payload, dict | list):
+        _check_numbers(data or b"", size, name)
+        if name == "value":  # a key needs its white space, because its bytes choose the partition
+            return data
+    if size is None or size == len(data or b""):
+        return data
+    if size == len(spaced := dumps(payload, is_spaced=True)):
+        return spaced
+    problem = f"the export has changed the {name}, whose size was {size}"
+    raise ValueError(f"{problem}: {_INCLUDE_RAW}. If you have edited it, remove its size")
+
+
+def _check_numbers(data: bytes, size: object, name: str) -> None:
+    if long_numbers.has_any(data) and long_numbers.may_be_quoted(data, size):
+        raise ValueError(f"the export may have put a long number of the {name} in quotes: {_INCLUDE_RAW}")
 
 
 def _redpanda_header(part: Any) -> bytes | None:
-    data = _payload(part, "header") if isinstance(part, dict) else _utf8(part)
-    if isinstance(part, dict) and data and data.startswith(b'"') and part.get("size") != len(data):
+    if not isinstance(part, dict):
+        return _utf8(part)
+    text = part.get("payload")
+    if isinstance(text, str) and text.startswith('"') and part.get("size") != len(_utf8(text) or b""):
         with suppress(ValueError):  # newer releases quote the text a second time
-            return _utf8(json.loads(data))
+            part = part | {"payload": json.loads(text)}
+    is_replaced = isinstance(text, str) and "\ufffd" in text  # the caller reports that
+    data, shown = _payload(part | {"size": None} if is_replaced else part, "header")
+    if shown:
+        raise _decoded("header", COPY_AGAIN)
     return data
 
 
@@ -263,7 +338,17 @@ def _of_confluent(fields: Fields) -> Envelope:
         _partition(fields, "partition"),
         _number(fields, "timestamp", -1),
     )
-    return Envelope(_number(fields, "offset"), record)
+    value = _UNMARKED_STRING if isinstance(fields.get("value"), str) else _UNMARKED
+    key = _UNMARKED_STRING if isinstance(fields.get("key"), str) else _UNMARKED
+    return Envelope(_number(fields, "offset"), record, False, value, key)
+
+
+def large_integers(envelope: Envelope) -> list[str]:
+    """Returns the integers of a record from Confluent's console that it may have rounded."""
+    if not (long_numbers.has_any(envelope.record.value) or long_numbers.has_any(envelope.record.key)):
+        return []
+    parts = (envelope.record.key, envelope.key), (envelope.record.value, envelope.value)
+    return [text for data, shown in parts if data and shown is _UNMARKED for text in long_numbers.large_integers(data)]
 
 
 def _header_objects(fields: Fields) -> list[Fields]:

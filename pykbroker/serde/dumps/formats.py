@@ -7,11 +7,13 @@ from collections.abc import Callable, Mapping, Set
 from typing import Any, NamedTuple, TypeAlias
 
 from pykbroker.text import words
+from pykbroker.text.json_text import RepeatedNames
 
 Fields: TypeAlias = dict[str, Any]
 
 KCAT_DECODING = {"key": ("key_schema_id", "key_error"), "payload": ("value_schema_id", "payload_error")}
 _EVENTS = ("PHASE", "CONSUMING", "DONE", "EMIT_THROTTLING")
+_HANDWRITTEN = {"value", "key", "headers", "timestamp", "partition"}
 _VALUE_NAMES = {"value", "payload", "content", "message", "value_size"}
 
 
@@ -75,7 +77,7 @@ RPK = _format(
 KAFKACTL = _format(
     "kafkactl",
     "Partition Offset Value",
-    "Headers Key Timestamp",
+    "Headers Key Timestamp keySchema keySchemaId valueSchema valueSchemaId",
     **dict.fromkeys(("Partition", "Offset"), _is_number),
     **dict.fromkeys(("Key", "Timestamp"), _is_text),
     Value=lambda value: isinstance(value, str | None),
@@ -95,12 +97,8 @@ CONFLUENT = _format(
     timestamp=_is_number,
     timestampType=_is_text,
 )
-# The fields that a tool prints only if the dump lacks the records' bytes.
-_CAUSES = {
-    (RPK.tool, "value_size"): "--meta-only leaves out the values",
-    (KAFKACTL.tool, "keySchemaId"): "kafkactl has decoded the key",
-    (KAFKACTL.tool, "valueSchemaId"): "kafkactl has decoded the value",
-}
+# The fields that a tool prints only if the dump lacks the records' data.
+_CAUSES = {(RPK.tool, "value_size"): "--meta-only leaves out the values"}
 
 
 def format_of(fields: Fields) -> Format | None:
@@ -139,6 +137,17 @@ def tool_starting_with(fields: Fields) -> str | None:
     if form:
         return form.tool
     return UI_API.tool if is_progress_event(fields) else None
+
+
+def handwritten_problem(fields: Fields) -> str | None:
+    """Returns why an object is no record written by hand, as the predicate of a sentence, or None if it is one."""
+    if not fields.keys() <= _HANDWRITTEN:
+        extra = next(name for name in fields if name not in _HANDWRITTEN)
+        return f"has the field {extra!r:.40}, but a record has only value, key, headers, timestamp and partition"
+    if isinstance(fields, RepeatedNames):
+        names = [name for name, _ in fields.pairs]
+        return f"has the field {max(fields, key=names.count)!r} twice"
+    return None if "value" in fields else 'has no value: for a tombstone, write "value": null'
 
 
 def is_progress_event(fields: Fields) -> bool:

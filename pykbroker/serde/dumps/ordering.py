@@ -7,7 +7,6 @@ import marshal
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from pykbroker.serde.dumps.envelopes import Envelope
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.temporary.sorting import Entry, Sorted
 from pykbroker.serde.temporary.spool import Spool
@@ -20,10 +19,11 @@ class OrderedRecords:
 
     The constructor and the iterators raise ValueError."""
 
-    def __init__(self, envelopes: Iterable[Envelope]) -> None:
+    def __init__(self, records: Iterable[tuple[int, NewRecord]]) -> None:
+        """Takes each record after its offset."""
         self._large = Spool()
         self.partitions = 0
-        self._entries = Sorted(self._by_time(Sorted(self._by_offset(envelopes))))
+        self._entries = Sorted(self._by_time(Sorted(self._by_offset(records))))
 
     def __iter__(self) -> Iterator[NewRecord]:
         for _, _, _, partition, timestamp, line, data in self._entries:
@@ -33,8 +33,8 @@ class OrderedRecords:
     def _unpacked(self, data: bytes | tuple[int, int]) -> Any:
         return marshal.loads(data if isinstance(data, bytes) else self._large.read(*data))
 
-    def _by_offset(self, envelopes: Iterable[Envelope]) -> Iterator[Entry]:
-        for number, (offset, record, _) in enumerate(envelopes):
+    def _by_offset(self, records: Iterable[tuple[int, NewRecord]]) -> Iterator[Entry]:
+        for number, (offset, record) in enumerate(records):
             data: bytes | tuple[int, int]
             data = packed = marshal.dumps((record.value, record.key, list(record.headers or ())))
             if len(packed) > _MAX_INLINE_BYTES:

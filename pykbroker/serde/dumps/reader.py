@@ -1,7 +1,6 @@
 """Recognizes a dump, and reads the records of one topic from it.
 
-Each partition is ordered by offset. Records that were decoded or garbled are rejected. The dumps of rpk and kafkactl,
-and the exports of kafka-ui and Confluent, do not show whether they were decoded, so their text is loaded as it is.
+Each partition is ordered by offset. What a tool has decoded is encoded again, and what it has lost is rejected.
 """
 
 import re
@@ -10,25 +9,37 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from itertools import groupby, islice, tee
 from operator import itemgetter
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.serde.damage import Damaged, truncation
-from pykbroker.serde.dumps.envelopes import COPY_AGAIN, Envelope, base64_doubt, unpack
+from pykbroker.serde.dumps.envelopes import (
+    REPLACED,
+    REPLACEMENT,
+    Envelope,
+    base64_doubt,
+    doubt_error,
+    large_integers,
+    unpack,
+)
 from pykbroker.serde.dumps.formats import (
     CONFLUENT,
     REDPANDA,
     Fields,
     format_of,
+    handwritten_problem,
     is_progress_event,
     mismatch_of,
     tool_starting_with,
 )
+from pykbroker.serde.dumps.long_numbers import is_printed_double
 from pykbroker.serde.dumps.objects import Truncated, objects_in
-from pykbroker.serde.record import NewRecord, name_bytes
+from pykbroker.serde.record import NewRecord, name_bytes, new_record
 from pykbroker.serde.text import File, in_memory, raw_text
 from pykbroker.text import words
 
-_REPLACEMENT = "\ufffd".encode()
+if TYPE_CHECKING:
+    from pykbroker.serde.schema_records import Encoder
+
 _CONSOLE_CODE_PAGES = ("cp437", "cp850", "cp852", "cp1252")
 _HEAD_BYTES = 1 << 20
 # The first fields of each tool's envelope, without white space.
@@ -53,6 +64,14 @@ class Dump(NamedTuple):
     loss: str
 
 
+class Start(NamedTuple):
+    """What the first object of a file is. If it is no record at all, `problem` may say why."""
+
+    tool: str | None = None
+    is_handwritten: bool = False
+    problem: str = ""
+
+
 def tool_of(file: File) -> str | None:
     """Returns the tool that wrote the file, or None if it is no dump. Raises OSError."""
     try:
@@ -61,24 +80,24 @@ def tool_of(file: File) -> str | None:
         return None  # the reader of the file's own format reports what is wrong
 
 
-def tool_in(lines: Iterator[str]) -> tuple[str | None, str]:
-    """Works like tool_of(), for the lines of raw_text().
-
-    Also returns a sentence to append to an error if the first object resembles an envelope, or else "".
-    Raises Damaged if the lines end inside that object."""
+def start_of(lines: Iterator[str]) -> Start:
+    """Works like tool_of(), for the lines of raw_text(). Raises Damaged if the lines end inside the first object."""
     lines, start = tee(lines)
     try:
-        fields = _first_object(lines)
-    except Truncated as error:
-        if likely_tool("".join(islice(start, 100)).encode(errors="replace")):
+        line, fields = next(objects_in(lines), (0, Fields()))
+    except ValueError as error:
+        text = "".join(islice(start, 100)).lstrip()
+        if not isinstance(error, Truncated):
+            return Start(problem=str(error) if text.startswith("{") else "")
+        if likely_tool(text.encode(errors="replace")):
             raise
         if error.is_sound:
             raise Damaged(f"{truncation(error.line)}, which is not valid JSON") from None
-        return None, ""
-    except ValueError:
-        return None, ""
-    tool = tool_starting_with(fields)
-    return tool, "" if tool else _obstacle(fields)
+        return Start()
+    if (tool := tool_starting_with(fields)) or not line:
+        return Start(tool)
+    problem = handwritten_problem(fields)
+    return Start(problem=f"line {line} {problem}{_obstacle(fields)}") if problem else Start(is_handwritten=True)
 
 
 def _first_object(lines: Iterator[str]) -> Fields:
@@ -134,20 +153,29 @@ def _probe(head: bytes) -> tuple[str | None, Fields]:
 
 
 def read(
-    lines: Iterator[str], topic: str | None, warn: Callable[[str], object], *, is_converted: bool, settling: str | None
+    lines: Iterator[str],
+    topic: str | None,
+    warn: Callable[[str], object],
+    encoders: Callable[[str], "tuple[Encoder | None, Encoder | None]"],
+    *,
+    is_converted: bool,
+    settling: str | None,
 ) -> Dump:
     """Reads the whole dump, because only its end shows its topics, partitions and order. Raises ValueError.
 
     `topic` is the target, and also chooses among several topics. `is_converted` says that the text no longer has the
     tool's encoding. `settling` is the setting that accepts text which may be garbled, or None if the user has set it.
     The records of a large dump are kept in temporary files."""
+    from pykbroker.serde.dumps.decoded import Declared
     from pykbroker.serde.dumps.ordering import OrderedRecords
 
     names: set[str] = set()
     errors: dict[str, str] = {}  # only those of the chosen topic count
     last_event: Fields = {}
+    declared = Declared(lambda: encoders(topic or min(names)), settling)  # without a target, there is one name
+    rounding = _Rounding()
 
-    def envelopes() -> Iterator[tuple[str, Envelope]]:
+    def envelopes() -> Iterator[tuple[str, tuple[int, NewRecord]]]:
         nonlocal last_event
         for line, fields in objects_in(lines):
             if is_progress_event(fields):
@@ -158,12 +186,17 @@ def read(
                 cause = f"its fields are {list(fields)!r:.200}{_obstacle(fields)}"
                 raise ValueError(f"line {line} is not a record of a dump: {cause}")
             names.add(name)
+            if not (topic or name):
+                break  # _chosen() rejects that
             if name not in errors and (name == topic or len(names) == 1):  # no other topic can be chosen
                 try:
-                    offset, record, _ = envelope = unpack(form, fields)
+                    envelope = unpack(form, fields)
                     if settling and (doubt := base64_doubt(form, fields) or _garbling(envelope, is_converted)):
-                        raise ValueError(f"{doubt}. To load the text as it is, set {settling}. Otherwise {COPY_AGAIN}")
-                    yield name, Envelope(offset, NewRecord(*record[:5], line))
+                        raise doubt_error(doubt, settling)
+                    if form is CONFLUENT:
+                        rounding.note(name, line, envelope)
+                    record = declared.record(form, envelope) if envelope.value or envelope.key else envelope.record
+                    yield name, (envelope.offset, new_record((*record[:5], line)))
                 except ValueError as error:
                     errors[name] = f"line {line}: {error}"
 
@@ -175,8 +208,23 @@ def read(
     name = _chosen(sorted(names), topic, warn)
     if name in errors:
         raise ValueError(errors[name])
+    if settling and (doubt := rounding.doubts.get(name)) and not rounding.is_disproved:
+        raise doubt_error(doubt, settling)
     records = topics[name]
     return Dump(name or topic or "", records.partitions, records, _loss(last_event))
+
+
+class _Rounding:
+    """Collects the signs that Confluent's console has rounded integers. One that is no double disproves them."""
+
+    def __init__(self) -> None:
+        self.doubts: dict[str, str] = {}  # by topic
+        self.is_disproved = False
+
+    def note(self, topic: str, line: int, envelope: Envelope) -> None:
+        for text in () if self.is_disproved else large_integers(envelope):
+            self.is_disproved |= not is_printed_double(text)
+            self.doubts.setdefault(topic, f"line {line}: the export may have rounded the number {text:.40}")
 
 
 def _loss(last_event: Fields) -> str:
@@ -205,15 +253,17 @@ def _chosen(names: list[str], topic: str | None, warn: Callable[[str], object]) 
 
 def _garbling(envelope: Envelope, is_converted: bool) -> str | None:
     """Returns the problem if the record's data may be garbled."""
-    _, (value, key, headers, _, _, _), is_exact = envelope
+    if envelope.doubt:
+        return envelope.doubt
+    (value, key, headers, _, _, _), is_exact = envelope.record, envelope.is_exact
     parts = [key, value]
     for name, text in headers or ():
         parts += name_bytes(name), text
     data = b" ".join(filter(None, parts))
     if not data.isascii():
         # Binary data can have these bytes by chance, but a tool that replaces bytes leaves only UTF-8.
-        if not is_exact and _REPLACEMENT in data and _is_utf8(data):
-            return "the data has U+FFFD, with which jq and most tools replace binary bytes"
+        if not is_exact and REPLACEMENT in data and _is_utf8(data):
+            return REPLACED
         if is_converted and _is_garbled(data, is_exact=is_exact):
             return "the data may be garbled as by the > of Windows PowerShell, which cmd.exe does not do"
     return None

@@ -44,9 +44,11 @@ class PartitionSizes:
         return self._placed + self._sizes[None] // self._partitions
 
 
-def check_kept(topic: str, limits: Limits, extent: Extent, now: int, front_end: FrontEnd) -> None:
-    """Raises ValueError if the topic would soon delete some of the records."""
-    check_expiry(topic, limits, extent.oldest, now, front_end)
+def check_kept(
+    topic: str, limits: Limits, extent: Extent, now: int, front_end: FrontEnd, *, is_streamed: bool = False
+) -> None:
+    """Raises ValueError if the topic would soon delete some of the records. With `is_streamed`, others are written."""
+    _check_expiry(topic, limits, extent.oldest, now, front_end, is_streamed=is_streamed)
     if extent.partition_bytes > limits.retention_bytes:
         raise ValueError(
             f"a partition would get {extent.partition_bytes:,} bytes, and {words.name(topic)} would soon delete some, "
@@ -68,10 +70,9 @@ def _keeping(topic: str, name: str, front_end: FrontEnd) -> str:
     return front_end.keeping.format(name=name, command=command("topics alter", [topic], ["-c", f"{name}=-1"]))
 
 
-def check_expiry(
-    topic: str, limits: Limits, timestamp: int, now: int, front_end: FrontEnd, *, is_streamed: bool = False
+def _check_expiry(
+    topic: str, limits: Limits, timestamp: int, now: int, front_end: FrontEnd, *, is_streamed: bool
 ) -> None:
-    """Raises ValueError if a record with this timestamp would expire. With `is_streamed`, others may be written."""
     if not limits.would_expire(timestamp, now):
         return
     age, retention = (words.duration(ms / 1000) for ms in (now - limits.advanced_ms - timestamp, limits.retention_ms))

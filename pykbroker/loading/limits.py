@@ -6,7 +6,10 @@ A topic can hold records that it would reject today, because they have aged or i
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.record.batch import HEADER_SIZE
 from pykbroker.record.compression import CODEC_NAMES, Codec
+from pykbroker.record.varints import read_varint
 from pykbroker.serde.batches import batch_of, fitting_batch, size_of
 from pykbroker.serde.record import NewRecord
 
@@ -20,6 +23,11 @@ _TIMESTAMP_TYPE: Final = "message.timestamp.type"
 CREATE_TIME: Final = {_TIMESTAMP_TYPE: "CreateTime"}
 _SIZES: Final = ("max.message.bytes", "segment.bytes")
 _DECOMPRESSED: Final = "max.decompressed.message.bytes"
+_SIZE_ERRORS: Final = {
+    "max.message.bytes": ErrorCode.MESSAGE_TOO_LARGE,
+    "segment.bytes": ErrorCode.RECORD_LIST_TOO_LARGE,
+    _DECOMPRESSED: ErrorCode.INVALID_RECORD,
+}
 _BEFORE, _AFTER = "message.timestamp.before.max.ms", "message.timestamp.after.max.ms"
 _DIFFERENCE: Final = "message.timestamp.difference.max.ms"  # Kafka 3 and 2 limit both directions with it
 _TEXTS: Final = ("cleanup.policy", "compression.type", _TIMESTAMP_TYPE)
@@ -29,8 +37,12 @@ _MAX_EXPIRY_MARGIN_MS: Final = 86_400_000
 _EXPIRING: Final = "the records would expire otherwise"
 
 
-class RecordTooLarge(ValueError):
-    """A record exceeds a size limit of its topic."""
+class RecordRejected(ValueError):
+    """The topic would reject a record with the error `code`. `sizes` has the size limits under which it accepts all."""
+
+    def __init__(self, code: ErrorCode, message: str, sizes: Mapping[str, str] | None = None) -> None:
+        super().__init__(message)
+        self.code, self.sizes = code, sizes or {}
 
 
 class Extent(NamedTuple):
@@ -145,25 +157,57 @@ class Limits:
         )
 
     def check_timestamp(self, record: NewRecord, topic: str, now: int, current_time: str) -> None:
-        """Raises ValueError if the timestamp is too far from `now`. `current_time` is the step that avoids it."""
+        """Raises RecordRejected for a timestamp too far from `now`. `current_time` is a step that avoids it."""
         lead = 0 if record.timestamp is None or record.timestamp < 0 else record.timestamp - now
         if lead and self.keeps_timestamps and not -self._max_age <= lead <= self._max_lead:
             own = _BEFORE if lead < 0 else _AFTER
             name = _DIFFERENCE if self._number(own) == NO_LIMIT else own
             problem = f"the timestamp is further from now than {name} of {topic} allows"
-            raise ValueError(record.explain(f"{problem}. Raise that config, or {current_time}"))
+            advice = f", or {current_time}" if current_time else ""
+            raise RecordRejected(ErrorCode.INVALID_TIMESTAMP, record.explain(f"{problem}. Raise that config{advice}"))
 
-    def check(self, records: Iterable[NewRecord], topic: str, compression: str | None, now: int | None = None) -> None:
-        """Raises ValueError for a missing key or a large record, and with `now` for a timestamp too far from it."""
-        for record in records:
-            if now is not None:
-                self.check_timestamp(record, topic, now, "add --now")
-            if self.needs_key and record.key is None:
-                raise ValueError(record.explain(f"{topic} is compacted, so each record needs a key"))
-            if size_of(record) > self._safe_bytes and self._batch_bytes(record, compression) > self.max_batch_bytes:
-                name = min(_SIZES, key=self._number)
-                problem = f"the record is larger than {name} of {topic} allows ({self.max_batch_bytes:,})"
-                raise RecordTooLarge(record.explain(problem))
+    def check(
+        self,
+        records: Iterable[NewRecord],
+        extent: Extent,
+        topic: str,
+        compression: str | None,
+        now: int | None,
+        current_time: str,
+    ) -> None:
+        """Raises RecordRejected for a missing key or a large record, and with `now` for a timestamp too far from it.
+
+        It reads the records only if their `extent` shows that one of them may be rejected.
+        """
+        sizes = as_configs(self.lifts(Extent(extent.max_bytes, extent.max_batch_bytes), 0))
+        is_timely = now is None or (now - self._max_age <= extent.oldest and extent.newest <= now + self._max_lead)
+        if not sizes and is_timely and not (self.needs_key and extent.has_keyless):
+            return
+        for number, record in enumerate(records, 1):
+            try:
+                if now is not None:
+                    self.check_timestamp(record, topic, now, current_time)
+                self._check_content(record, topic, compression)
+            except RecordRejected as error:
+                place = f"record {number}: " if record.line is None else ""
+                raise RecordRejected(error.code, f"{place}{error}", sizes if error.sizes else None) from None
+
+    def _check_content(self, record: NewRecord, topic: str, compression: str | None) -> None:
+        if self.needs_key and record.key is None:
+            problem = f"{topic} is compacted, so each record needs a key"
+            raise RecordRejected(ErrorCode.INVALID_RECORD, record.explain(problem))
+        if size_of(record) > self._safe_bytes and (name := self._exceeded(record, compression)):
+            problem = f"the record is larger than {name} of {topic} allows ({self._number(name):,})"
+            raise RecordRejected(_SIZE_ERRORS[name], record.explain(problem), {name: str(size_of(record))})
+
+    def _exceeded(self, record: NewRecord, compression: str | None) -> str | None:
+        """Returns the size limit that rejects the record."""
+        if self._batch_bytes(record, compression) > self.max_batch_bytes:
+            return min(_SIZES, key=self._number)
+        plain = batch_of([record], 0)
+        is_compressed = len(plain) > self.max_batch_bytes if compression is None else compression != "none"
+        is_too_large = is_compressed and read_varint(plain, HEADER_SIZE)[0] > self._number(_DECOMPRESSED)
+        return _DECOMPRESSED if is_too_large else None
 
     def measure(
         self, records: Iterable[NewRecord], compression: str | None = None, earlier: Extent | None = None
@@ -173,9 +217,10 @@ class Limits:
         `compression` is the writer's codec, or None if it compresses only what is too large.
         """
         max_bytes, max_batch_bytes, oldest, newest, has_keyless, partition_bytes = earlier or Extent()
+        safe_bytes = self._safe_bytes
         for record in records:
-            if (size := size_of(record)) > max_batch_bytes or size > self._safe_bytes:
-                encoded = size if size <= self._safe_bytes else self._batch_bytes(record, compression)
+            if (size := size_of(record)) > max_batch_bytes or size > safe_bytes:
+                encoded = size if size <= safe_bytes else self._batch_bytes(record, compression)
                 max_bytes, max_batch_bytes = max(max_bytes, size, encoded), max(max_batch_bytes, encoded)
             if (timestamp := record.timestamp) is not None and timestamp >= 0:
                 oldest = timestamp if timestamp < oldest else oldest  # faster than min()
@@ -226,11 +271,6 @@ class Limits:
             for name, (value, reason) in needed.items()
             if self.configs.get(name, str(value)) != str(value)
         ]
-
-    def sizes_for(self, records: Iterable[NewRecord], compression: str | None) -> dict[str, str]:
-        """Returns the size limits to raise, so that the topic accepts all the records."""
-        extent = self.measure(records, compression)
-        return as_configs(self.lifts(Extent(extent.max_bytes, extent.max_batch_bytes), 0))
 
     def retention_lift(self, name: str = RETENTION, value: str = "-1") -> Lift:
         return Lift(name, self.configs[name], value, _EXPIRING)

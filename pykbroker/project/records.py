@@ -9,6 +9,7 @@ from pykbroker.project.keys import PRODUCE_KEYS
 from pykbroker.project.model import ProjectError, RecordsFile
 from pykbroker.project.read_options import read_options
 from pykbroker.serde import saved_topic
+from pykbroker.serde.data_types import TopicTypes, WriteRules
 from pykbroker.serde.dumps.reader import tool_of
 from pykbroker.serde.input_file import InputFormat, InputReader, separator_of, with_common_fields
 from pykbroker.serde.record import NewRecord
@@ -19,42 +20,61 @@ if TYPE_CHECKING:
     from pykbroker.serde.schema_records import Encoder
 
 Warn = Callable[[str], object]
+_ENCODING_KEYS = ("schema", "key_schema", "message", "key_message")
 
 
 class SavedRecords:
     """The records of a saved topic or a dump, which can be iterated repeatedly. Iterating raises ProjectError.
 
-    `parsed` spares a dump a second parse. It is not pickled, so another process reads the file again.
+    `rules` and `types` are the topic's declarations, which encode decoded values. `parsed` spares a dump without such
+    values a second parse. It is not pickled, so another process reads the file again.
     """
 
-    def __init__(self, file: RecordsFile, parsed: Iterable[NewRecord] | None = None) -> None:
-        self.file, self._parsed = file, parsed
+    def __init__(
+        self, file: RecordsFile, rules: WriteRules, types: TopicTypes, parsed: Iterable[NewRecord] | None = None
+    ) -> None:
+        self.file, self.rules, self.types, self._parsed = file, rules, types, parsed
 
-    def __reduce__(self) -> tuple[type, tuple[RecordsFile]]:
-        return SavedRecords, (self.file,)
+    def __reduce__(self) -> tuple[type, tuple[RecordsFile, WriteRules, TopicTypes]]:
+        return SavedRecords, (self.file, self.rules, self.types)
+
+    def encoded(self, encoders: saved_topic.Encoders) -> Iterable[NewRecord]:
+        """Returns the records of a dump, with the schema ids of `encoders`."""
+        if self._parsed is not None:
+            return self._parsed
+        with _opened(self.file) as stream:
+            return _stream(self.file, stream, lambda _: None, encoders)[0].records
 
     def __iter__(self) -> Iterator[NewRecord]:
-        if self._parsed is None:
-            with _opened(self.file) as stream:
-                saved, records = _stream(self.file, stream, lambda _: None)
-                if not saved.is_dump:
-                    yield from records
-                    return
-            self._parsed = saved.records
-        yield from self._parsed
+        with _opened(self.file) as stream:
+            yield from _stream(self.file, stream, lambda _: None, None)[1]
 
 
-def read_saved(file: RecordsFile, warn: Warn) -> SavedTopic | None:
+def read_saved(
+    file: RecordsFile, warn: Warn, rules: WriteRules, types: TopicTypes, encoders: saved_topic.Encoders
+) -> SavedTopic | None:
     """Returns the topic if `load` reads the file, or None if `produce` does. Raises ProjectError."""
-    if file.input or not _has_whole_records(file):
+    if not _has_whole_records(file):
         return None
+    used: list[Encoder | None] = []
+
+    def noting(topic: str) -> "tuple[Encoder | None, Encoder | None]":
+        used.extend(chosen := encoders(topic))
+        return chosen
+
     with _opened(file) as stream:
-        saved, _ = _stream(file, stream, lambda warning: warn(f"{file.path}: {warning}"))
-    return saved._replace(records=SavedRecords(file, saved.records if saved.is_dump else None))
+        saved, _ = _stream(file, stream, lambda warning: warn(f"{file.path}: {warning}"), noting)
+    parsed = saved.records if saved.is_dump and not any(used) else None  # another registry may give other ids
+    return saved._replace(records=SavedRecords(file, rules, types, parsed))
 
 
-def _stream(file: RecordsFile, stream: File, warn: Warn) -> tuple[SavedTopic, Iterator[NewRecord]]:
-    return saved_topic.stream_file(stream, file.topic, warn, read_options(file))
+def _stream(
+    file: RecordsFile, stream: File, warn: Warn, encoders: saved_topic.Encoders | None
+) -> tuple[SavedTopic, Iterator[NewRecord]]:
+    encoders, is_handwritten = None if file.no_schemas else encoders, file.input == "records"
+    return saved_topic.stream_file(
+        stream, file.topic, warn, read_options(file), encoders=encoders, is_handwritten=is_handwritten
+    )
 
 
 def read_records(
@@ -78,15 +98,20 @@ def read_records(
 
 def _has_whole_records(file: RecordsFile) -> bool:
     """Returns whether `load` reads the file. That includes a damaged saved topic, so that it is not stored as lines."""
-    plain = RecordsFile(file.path, file.topic, encoding=file.encoding)
+    if file.input not in (None, "records"):
+        return False
+    plain = RecordsFile(file.path, file.topic, encoding=file.encoding, input=file.input)
     given = [name for name in PRODUCE_KEYS if getattr(file, name) != getattr(plain, name)]
     with _opened(file) as stream:
-        if not saved_topic.is_start(stream.peek(1)) and tool_of(stream) is None:
-            return False
+        if not saved_topic.is_start(stream.peek(1)):
+            if not file.input and tool_of(stream) is None:
+                return False
+            given = [name for name in given if name not in _ENCODING_KEYS]
         if given:
+            kind = "it has whole records" if file.input else "it is a saved topic or a dump, which has whole records"
             raise ValueError(
-                f"it is a saved topic or a dump, which has whole records, so `{given[0]}` does not apply: "
-                'leave that out, or set `input = "json"` to store each object as a value'
+                f'{kind}, so `{given[0]}` does not apply: leave that out, or set `input = "json"` to store each object '
+                "as a value"
             )
     return True
 

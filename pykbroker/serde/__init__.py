@@ -24,6 +24,7 @@ Files
   saved_schema  a schema with its id and version, as saved topics store it
   saved_topic   the format of save and load
   input_file    the input of produce, fill(), an upload or a project: lines or rows, with keys and schemas
+  encoders      chooses the schemas or types that encode a file
   dumps/        the JSON of kcat, rpk, kafkactl, kafka-ui and consume --json, which load reads too
   file_records  turns the rows of a JSON or CSV file into records
   schema_records  does the same with schemas for keys and values

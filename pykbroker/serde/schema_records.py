@@ -50,6 +50,7 @@ class Encoder(NamedTuple):
     schema: Schema
     message: str | None = None
     codec: Codec | None = None
+    is_default: bool = False  # the project has chosen the schema, so data that is encoded already stays as it is
 
     @classmethod
     def of_type(cls, declared: DataType) -> "Encoder":

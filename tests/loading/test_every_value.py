@@ -167,7 +167,7 @@ def test_a_refused_command_leaves_no_topic_and_no_record(tmp_path, capsys):
         assert b"is a dump" in subprocess.run(command, input=dumped(0, 1).encode(), capture_output=True).stderr
         assert "t" not in kafka.topics()
         kafka.create_topic("t", 1, settings={"retention.ms": "-1", "message.timestamp.after.max.ms": "1000"})
-        assert "add --now" in refusal(dumped(0, 1) + dumped(1, 2**42), "load", "FILE", "t")
+        assert "use --now" in refusal(dumped(0, 1) + dumped(1, 2**42), "load", "FILE", "t")
         assert kafka.records("t") == []
         run(kafka, "load", tmp_path / "file", "t", "--now")
         assert len(kafka.records("t")) == 2

@@ -148,7 +148,7 @@ def test_a_timestamp_that_the_topic_rejects_stops_the_whole_load(kafka, tmp_path
     text = "".join([saved_topic.head_line("t", 1, {}, []), *lines, saved_topic.END_LINE])
     (path := tmp_path / "a.kafka").write_text(text, "utf-8")
     kafka.create_topic("t", 1, settings={"retention.ms": "-1"})
-    with pytest.raises((ValueError, KafkaError), match="line 602: Timestamp"):
+    with pytest.raises((ValueError, KafkaError), match="line 602: the timestamp"):
         kafka.load(path, "t") if way == "load" else kafka._call(produce_file, "t", path.name, text.encode())
     assert kafka.records("t") == []
 
@@ -242,5 +242,5 @@ def test_the_dialog_has_each_option_that_a_message_names():
     dialog = (package / "web/page/views/topic/produce.js").read_text("utf-8")
     offered = set(re.findall(r'(?:input|area|checkbox|oneOf|select)\("(\w+)"', dialog))
     offered |= set(re.findall(r'(?m)^  (\w+): "', dialog))
-    # The first two are named only for the command and the project, and the last is a list of subjects.
-    assert {*named, *LoadOptions._fields} - offered <= {"fixed_key", "value_type", "schema"}
+    # The first two are named only for the command and the project, and the last two are in a list of subjects.
+    assert {*named, *LoadOptions._fields} - offered <= {"fixed_key", "value_type", "schema", "raw"}

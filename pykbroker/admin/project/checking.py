@@ -10,9 +10,10 @@ from typing import Final
 
 from pykbroker.admin.project.batches import chunks_of, rejection
 from pykbroker.admin.project.kept import Keeper, Summary
-from pykbroker.admin.project.opening import Destination, opened
+from pykbroker.admin.project.opening import Destination, opened, partitions_for, read_saved
 from pykbroker.admin.project.schemas import Rehearsal, add_folder, set_level
 from pykbroker.admin.project.state import StartRecords, StartState, StartTopic, Warn
+from pykbroker.admin.project.types import with_rules
 from pykbroker.admin.records.sending import Target
 from pykbroker.clock import SystemClock
 from pykbroker.config.broker_config import BrokerConfig
@@ -26,8 +27,7 @@ from pykbroker.loading.expiry import PartitionSizes, check_create_time
 from pykbroker.loading.limits import CREATE_TIME, Extent, Limits, as_configs
 from pykbroker.log import validator
 from pykbroker.project.model import Project, ProjectError, RecordsFile
-from pykbroker.project.records import read_saved
-from pykbroker.serde.data_types import NO_TYPES
+from pykbroker.serde.data_types import NO_RULES, NO_TYPES
 from pykbroker.serde.framing import part_has_schema
 from pykbroker.serde.options import PROJECT
 from pykbroker.serde.record import NewRecord
@@ -49,7 +49,7 @@ def with_files(
         set_level(state.compatibility, rehearsal.schemas)
     if state.schemas is not None:
         add_folder(state.schemas, warn, rehearsal.schemas)
-    subjects = rehearsal.schemas.call("GET", "/subjects")
+    subjects, rules = rehearsal.schemas.call("GET", "/subjects"), with_rules(state, project).rules
     for name, declared in project.topics.items():
         types = state.types.get(name, NO_TYPES)
         for data_type in filter(None, types):
@@ -57,10 +57,13 @@ def with_files(
                 warn(f"{project.path}: the type {data_type.text} of {name} works only once that subject is registered")
         if (file := declared.records) is None:
             continue
-        # A saved topic has whole records, so the types do not apply to it.
-        if (saved := read_saved(file := file._replace(types=NO_TYPES), warn)) is None:
+        # The types are options only of a file of rows. They apply to a dump only where it has decoded values.
+        file, topic = file._replace(types=NO_TYPES), topics[name]
+        if (saved := read_saved(file, rules.get(name, NO_RULES), types, warn, rehearsal.schemas)) is None:
             file = file._replace(types=types)
-        topic = topics[name] if saved is None else _with_saved_shape(topics[name], file, saved, assumed, warn)
+        else:
+            topic = topic._replace(partitions=topic.partitions or partitions_for(file, saved, rehearsal.schemas))
+            topic = _with_saved_configs(topic, file, saved, assumed, warn)
         limits = Limits.of(TopicConfig.build(assumed, topic.config))
         if final := limits.after_filling(topic.config, now=file.now) if saved else {}:
             limits = limits.changed(CREATE_TIME)
@@ -132,10 +135,10 @@ def _unused(project: Project, file: RecordsFile, subjects: list[str], role: str)
     )
 
 
-def _with_saved_shape(
+def _with_saved_configs(
     topic: StartTopic, file: RecordsFile, saved: SavedTopic, config: BrokerConfig, warn: Warn
 ) -> StartTopic:
-    """Adds the partitions and configs that a saved topic has and the declaration leaves open."""
+    """Adds the configs that a saved topic has and the declaration leaves open."""
 
     def reason(settings: dict[str, str]) -> str | None:
         try:
@@ -146,7 +149,6 @@ def _with_saved_shape(
 
     accepted = accepted_settings(saved.settings, reason, lambda warning: warn(f"{file.path}: {warning}"))
     return topic._replace(
-        partitions=topic.partitions or saved.partitions,
         config={**accepted, **topic.config},
         inherits_min_isr=MIN_ISR in accepted and MIN_ISR not in topic.config,
     )

@@ -1,19 +1,24 @@
 """Opens a records file with its schemas. Raises ConfigError."""
 
-from collections.abc import Iterator
-from typing import NamedTuple
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import NamedTuple, TypeVar
 
 from pykbroker.admin.project.schemas import Schemas
 from pykbroker.admin.project.state import Warn
 from pykbroker.loading.limits import Limits
 from pykbroker.loading.load import Load
 from pykbroker.loading.options import LoadOptions
+from pykbroker.loading.target_keys import TargetKeys
+from pykbroker.project import records
 from pykbroker.project.model import ProjectError, RecordsFile
-from pykbroker.project.records import read_records
+from pykbroker.project.read_options import read_options
 from pykbroker.registry.content import LATEST
 from pykbroker.registry.errors import Code, RegistryError
-from pykbroker.schemas.base import PROTOBUF
-from pykbroker.serde.data_types import DataType, WriteRules
+from pykbroker.registry.transfer.calls import Call
+from pykbroker.serde.data_types import NO_RULES, DataType, TopicTypes, WriteRules
+from pykbroker.serde.encoders import Choice, Encoders, encoders_for_records, encoders_for_rows
 from pykbroker.serde.options import PROJECT
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_topic import SavedTopic
@@ -21,6 +26,8 @@ from pykbroker.serde.schema_records import Encoder
 from pykbroker.serde.type_codecs import codec_of
 from pykbroker.text import words
 from pykbroker.text.near_names import most_similar
+
+T = TypeVar("T")
 
 
 class Destination(NamedTuple):
@@ -31,53 +38,93 @@ class Destination(NamedTuple):
     now: int
 
 
+class _Project(NamedTuple):
+    """The SchemaSource of a records file, and its Lookups. A project fills only a topic that has never had a record."""
+
+    file: RecordsFile
+    types: TopicTypes
+    schemas: Schemas
+
+    def registered(self, schema: str | int) -> Encoder:
+        return _encoder(self.file, str(schema), self.schemas)
+
+    def typed(self, *, values: bool, keys: bool) -> Encoders:
+        wanted = self.types.value if values else None, self.types.key if keys else None
+        for_values, for_keys = (declared and _type_encoder(self.file, declared, self.schemas) for declared in wanted)
+        return for_values, for_keys
+
+    @property
+    def choices(self) -> tuple[Choice, Choice]:
+        return Choice(self.file.schema, self.file.message), Choice(self.file.key_schema, self.file.key_message)
+
+    def decoded_encoders(self, rules: WriteRules, _topic: str) -> Encoders:
+        return encoders_for_records(self, rules, PROJECT, *self.choices)
+
+    def read_keys(self, keys: TargetKeys) -> None:
+        """Gives no keys, because the topic is empty."""
+
+    def with_registry(self, function: Callable[[Call], T]) -> T:
+        return function(self.schemas.call)
+
+    def holds(self, topic: str, record: NewRecord) -> bool:
+        return False
+
+
+def read_saved(
+    file: RecordsFile, rules: WriteRules, types: TopicTypes, warn: Warn, schemas: Schemas
+) -> SavedTopic | None:
+    """Returns the topic if `load` reads the file. `rules` and `types` encode the decoded values of a dump."""
+    return records.read_saved(file, warn, rules, types, partial(_Project(file, types, schemas).decoded_encoders, rules))
+
+
+def partitions_for(file: RecordsFile, saved: SavedTopic, schemas: Schemas) -> int:
+    """Returns the count with which `load` would create the topic."""
+    return _checked(file, saved, None, lambda _: None, schemas).partitions if saved.is_dump else saved.partitions
+
+
 def opened(
     file: RecordsFile, saved: SavedTopic | None, topic: Destination, warn: Warn, schemas: Schemas
 ) -> Iterator[NewRecord]:
     """Registers or looks up the schemas of the file. Returns an iterator that no longer needs the registry."""
-
-    def named(warning: str) -> None:
-        warn(f"{file.path}: {warning}")
-
+    project = _Project(file, file.types, schemas)
     if saved is None:
-        values = _chosen_encoder(file, file.schema, file.message, "`message`", schemas)
-        keys = _chosen_encoder(file, file.key_schema, file.key_message, "`key_message`", schemas)
-        if file.types.value:
-            values = _type_encoder(file, file.types.value, schemas)
-        if file.types.key and file.has_keys:
-            keys = _type_encoder(file, file.types.key, schemas)
-        return read_records(file, warn, values, keys)
-    # A topic that has the file's partitions restores it, whatever its name is.
-    partitions = None if topic.partitions == saved.partitions else topic.partitions
-    load = Load(
-        saved, file.topic, partitions, LoadOptions.of(file), PROJECT, named, WriteRules(window=file.types.window)
-    )
-    if load.has_schemas:
-        try:
-            load.restore_schemas(schemas.call)
-        except ValueError as error:
-            raise ProjectError(f"{file.path}: {error}") from None
+        with _naming(file):
+            # A project must name the schema of its rows, so there are no default ones.
+            encoders = encoders_for_rows(
+                project, NO_RULES, *project.choices, read_options(file), has_keys=file.has_keys
+            )
+        return records.read_records(file, warn, *encoders)
+    # A topic that has a saved topic's partitions restores it, whatever its name is.
+    partitions = None if topic.partitions == saved.partitions and not saved.is_dump else topic.partitions
+    load = _checked(file, saved, partitions, lambda warning: warn(f"{file.path}: {warning}"), schemas)
+    with _naming(file):
+        load.register(project)
 
-    def records() -> Iterator[NewRecord]:
-        yield from load.records(saved.records)
+    def placed() -> Iterator[NewRecord]:
+        yield from load.records()
         load.report(topic.limits)
 
-    return records()
+    return placed()
 
 
-def _chosen_encoder(
-    file: RecordsFile, subject: str | None, message: str | None, option: str, schemas: Schemas
-) -> Encoder | None:
-    if not subject:
-        return None
-    encoder = _encoder(file, subject, schemas)
-    if message is not None and encoder.schema.TYPE != PROTOBUF:
-        raise ProjectError(f"{file.path}: {option} is for Protobuf, and {subject} is {encoder.schema.TYPE}")
+def _checked(file: RecordsFile, saved: SavedTopic, partitions: int | None, warn: Warn, schemas: Schemas) -> Load:
+    own = saved.records
+    assert isinstance(own, records.SavedRecords)
+    project = _Project(file, own.types, schemas)
+    if saved.is_dump:
+        saved = saved._replace(records=own.encoded(partial(project.decoded_encoders, own.rules)))
+    load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, warn, WriteRules(window=own.types.window))
+    with _naming(file):
+        load.check(project)
+    return load
+
+
+@contextmanager
+def _naming(file: RecordsFile) -> Iterator[None]:
     try:
-        encoder.schema.require_message(message, option)
+        yield
     except ValueError as error:
         raise ProjectError(f"{file.path}: {error}") from None
-    return encoder._replace(message=message)
 
 
 def _encoder(file: RecordsFile, subject: str, schemas: Schemas, version: int = LATEST) -> Encoder:

@@ -76,7 +76,7 @@ def pack(value: object) -> bytes:
         if kind is KeptRecords:
             return [name, *map(tagged, value.parts)]
         if name == "SavedRecords":
-            return [name, tagged(value.file)]
+            return [name, *map(tagged, (value.file, value.rules, value.types))]
         raise Unpackable(f"a {name} cannot be stored")
 
     return b"\n".join((json.dumps(tagged(value), separators=(",", ":")).encode(), blob))

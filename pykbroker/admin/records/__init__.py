@@ -12,7 +12,8 @@ sending   encodes batches and sends them to the leaders
 write     produce and fill
 emptying  deletes all records of one topic
 transfer  save, load, copy and clear; saved_schemas moves the schemas of saved records
-loading   creates the topic of a load, and writes its records
+destination  the topic that the procedure of pykbroker.loading writes a file to; loading reads its limits
+appending    sends many records in order, and auto-creates a topic
 
 schema_uses finds the schema ids for the first part of a download.
 remote_log reads a partition through Kafka's protocol. remote_partitions gets offsets from separate nodes.

@@ -1,4 +1,4 @@
-"""Takes the schemas of saved records from the cluster's own registry, and registers those of loaded records."""
+"""Takes the schemas of saved records from the cluster's own registry, and lets a load use that registry."""
 
 from collections.abc import Callable, Sequence
 from importlib import import_module
@@ -13,7 +13,6 @@ from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_schema import SavedSchema
 
 if TYPE_CHECKING:
-    from pykbroker.loading.load import Load
     from pykbroker.registry.transfer.calls import Call, Warn
     from pykbroker.registry.transfer.frames import Uses
 
@@ -57,9 +56,3 @@ async def exported(cluster: Cluster, topic: str, uses: "Uses", warn: "Warn") -> 
         return await with_registry(cluster, export)
     uses.warn_of_missing((), "This broker's registry is empty", warn)
     return []
-
-
-async def restore(cluster: Cluster, load: "Load") -> None:
-    """Registers the schemas of a load, if it has any. Raises ValueError."""
-    if load.has_schemas:
-        await with_registry(cluster, load.restore_schemas)

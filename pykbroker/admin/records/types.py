@@ -1,7 +1,6 @@
 """The declarations of a project that Kafka's metadata cannot hold, such as types and partitioners."""
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
@@ -11,9 +10,6 @@ from pykbroker.schemas.base import DataError
 from pykbroker.serde.data_types import NO_RULES, NO_TYPES, DataType, TopicTypes, WriteRules
 from pykbroker.serde.record import SentBytes
 from pykbroker.serde.schema_cache import SchemaTexts
-
-if TYPE_CHECKING:
-    from pykbroker.serde.schema_records import Encoder
 
 
 class DeclaredTypes:
@@ -55,15 +51,6 @@ async def _with_subject(cluster: Cluster, declared: DataType | None) -> DataType
         return declared._replace(texts=await type_texts(cluster, declared))
     except (ValueError, BrokerUnavailable) as error:
         return declared._replace(texts=SchemaTexts(problem=str(error)))
-
-
-def type_encoder(declared: DataType | None) -> "Encoder | None":
-    """Returns the encoder for the rows of a file. It imports modules, so call it in a thread. Raises SchemaError."""
-    if declared is None:
-        return None
-    from pykbroker.serde.schema_records import Encoder
-
-    return Encoder.of_type(declared)
 
 
 def encoded_as(declared: DataType | None, data: bytes | None, role: str) -> bytes | None:

@@ -16,6 +16,7 @@ clone/                      writes a project from a cluster
 removal/                    cluster remove
 records/                    the bounds of -o, --until and --peek; --repeat and --rate
 reader, writer              consume and produce records
+destination, schema_source  the topic that produce and load write a file to, and its encoders
 source, template, screen    input files; the format of consume -f; tables and prompts
 
 Their work with schemas is in cli/schemas/.

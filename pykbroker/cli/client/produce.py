@@ -2,102 +2,170 @@
 
 import os
 from argparse import Namespace
-from collections import deque
-from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, closing
+from functools import cached_property
+from itertools import chain, islice
+from typing import Any
 
 from pykbroker.cli.client import source, topic_facts
 from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.destination import RemoteTopic
+from pykbroker.cli.client.records.shown_spool import ShownSpool
+from pykbroker.cli.client.schema_source import RemoteSchemas
 from pykbroker.cli.client.screen import Failure, UsageError, remark
-from pykbroker.cli.client.writer import Writer, before_writing
-from pykbroker.cli.schemas.types import rules_of, types_of
-from pykbroker.loading.limits import Limits, RecordTooLarge
+from pykbroker.cli.schemas.types import rules_of
+from pykbroker.loading.content import Rows
 from pykbroker.serde import partitioners
 from pykbroker.serde.data_types import TopicTypes, WriteRules, parse_type
+from pykbroker.serde.encoders import Choice, OptionError, encoders_for_rows
 from pykbroker.serde.framing import frame_of
 from pykbroker.serde.input_file import InputFormat, InputReader, with_common_fields
 from pykbroker.serde.options import COMMAND, ReadOptions
 from pykbroker.serde.record import NewRecord
+from pykbroker.serde.text import LineRun
 from pykbroker.system.terminal import is_input_typed
-from pykbroker.text.advice import command
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
-    rules = rules_of(kafka, options, options.topic)
-    reader = _reader(kafka, options, rules)
+    rules, file = rules_of(kafka, options, options.topic), source.Input(options.file)
+    reader = _reader(kafka, options, rules, file)
     try:
         common_key = None if options.key is None else reader.encode_key(options.key)
     except ValueError as error:
         raise UsageError(str(error)) from None
     if options.key_type:
         rules = rules._replace(window=TopicTypes(parse_type(options.key_type)).window)
-    partitioner = partitioners.chosen(options.partitioner, rules)
-    has_common_fields = common_key is not None or options.header or options.partition is not None
-
-    def completed(records: Iterator[NewRecord]) -> Iterator[NewRecord]:
-        return with_common_fields(records, common_key, options.header, options.partition)
-
-    def check(checked: _Checked, limits: Limits, changing_command: str) -> None:
-        if not any(limits.may_reject(each, 0) for each in completed(iter(checked.extremes))):
-            return
-        compression = options.compression or "none"
-        with source.opened(options.file, rewinds=True) as again:
-            sizes = limits.sizes_for(completed(reader.records(again)), compression)
-        with source.opened(options.file, rewinds=True) as again:
-            try:
-                limits.check(completed(reader.records(again)), options.topic, compression)
-            except RecordTooLarge as error:
-                flags = [word for name, size in sizes.items() for word in ("-c", f"{name}={size}")]
-                raise ValueError(f"{error}. First run {command(changing_command, [options.topic], flags)}") from None
-
-    with _checked(options.file, reader) as checked, source.opened(options.file) as file, ExitStack() as stack:
-        is_typed = options.file == "-" and is_input_typed()
-        is_new = not topic_facts.find(kafka, [options.topic])
-        # The writer creates a missing topic, which refused input must not leave behind.
-        if is_new and not is_typed:
-            with before_writing():
-                if checked:
-                    check(checked, _default_limits(kafka), "topics create")
-                else:
-                    reader.examine(file)
-        writer = Writer(kafka, options.topic, options.compression, partitioner=partitioner)
-        stack.callback(writer.close)
-        if options.partition is not None:
-            topic_facts.chosen([writer.topic], [options.partition])
-        if is_typed:
-            ending = "Ctrl-C ends it." if options.repeat == 1 else "--repeat writes them when the input ends."
-            remark(f"Each line that you type is a record. {ending}")
-        with before_writing():
-            if checked:
-                check(checked, writer.shown_limits, "topics alter")
-            has_plain_lines = not (checked and checked.records) and reader.has_plain_lines(file)
-        records = as_read = (checked and checked.records) or reader.records(file)
-        if options.timestamp_field:
-            from pykbroker.cli.client.records.event_times import EventTimes
-
-            times = EventTimes(kafka, writer, is_new=is_new)
-            if checked:
-                times.prepare(checked.times)
-            else:
-                records = times.passing(records)
-        if options.repeat > 1 or options.rate is not None:
-            records = _paced(records, options)
-        if has_common_fields:
-            records = completed(records)
-        if has_plain_lines and records is as_read:
-            writer.write_lines(reader.line_runs(file))
-        else:
-            writer.write(records, is_ready=bool(checked) and options.rate is None)
+    with closing(_Records(file, reader, options, common_key)) as records:
+        rows = Rows(
+            records,
+            rules,
+            COMMAND,
+            options.compression or "none",
+            extremes=records.extremes,
+            placed=[] if options.partition is None else [NewRecord(partition=options.partition)],
+            has_event_time=bool(options.timestamp_field),
+            is_streamed=not file.is_regular,
+        )
+        writer = _Topic(kafka, options, rules, records).fill(rows, options.file)
     writer.report(options)
 
 
-def _default_limits(kafka: Kafka) -> Limits:
-    """Returns the limits that a new topic gets, as far as the broker shows them."""
-    names = {"max.message.bytes": "message.max.bytes", "cleanup.policy": "log.cleanup.policy"}
-    return Limits({name: value for name, own in names.items() if (value := topic_facts.broker_config(kafka, own))})
+class _Records:
+    """The records of the input. A regular file is read once, and kept in a spool if it fits there.
+
+    A pipe can be iterated only once. Plain lines are kept as runs, because that is much faster.
+    """
+
+    def __init__(self, file: source.Input, reader: InputReader, options: Namespace, key: bytes | None) -> None:
+        self.file, self._reader, self._options, self._key = file, reader, options, key
+        self._has_common_fields = key is not None or bool(options.header) or options.partition is not None
+        self._stack = ExitStack()
+        self._spool = self._stack.enter_context(closing(ShownSpool(is_optional=True)))
+        self._has_lines = False
+        self._piped: Iterator[Any] = iter(())
+
+    def extremes(self) -> Iterable[NewRecord]:
+        return self._completed(self._extremes)
+
+    @cached_property
+    def _extremes(self) -> list[NewRecord]:
+        """Reads all of a file, or the start of a pipe."""
+        if not self.file.is_regular:
+            return self._start_of_pipe()
+        with self.file.opened() as file:
+            pieces = self._pieces_of(file)
+            if not self._has_lines:
+                return _extremes_of(self._spool.passing(pieces))
+            longest = b""
+            for run in pieces:
+                self._spool.add(run)
+                longest = max(longest, *run[1], key=len)
+            return [NewRecord(longest)] if self._spool.size or longest else []
+
+    def _start_of_pipe(self) -> list[NewRecord]:
+        if self.file.path == "-" and is_input_typed():
+            ending = "Ctrl-C ends it." if self._options.repeat == 1 else "--repeat writes them when the input ends."
+            remark(f"Each line that you type is a record. {ending}")
+        pieces = self._pieces_of(self._stack.enter_context(self.file.opened()))
+        first = list(islice(pieces, 1))
+        self._piped = chain(first, pieces)
+        return list(islice(self._records_of(first), 1))
+
+    def _pieces_of(self, file: source.File) -> Iterator[Any]:
+        """Returns runs of plain lines, or else records."""
+        self._has_lines = self._reader.has_plain_lines(file)
+        return self._reader.line_runs(file) if self._has_lines else self._reader.records(file)
+
+    def _pieces(self) -> Iterator[Any]:
+        if not self.file.is_regular:
+            return self._piped
+        if self._spool.is_complete:
+            return self._spool.blocks() if self._has_lines else iter(self._spool)
+        return self._pieces_of(self._stack.enter_context(self.file.opened()))
+
+    def _records_of(self, pieces: Iterable[Any]) -> Iterable[NewRecord]:
+        if not self._has_lines:
+            return pieces
+        return (NewRecord(line, line=number) for first, lines in pieces for number, line in enumerate(lines, first))
+
+    def _completed(self, records: Iterable[NewRecord]) -> Iterable[NewRecord]:
+        options = self._options
+        if not self._has_common_fields:
+            return records
+        return with_common_fields(records, self._key, options.header, options.partition)
+
+    def __iter__(self) -> Iterator[NewRecord]:
+        return iter(self._completed(self._records_of(self._pieces())))
+
+    def line_runs(self) -> Iterator[LineRun] | None:
+        """Returns the lines, if each record has nothing but a line as its value."""
+        return self._pieces() if self._has_lines and not self._has_common_fields else None
+
+    def close(self) -> None:
+        self._stack.close()
 
 
-def _paced(records: Iterator[NewRecord], options: Namespace) -> Iterator[NewRecord]:
+def _extremes_of(records: Iterator[NewRecord]) -> list[NewRecord]:
+    """Returns the largest record, one without a key, the oldest and the newest."""
+    largest = keyless = oldest = newest = None
+    most, low, high = -1, 2**63, -1
+    for record in records:
+        value, key, _, _, timestamp, _ = record
+        if key is None:
+            keyless = record
+        if (size := len(value or b"") + len(key or b"")) > most:
+            largest, most = record, size
+        if timestamp is not None:
+            if timestamp < low:
+                oldest, low = record, timestamp
+            if timestamp > high:
+                newest, high = record, timestamp
+    return [record for record in (largest, keyless, oldest, newest) if record]
+
+
+class _Topic(RemoteTopic):
+    def __init__(self, kafka: Kafka, options: Namespace, rules: WriteRules, records: _Records) -> None:
+        super().__init__(kafka, options, options.topic, has_timestamps=bool(options.timestamp_field))
+        self._partitioner, self._records = partitioners.chosen(options.partitioner, rules), records
+
+    def write(self, records: Iterable[NewRecord]) -> int:
+        options = self._options
+        if self.is_new:
+            self._announce_creation()
+        if options.partition is not None:
+            topic_facts.chosen([self._existing], [options.partition])
+        if options.repeat > 1 or options.rate is not None:
+            records = _paced(records, options)
+        with closing(self._start_writer(options.compression, partitioner=self._partitioner)) as writer:
+            if records is self._records and (runs := self._records.line_runs()):
+                writer.write_lines(runs)
+            else:
+                writer.write(records, is_ready=self._records.file.is_regular and options.rate is None)
+        return writer.written
+
+
+def _paced(records: Iterable[NewRecord], options: Namespace) -> Iterable[NewRecord]:
     from pykbroker.cli.client.records import pacing
 
     if options.repeat > 1:
@@ -105,96 +173,33 @@ def _paced(records: Iterator[NewRecord], options: Namespace) -> Iterator[NewReco
     return records if options.rate is None else pacing.paced(records, options.rate)
 
 
-class _Checked:
-    """A regular file that has been read once. `records` is None if they must be read again."""
-
-    def __init__(self) -> None:
-        self.records: Iterator[NewRecord] | None = None
-        self.extremes: list[NewRecord] = []  # if a topic accepts these, it accepts all keys and values
-        self.times: list[NewRecord] = []  # the oldest and the newest, if they have timestamps
-
-    def measuring(self, records: Iterator[NewRecord]) -> Iterator[NewRecord]:
-        """Yields the records, and keeps the largest, the oldest, the newest, and one without a key."""
-        largest, keyless, most = None, None, -1
-        for record in records:
-            if record.key is None:
-                keyless = record
-            if (size := len(record.value or b"") + len(record.key or b"")) > most:
-                largest, most = record, size
-            if record.timestamp is not None:
-                ordered = sorted([*self.times, record], key=lambda each: each.timestamp or 0)
-                self.times = [ordered[0], ordered[-1]]
-            yield record
-        self.extremes = [record._replace(timestamp=None) for record in (largest, keyless) if record]
-
-
-@contextmanager
-def _checked(path: str, reader: InputReader) -> Iterator[_Checked | None]:
-    """Reads a regular file before any record is written. Gives None for a pipe."""
-    if not source.can_be_read_twice(path):
-        yield None
-        return
-    checked = _Checked()
-    with ExitStack() as stack:
-        with before_writing(), source.opened(path, rewinds=True) as file:
-            if reader.has_plain_lines(file):
-                longest = max((max(lines, key=len) for _, lines in reader.line_runs(file)), key=len, default=None)
-                checked.extremes = [] if longest is None else [NewRecord(longest)]
-            else:
-                from pykbroker.cli.client.records.shown_spool import ShownSpool
-
-                spool = stack.enter_context(closing(ShownSpool(is_optional=True)))
-                deque(spool.passing(checked.measuring(reader.records(file))), maxlen=0)
-                checked.records = iter(spool) if spool.is_complete else None
-        yield checked
-
-
-def _reader(kafka: Kafka, options: Namespace, rules: WriteRules) -> InputReader:
-    """Completes `options` with the schemas that the project declares."""
-    has_keys, has_own_schema = options.key is not None or bool(options.field or options.separator), bool(options.schema)
+def _reader(kafka: Kafka, options: Namespace, rules: WriteRules, file: source.Input) -> InputReader:
     headers = options.header or ()  # a header can name the schema of bytes that are encoded already
-    if not (options.schema or options.value_type or frame_of(b"", headers)):
-        options.schema = rules.schema
-    if has_keys and not (options.key_schema or options.key_type or frame_of(b"", headers, is_key=True)):
-        options.key_schema = rules.key_schema
-    if options.message is not None and not options.schema:
-        raise UsageError("--message needs --schema")
-    if options.key_message is not None and not options.key_schema:
-        raise UsageError("--key-message needs --key-schema")
-    if options.column and not (options.schema or options.value_type):
-        raise UsageError("--column is for a CSV file with --schema or --value-type")
-    if options.registry is not None and not (
-        options.schema or options.key_schema or options.value_type or options.key_type
-    ):
-        raise UsageError("--registry needs --schema or --key-schema")
+    values = Choice(options.schema, options.message, bool(options.value_type or frame_of(b"", headers)))
+    keys = Choice(
+        options.key_schema, options.key_message, bool(options.key_type or frame_of(b"", headers, is_key=True))
+    )
+    has_keys = options.key is not None or bool(options.field or options.separator)
+    try:
+        reading = ReadOptions.of(options, COMMAND, has_types=True)
+    except ValueError as error:
+        raise UsageError(str(error)) from None
     form = InputFormat(
         options.file,
         options.input,
         options.field,
         options.separator,
         options.tombstones,
-        is_pipe=options.file == "-" and not source.can_be_read_twice("-"),
-        keeps_encoded=not has_own_schema and bool(rules.schema or rules.key_schema) and not options.value_type,
+        is_pipe=options.file == "-" and not file.is_regular,
         doubtful_key=os.fsdecode(options.key) if options.key and options.fixed_key is None else None,
     )
-    needs_key_type = has_keys and not options.key_schema
-    declared = types_of(
-        kafka, options, [options.topic], keys=needs_key_type, values=not options.schema, is_writing=True
-    )
-    types = declared.get(options.topic)
-    reading = _read_options(options, has_types=types is not None)
-    if not (options.schema or options.key_schema or types):
-        return InputReader(form, reading)
-    from pykbroker.cli.schemas.encoding import encoders
-
     try:
-        return InputReader(form, reading, *encoders(kafka, options, types))
+        with closing(RemoteSchemas(kafka, options, options.topic)) as schemas:
+            encoders = encoders_for_rows(schemas, rules, values, keys, reading, has_keys=has_keys)
+        if options.registry is not None and not (any(encoders) or options.value_type or options.key_type):
+            raise UsageError("--registry needs --schema or --key-schema")
+        return InputReader(form, reading, *encoders)
+    except OptionError as error:
+        raise UsageError(str(error)) from None
     except ValueError as error:
         raise Failure(str(error)) from None
-
-
-def _read_options(options: Namespace, *, has_types: bool) -> ReadOptions:
-    try:
-        return ReadOptions.of(options, COMMAND, has_types=has_types)
-    except ValueError as error:
-        raise UsageError(str(error)) from None

@@ -18,20 +18,23 @@ File: TypeAlias = "io.BufferedReader[Any]"
 
 class _Counted(io.FileIO):
     bar: Progress
+    stamp: tuple[int, int] | None = None
 
     def readinto(self, buffer: Any) -> int:
         count = super().readinto(buffer) or 0
+        if self.stamp and self.stamp != _stamp_of(self):
+            raise ValueError("it has changed since it was checked")
         self.bar.add(count)
         return count
 
 
+def _stamp_of(file: io.FileIO) -> tuple[int, int]:
+    status = os.fstat(file.fileno())
+    return status.st_size, status.st_mtime_ns
+
+
 def name_of(path: str) -> str:
     return "standard input" if path == "-" else path
-
-
-def can_be_read_twice(path: str) -> bool:
-    """Returns whether `path` is a regular file, which can be validated before the first record is written."""
-    return stat.S_ISREG(os.fstat(standard_input().fileno()).st_mode) if path == "-" else os.path.isfile(path)
 
 
 @contextmanager
@@ -43,20 +46,28 @@ def naming(path: str) -> Iterator[None]:
         raise Failure(f"{name_of(path)}: {error}") from None
 
 
-@contextmanager
-def opened(path: str, *, rewinds: bool = False) -> Iterator[File]:
-    """Opens the input with a progress bar. A ValueError in the block becomes a Failure that names the file.
+class Input:
+    """A file, or standard input for -. Only a regular file can be opened again, and only as long as it is unchanged."""
 
-    With `rewinds`, a regular file can be opened again afterwards. Standard input would continue where it has stopped,
-    and so would /dev/fd/N on macOS."""
-    # A reader may close the file that it gets, so the descriptor has another owner.
-    with (
-        io.FileIO(standard_input().fileno(), closefd=False) if path == "-" else io.FileIO(path) as owner,
-        _Counted(descriptor := owner.fileno(), closefd=False) as raw,
-    ):
-        size = os.fstat(raw.fileno()).st_size if raw.seekable() else 0
-        start = raw.tell() if rewinds and size else None
-        with Progress(size, sys.stderr, is_wanted=size >= 1 << 20) as raw.bar, naming(path):
-            yield io.BufferedReader(raw, PEEK_BYTES if size else io.DEFAULT_BUFFER_SIZE)
-        if start is not None:
-            os.lseek(descriptor, start, os.SEEK_SET)
+    def __init__(self, path: str) -> None:
+        self.path = path
+        self.is_regular = (
+            stat.S_ISREG(os.fstat(standard_input().fileno()).st_mode) if path == "-" else os.path.isfile(path)
+        )
+        self._start: int | None = None  # standard input keeps its position, and so does /dev/fd/N on macOS
+        self._stamp: tuple[int, int] | None = None
+
+    @contextmanager
+    def opened(self) -> Iterator[File]:
+        """Opens the input with a progress bar."""
+        # A reader may close the file that it gets, so the descriptor has another owner.
+        with (
+            io.FileIO(standard_input().fileno(), closefd=False) if self.path == "-" else io.FileIO(self.path) as owner,
+            _Counted(owner.fileno(), closefd=False) as raw,
+        ):
+            size, raw.stamp = os.fstat(raw.fileno()).st_size if raw.seekable() else 0, self._stamp
+            if size:
+                self._start = raw.tell() if self._start is None else raw.seek(self._start)
+            with Progress(size, sys.stderr, is_wanted=size >= 1 << 20) as raw.bar:
+                yield io.BufferedReader(raw, PEEK_BYTES if size else io.DEFAULT_BUFFER_SIZE)
+            self._stamp = _stamp_of(owner)

@@ -295,13 +295,13 @@ def configs(kafka: Client, name: str, *, with_defaults: bool = False) -> dict[st
     }
 
 
-def broker_config(kafka: Client, name: str) -> str | None:
-    """Returns a config of the broker with the lowest id, or None if it is not reported."""
+def broker_configs(kafka: Client, names: list[str]) -> dict[str, str]:
+    """Returns configs of the broker with the lowest id, as far as it reports them."""
     from pykbroker.protocol.enums import ConfigResourceType
 
     broker = min(broker.node_id for broker in kafka.metadata([]).brokers)
-    entries = _configs(kafka, ConfigResourceType.BROKER, str(broker), [name])
-    return next((entry.value for entry in entries if entry.name == name), None)
+    entries = _configs(kafka, ConfigResourceType.BROKER, str(broker), names)
+    return {entry.name: entry.value for entry in entries if entry.name in names and entry.value}
 
 
 def _configs(kafka: Client, kind: "ConfigResourceType", name: str, keys: list[str] | None = None) -> list[Any]:

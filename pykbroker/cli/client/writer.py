@@ -10,60 +10,44 @@ from argparse import Namespace
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 
-from pykbroker.cli.client import topic_facts
-from pykbroker.cli.client.connection import Kafka, check, describe, milliseconds
+from pykbroker.cli.client.connection import Kafka, describe, milliseconds
 from pykbroker.cli.client.screen import Failure, remark, result, warn
-from pykbroker.client.errors import BrokerError, ClientError, DeliveryFailed
+from pykbroker.client.errors import ClientError, DeliveryFailed
 from pykbroker.client.producer import Producer
 from pykbroker.client.sender import TOO_LARGE
 from pykbroker.client.topic_watch import Change, Layout
 from pykbroker.ids import ZERO_UUID
 from pykbroker.loading.limits import Limits
-from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
+from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.serde.batches import fitting_batch, size_of
 from pykbroker.serde.partitioners import MURMUR2, Partitioner
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import LineRun
 from pykbroker.state.model import Topic
 from pykbroker.text import words
-from pykbroker.text.advice import command
 
 _BATCH_BYTES = 128 << 10
 _LINGER_MS = 50
 _LAST_FLUSH_SECONDS = 2
 # Kafka's defaults, which are assumed if the broker does not show a topic's configs.
-_ASSUMED_CONFIGS = {"max.message.bytes": "1048588"}
-
-
-def limits_of(configs: dict[str, str]) -> Limits:
-    return Limits(_ASSUMED_CONFIGS | configs)
-
-
-@contextmanager
-def before_writing() -> Iterator[None]:
-    """Reports that no record was written if the block is interrupted."""
-    try:
-        yield
-    except KeyboardInterrupt:
-        remark("Stopped; 0 records written.")
-        raise
+ASSUMED_CONFIGS = {"max.message.bytes": "1048588"}
 
 
 class Writer:
-    """A producer for one topic, which the broker auto-creates if it is missing. Raises Failure.
+    """A producer for one topic. Raises Failure.
 
     With `may_compress` and no `compression`, only a record that exceeds max.message.bytes is compressed.
-    `known` has the configs to assume if the broker does not show them.
+    `configs` has the topic's configs, as far as they are known.
     """
 
     def __init__(
         self,
         kafka: Kafka,
-        name: str,
+        topic: Topic,
         compression: str | None = None,
         *,
         may_compress: bool = False,
-        known: dict[str, str] | None = None,
+        configs: dict[str, str] | None = None,
         partitioner: Partitioner = MURMUR2,
     ) -> None:
         self._compresses_if_needed = may_compress and compression is None
@@ -71,9 +55,7 @@ class Writer:
         self._has_lost_records, self._kafka = False, kafka
         self._began = time.monotonic()
         self._stall_timeout = kafka.stall_timeout
-        self.topic = topic_facts.find(kafka, [name]).get(name) or _auto_created(kafka, name)
-        configs = topic_facts.configs(kafka, name, with_defaults=True) or known or {}
-        self.limits, self.shown_limits = limits_of(configs), Limits(configs)
+        self.topic, self.limits = topic, Limits(ASSUMED_CONFIGS | (configs or {}))
         with kafka.clone(kafka.stall_timeout / 2) as client:
             client.settings = {
                 "compression.type": compression or "none",
@@ -81,7 +63,7 @@ class Writer:
                 "linger.ms": str(_LINGER_MS),
                 "delivery.timeout.ms": milliseconds(kafka.stall_timeout),
             }
-            self._producer = Producer(client, name, on_change=self._report_change, partitioner=partitioner)
+            self._producer = Producer(client, topic.name, on_change=self._report_change, partitioner=partitioner)
 
     def write(self, records: Iterable[NewRecord], *, is_ready: bool = False) -> None:
         """Writes the records and waits until all are acknowledged. Raises Failure with the number written.
@@ -122,10 +104,9 @@ class Writer:
     def _runs(self, records: Iterable[NewRecord], run_bytes: int) -> Iterator[tuple[list[NewRecord], NewRecord | None]]:
         """Yields about `run_bytes` of records at a time, and the next record if it is too large for a batch."""
         run: list[NewRecord] = []
-        room = run_bytes
+        room, limits = run_bytes, self.limits
         try:
             for record in records:
-                limits = self.limits  # reading a record may have lifted them
                 if limits.needs_key and record.key is None:
                     raise Failure(record.explain(f"{self.topic.name} is compacted, so each record needs a key"))
                 if (size := size_of(record)) > limits.max_batch_bytes:
@@ -202,29 +183,9 @@ class Writer:
         text = f"{words.count(self._producer.written, 'record')} to {name} in {seconds:.1f} s"
         result(options, text, topic=name, records=self._producer.written, seconds=round(seconds, 3))
 
+    @property
+    def written(self) -> int:
+        return self._producer.written
+
     def close(self) -> None:
         self._producer.close()
-
-
-def _auto_created(kafka: Kafka, name: str) -> Topic:
-    """Makes the broker auto-create the topic. Raises Failure if it does not.
-
-    The Metadata response does not show whether the topic is being created. So this checks auto.create.topics.enable,
-    and then waits for the topic.
-    """
-    from pykbroker.cli.client.topic_changes import when_ready
-
-    advice = f"{command('topics create', [name])} creates it"
-    refusal = Failure(f"there is no topic {name}, and the broker does not auto-create topics: {advice}")
-    auto_creates = topic_facts.broker_config(kafka, "auto.create.topics.enable")
-    if auto_creates == "false":
-        raise refusal
-    [entry] = kafka.metadata([name], auto_create=True).topics
-    if entry.error_code not in RETRIABLE:
-        check(name, entry.error_code)
-    try:
-        topic = when_ready(kafka, name)
-    except BrokerError as error:
-        raise refusal if error.code == ErrorCode.LEADER_NOT_AVAILABLE and not auto_creates else error from None
-    remark(f"Created {name} with {words.count(len(topic.partitions), 'partition')}.")
-    return topic

@@ -14,8 +14,7 @@ from pykbroker.admin.records.schemas_topic import (
     log_hazards,
     remote_tail,
 )
-from pykbroker.admin.records.sending import PRODUCE_VERSION, Batch, Target, appended_of, produce_request
-from pykbroker.admin.records.write import Appended
+from pykbroker.admin.records.sending import PRODUCE_VERSION, Appended, Batch, Target, appended_of, produce_request
 from pykbroker.client import admin
 from pykbroker.client.cluster import Client
 from pykbroker.client.errors import BrokerError, ClientError, check

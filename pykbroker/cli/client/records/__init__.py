@@ -6,5 +6,4 @@ window    selects the records from before the time of --until
 peek      the offsets from which a group would read
 pacing    --repeat and --rate of produce
 shown_spool  the progress bar of records that are read back from a spool
-event_times  checks the timestamps of --timestamp-field against the topic
 """

@@ -10,9 +10,7 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.records.search import NoSuchTopic
 from pykbroker.admin.records.sending import Batch, Target, encode_batches, send, target_of
 from pykbroker.admin.records.types import rules_of, topic_types
-from pykbroker.admin.records.write import check_batches
 from pykbroker.admin.schemas import encode_with
-from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import in_thread
 from pykbroker.schemas.base import DataError
@@ -68,7 +66,7 @@ async def produce_record(
     if key_schema is not None and key is not None:
         key = await _encoded_key(cluster, key_schema, key, topic, key_message)
         record = record._replace(key=key, headers=without_schema_header(record.headers or (), is_key=True))
-    [batch] = await checked_batches(cluster, target, [record])
+    batch = await checked_batch(cluster, target, record)
     return Written(batch.partition, (await send(cluster, target, batch)).offset)
 
 
@@ -102,25 +100,11 @@ async def existing_target(cluster: Cluster, topic: str) -> Target:
     return target
 
 
-async def checked_batches(
-    cluster: Cluster,
-    target: Target,
-    records: list[NewRecord],
-    partitioner: str | None = None,
-    *,
-    may_compress: bool = False,
-) -> list[Batch]:
-    """Encodes the records. Raises ValueError if the topic would reject one, so that nothing is written."""
-    hashing = chosen(partitioner, rules_of(cluster, target.topic))
-    round_robin = count(randbelow(len(target.leaders)))
-    batches = await in_thread(lambda: encode_batches(target, records, round_robin, hashing, may_compress=may_compress))
-    for batch in batches:
-        if len(batch.data) > (limit := target.max_message_bytes):
-            line = records[batch.indexes[0]].line
-            place = f" in line {line}" if line else ""
-            raise ValueError(f"The record{place} is larger than the topic's max.message.bytes, {limit:,}")
-    try:
-        await check_batches(cluster, target, records, batches)
-    except KafkaError as error:
-        raise ValueError(error.message) from None
-    return batches
+async def checked_batch(cluster: Cluster, target: Target, record: NewRecord, *, may_compress: bool = False) -> Batch:
+    """Encodes the record. Raises ValueError if it is too large for the topic."""
+    hashing, round_robin = chosen(None, rules_of(cluster, target.topic)), count(randbelow(len(target.leaders)))
+    [batch] = await in_thread(lambda: encode_batches(target, [record], round_robin, hashing, may_compress=may_compress))
+    for name, limit in ("max.message.bytes", target.max_message_bytes), ("segment.bytes", target.segment_bytes):
+        if len(batch.data) > limit:
+            raise ValueError(f"The record is larger than the topic's {name}, {limit:,}")
+    return batch

@@ -25,7 +25,7 @@ from pykbroker.serde.shown import CONTROL
 from pykbroker.text import words
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.records.dead_letters import source_candidates, source_partition
-from pykbroker.web.api.records.producing import checked_batches, existing_target
+from pykbroker.web.api.records.producing import checked_batch, existing_target
 
 MAX_EDITED_BYTES = 1_000_000
 _TOO_LARGE = "The value is larger than 1 MB, so it cannot be edited here."
@@ -124,7 +124,7 @@ async def resend_record(
         to_partition = await _original_partition(cluster, target, record)
     copy = await in_thread(lambda: headers.apply(record._replace(partition=to_partition)))
     # The stored record may fit into max.message.bytes only because it is compressed.
-    [batch] = await checked_batches(cluster, target, [copy], may_compress=True)
+    batch = await checked_batch(cluster, target, copy, may_compress=True)
     warnings = [f"No header matches {words.names(sorted(headers.unmatched))}."] if headers.unmatched else []
     return Resent(batch.partition, (await send(cluster, target, batch)).offset, warnings)
 

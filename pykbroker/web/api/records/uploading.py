@@ -6,37 +6,42 @@ A saved topic is never encoded again, whichever schema is selected.
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from importlib import import_module
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
+
+import trio
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
-from pykbroker.admin.records import saved_schemas
+from pykbroker.admin.records.appending import send_all
 from pykbroker.admin.records.decoded import registered_schemas
-from pykbroker.admin.records.loading import limits_of, prepared
-from pykbroker.admin.records.sending import send
-from pykbroker.admin.records.types import rules_of, topic_types, type_encoder
+from pykbroker.admin.records.destination import OwnTopic, in_waiting_thread
+from pykbroker.admin.records.search import NoSuchTopic
+from pykbroker.admin.records.sending import Batch, Target
+from pykbroker.admin.records.types import rules_of, topic_types
 from pykbroker.admin.schemas import registry_of
 from pykbroker.errors import KafkaError
-from pykbroker.loading.expiry import check_create_time, check_kept
-from pykbroker.loading.limits import Extent
-from pykbroker.loading.load import Load
+from pykbroker.loading.content import Content, Rows, SavedRecords
+from pykbroker.loading.limits import RecordRejected
 from pykbroker.loading.options import LoadOptions
 from pykbroker.pending import in_thread
 from pykbroker.serde import input_file, saved_topic
-from pykbroker.serde.data_types import DataType
+from pykbroker.serde.data_types import WriteRules
 from pykbroker.serde.dumps.reader import likely_tool, tool_of
+from pykbroker.serde.encoders import Choice, Encoders, encoders_for_records, encoders_for_rows, type_encoders
 from pykbroker.serde.options import PAGE, ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_topic import SavedTopic
 from pykbroker.serde.text import PEEK_BYTES, in_memory
 from pykbroker.web.api.endpoint import endpoint, with_warnings
-from pykbroker.web.api.records.producing import checked_batches, existing_target
+from pykbroker.web.api.records.producing import existing_target
 from pykbroker.web.messages import Response
 
-if TYPE_CHECKING:  # only a file with a schema needs this module
+if TYPE_CHECKING:  # only a file with a schema needs these modules
+    from pykbroker.registry.state import Registered
     from pykbroker.serde.schema_records import Encoder
 
+_RECORDS = "records"  # the format of records that were written by hand
 _MAX_FILE_BYTES, _MAX_RECORDS = 10_000_000, 200_000
 _MAX_RECORD_BYTES = 200_000_000  # total size of all records, which can exceed the file's: CSV rows repeat column names
 
@@ -98,9 +103,57 @@ class _Upload(NamedTuple):
     input: str | None
     key: str | None
     options: ReadOptions
-    values: "Encoder | None"
-    keys: "Encoder | None"
-    keeps_encoded: bool
+    values: Choice
+    keys: Choice
+    load_dump: bool
+
+
+class _Schemas(NamedTuple):
+    """The SchemaSource of an upload. Use it in a thread."""
+
+    cluster: Cluster
+    topic: str
+
+    def registered(self, schema: str | int) -> "Encoder":
+        from pykbroker.serde.schema_records import Encoder
+
+        found = trio.from_thread.run(self._find, schema)
+        return Encoder(found.subject, found.id, found.schema)
+
+    async def _find(self, schema: str | int) -> "Registered":
+        if isinstance(schema, str):
+            return await (await registry_of(self.cluster)).by_subject(schema)
+        known = await registered_schemas(self.cluster, self.topic, [schema])
+        if schema not in known.registered:
+            raise ValueError(known.problems.get(schema, f"Schema {schema} not found"))
+        return known.registered[schema]
+
+    def typed(self, *, values: bool, keys: bool) -> Encoders:
+        return type_encoders(trio.from_thread.run(topic_types, self.cluster, self.topic), values=values, keys=keys)
+
+
+class _Topic(OwnTopic):
+    """The page neither creates a topic nor changes its retention."""
+
+    progress: _Progress
+
+    async def _look(self) -> None:
+        await super()._look()
+        if self._target is None:
+            raise NoSuchTopic(self.name)
+
+    def may_lift_retention(self) -> bool:
+        return False
+
+    def _rejection(self, error: RecordRejected) -> Exception:
+        return ValueError(str(error))
+
+    async def _send(self, target: Target, records: list[NewRecord], batches: list[Batch]) -> int:
+        try:
+            return await send_all(self._cluster, target, records, batches, partial(setattr, self.progress, "written"))
+        except (KafkaError, BrokerUnavailable) as error:
+            written = self.progress.written or 0
+            raise LookupError(f"Stopped after {written:,} of {len(records):,} records: {error}") from error
 
 
 @endpoint("POST", "/api/records/produce_file", int | Produced, public=True)
@@ -139,11 +192,14 @@ async def produce_file(
     partitioner: str | None = None,
     input: str | None = None,  # noqa: A002 (the option's name in all front ends)
     timestamp_field: str | None = None,
+    last_row: int | None = None,
 ) -> Response:
     """Writes the records of a file, and returns their number. At most 10 MB and 200,000 records.
 
     `name` is the file's name, which helps to tell lines of text, JSON, CSV and a saved topic apart. `input` sets the
-    format instead: lines, jsonl, json, csv or tsv. `key` names a field or column. Nothing is written of a file that has
+    format instead: lines, jsonl, json, csv, tsv, binary for the whole file as one record, or records for JSON lines
+    with `value` and any of `key`, `headers`, `timestamp` and `partition`.
+    `key` names a field or column. Nothing is written of a file that has
     two plausible readings, or a record that the topic would reject. With `load_dump`, the records in a dump that
     `pykbroker load` reads are restored. Otherwise a dump needs `input`. `now`, `no_schemas`, `keep_ids` and `by_key`
     are that command's options, for a dump or a saved topic. `partitioner` hashes the keys of any file (default: the
@@ -151,6 +207,7 @@ async def produce_file(
     `timestamp_field` names the field or column with each record's timestamp. The options for times below apply to it.
 
     `delimiter` and `header_row` (a line number from 1) are detected if they are null. A code page needs `encoding`.
+    `last_row` reads all CSV rows up to that line, and no others.
     Warnings about a load are listed in the response header Pykbroker-Warnings, as JSON.
     With `details`, the body has them too.
     With `no_header`, the first CSV row is a record too, and `column_names` or the schema's fields name the columns.
@@ -173,6 +230,7 @@ async def produce_file(
             delimiter,
             header_row,
             encoding,
+            last_row=last_row,
             no_header=no_header,
             column_names=column_names,
             decimal=decimal,
@@ -188,88 +246,90 @@ async def produce_file(
             front_end=PAGE,
         )
     )
-    types = await topic_types(cluster, topic)
-    value_type, key_type = None if raw else types.value, None if key_raw or not key.strip() else types.key
-    rules = rules_of(cluster, topic)
-    is_declared = schema is None and not raw and rules.schema is not None
-    if is_declared:
-        schema = rules.schema
-    if key_schema is None and key.strip() and not key_raw:
-        key_schema = rules.key_schema
-    if schema is None and key_schema is None and not (value_type or key_type):
-        options.reject_cell_options()
-    if key_schema is not None and not key.strip():
-        raise ValueError("`key_schema` needs `key`: name the field or column that has the key")
-    target = await existing_target(cluster, topic)
-    values = await _encoder(cluster, topic, schema, message, "`message`", value_type)
-    keys = await _encoder(cluster, topic, key_schema, key_message, "`key_message`", key_type)
-    upload = _Upload(name, content, input, key if key.strip() else None, options, values, keys, is_declared)
+    await existing_target(cluster, topic)
+    values, keys = Choice(schema, message, is_raw=raw), Choice(key_schema, key_message, is_raw=key_raw)
+    upload = _Upload(name, content, input, key if key.strip() else None, options, values, keys, load_dump)
+    choices, rules = LoadOptions(now, no_schemas, keep_ids, by_key, partitioner), rules_of(cluster, topic)
     with cluster.part(_Running).upload(topic, name) as progress:
-        saved, records = await in_thread(lambda: _read(topic, upload, warnings.append, progress, load_dump=load_dump))
-        if saved is not None:
-            choices = LoadOptions(now, no_schemas, keep_ids, by_key, partitioner)
-            plan = Load(saved, topic, len(target.leaders), choices, PAGE, warnings.append, rules)
-            limits, time_ms = await limits_of(cluster, topic)
-            check_kept(topic, limits, await in_thread(lambda: plan.retained(records, limits)), time_ms, PAGE)
-            await saved_schemas.restore(cluster, plan)
-            records = await prepared(cluster, topic, plan, records)
-        elif timestamp_field:
-            limits, time_ms = await limits_of(cluster, topic)
-            check_create_time(topic, limits, PAGE)
-            check_kept(topic, limits, await in_thread(lambda: Extent.of_times(records)), time_ms, PAGE.for_event_time)
-        batches = await checked_batches(cluster, target, records, partitioner, may_compress=saved is not None)
-        written, total = 0, sum(len(batch.indexes) for batch in batches)
-        for batch in batches:
-            progress.written = written
-            try:
-                await send(cluster, target, batch)
-            except (KafkaError, BrokerUnavailable) as error:
-                raise LookupError(f"Stopped after {written:,} of {total:,} records: {error}") from error
-            written += len(batch.indexes)
+        read = partial(_read, upload, _Schemas(cluster, topic), rules, choices, warnings.append, progress)
+        checked = await in_waiting_thread(read)
+        own = _Topic(cluster, topic, may_compress=isinstance(checked, SavedRecords), partitioner=partitioner)
+        own.progress = progress
+        written = await own.fill(checked, warnings.append)
     return with_warnings(Produced(written, warnings) if details else written, warnings)
 
 
-async def _encoder(
-    cluster: Cluster, topic: str, schema: str | int | None, message: str | None, option: str, declared: DataType | None
-) -> "Encoder | None":
-    """Finds a subject's latest schema, or the schema with an id, or else uses the type. Raises ValueError."""
-    if schema is None:
-        return await in_thread(lambda: type_encoder(declared))
-    if isinstance(schema, str):
-        found = await (await registry_of(cluster)).by_subject(schema)
-    else:
-        known = await registered_schemas(cluster, topic, [schema])
-        if schema not in known.registered:
-            raise ValueError(known.problems.get(schema, f"Schema {schema} not found"))
-        found = known.registered[schema]
-    found.schema.require_message(message, option)
-    await in_thread(lambda: import_module("pykbroker.serde.schema_records"))
-    from pykbroker.serde.schema_records import Encoder
-
-    return Encoder(found.subject, found.id, found.schema, message)
-
-
 def _read(
-    topic: str, upload: _Upload, warn: Callable[[str], object], progress: _Progress, *, load_dump: bool
-) -> tuple[SavedTopic | None, list[NewRecord]]:
-    name, content, _, key, options, *_ = upload
-    decoding = options if options.encoding else None  # a saved topic is Unicode, so its encoding is not guessed
-    try:
-        is_dump = load_dump and not upload.input and tool_of(in_memory(content)) is not None
-        is_saved = is_dump or (not upload.input and saved_topic.is_start(content, decoding))
-        if is_saved and key:
-            raise ValueError(f"a {'dump' if is_dump else 'saved topic'} has its own keys: name no field for the key")
-        if is_saved and options.timestamp_field:
-            raise ValueError("its records have their own timestamps: leave out `timestamp_field`")
-        saved, stream = None, _records_in(upload)
-        if is_saved:
-            saved, stream = saved_topic.stream_file(in_memory(content), topic, warn, options)
-        records = list(_within_limits(progress.counting(stream), "load" if is_saved else "produce"))
-    except ValueError as error:
-        raise ValueError(f"{name}: {error}") from None
+    upload: _Upload,
+    schemas: _Schemas,
+    rules: WriteRules,
+    choices: LoadOptions,
+    warn: Callable[[str], object],
+    progress: _Progress,
+) -> Content:
+    name, content, options = upload.name, upload.content, upload.options
+    if upload.input not in (None, _RECORDS, *input_file.FORMATS):
+        formats = ", ".join((*input_file.FORMATS, _RECORDS))
+        raise ValueError(f"`input` must be one of {formats}, not {upload.input!r:.40}")
+    with _naming(name):
+        kind = _kind_of_whole_records(upload)
+    if kind is None:
+        encoders = encoders_for_rows(schemas, rules, upload.values, upload.keys, options, has_keys=bool(upload.key))
+    with _naming(name):
+        if kind is None:
+            form = input_file.InputFormat(name, upload.input, upload.key)
+            saved, stream = None, input_file.InputReader(form, options, *encoders).records(in_memory(content))
+        else:
+            saved, stream = _whole_records(upload, kind, schemas, rules, choices, warn)
+        records = list(_within_limits(progress.counting(stream), "load" if saved else "produce"))
     if not records:
         raise ValueError(f"{name} holds no records{'' if content.strip() else ': it is empty'}")
-    return saved, records
+    if saved:
+        return SavedRecords(saved._replace(records=records), choices, rules, PAGE, warn)
+    return Rows(records, rules, PAGE, has_event_time=bool(options.timestamp_field))
+
+
+@contextmanager
+def _naming(name: str) -> Iterator[None]:
+    try:
+        yield
+    except ValueError as error:
+        raise ValueError(f"{name}: {error}") from None
+
+
+def _kind_of_whole_records(upload: _Upload) -> str | None:
+    """Returns what to call a file that `load` reads, or None if `produce` reads it."""
+    if upload.input:
+        return "a file of records" if upload.input == _RECORDS else None
+    if upload.load_dump and tool_of(in_memory(upload.content)) is not None:
+        return "a dump"
+    decoding = upload.options if upload.options.encoding else None  # a saved topic is Unicode
+    return "a saved topic" if saved_topic.is_start(upload.content, decoding) else None
+
+
+def _whole_records(
+    upload: _Upload,
+    kind: str,
+    schemas: _Schemas,
+    rules: WriteRules,
+    choices: LoadOptions,
+    warn: Callable[[str], object],
+) -> tuple[SavedTopic, Iterator[NewRecord]]:
+    if upload.key:
+        raise ValueError(f"{kind} has its own keys: name no field for the key")
+    if upload.options.timestamp_field:
+        raise ValueError("its records have their own timestamps: leave out `timestamp_field`")
+    is_handwritten, parts = upload.input == _RECORDS, (upload.values, upload.keys)
+    # The dialog preselects any schema of the topic, which says nothing about a dump.
+    values, keys = parts if is_handwritten else (Choice(message=part.message, is_raw=part.is_raw) for part in parts)
+    return saved_topic.stream_file(
+        in_memory(upload.content),
+        schemas.topic,
+        warn,
+        upload.options,
+        encoders=None if choices.no_schemas else lambda _: encoders_for_records(schemas, rules, PAGE, values, keys),
+        is_handwritten=is_handwritten,
+    )
 
 
 def _command_for(content: bytes) -> str:
@@ -286,9 +346,3 @@ def _within_limits(records: Iterator[NewRecord], command: str) -> Iterator[NewRe
         if size > _MAX_RECORD_BYTES:
             raise ValueError(f"its records have more than 200 MB: use pykbroker {command}")
         yield record
-
-
-def _records_in(upload: _Upload) -> Iterator[NewRecord]:
-    name, content, input_format, key, options, values, keys, keeps_encoded = upload
-    form = input_file.InputFormat(name, input_format, key, keeps_encoded=keeps_encoded)
-    return input_file.InputReader(form, options, values, keys).records(in_memory(content))

@@ -120,10 +120,13 @@ export async function produceFile(view, { name, loss_warning }) {
     named("Key field", input("key", { placeholder: "A JSON field or CSV column (optional)" })),
     keys.element,
     named("Timestamp field", input("timestamp_field", { placeholder: "A JSON field or CSV column (optional)", oninput })),
-    named("Format", oneOf("input", ["lines", "jsonl", "json", "csv", "tsv"], "By the file's name")),
+    named("Format", oneOf("input", ["lines", "jsonl", "json", "csv", "tsv", "binary", "records"], "By the file's name"),
+      "binary is the whole file as one record. records has lines such as {\"key\": \"a\", \"value\": 1}"),
     named("Delimiter", input("delimiter", guessed), "For CSV: one character, or tab"),
     named("Header row", input("header_row", { type: "number", min: 1, ...guessed }),
       "For CSV: the line with the column names"),
+    named("Last row", input("last_row", { type: "number", min: 1, placeholder: "The end of the file" }),
+      "For CSV: the line of the last record"),
     checkbox("no_header", "No header row"),
     named("Column names", input("column_names", { placeholder: "id,name" }), "For CSV with no header row"),
     named("Encoding", input("encoding", { placeholder: "Unicode" }), "Such as cp1251 or shift_jis"),
@@ -140,8 +143,9 @@ export async function produceFile(view, { name, loss_warning }) {
       ...Object.fromEntries(Object.keys(SWITCHES).map((option) => [option, Boolean(form[option])])),
       partitioner: form.partitioner || null, timestamp_field: form.timestamp_field.trim() || null,
       delimiter: delimiter || null, header_row: numberOf(header_row), encoding: encoding.trim() || null,
-      no_header: Boolean(no_header), column_names: column_names.trim() || null,
-      ...values.parameters(), ...(key.trim() && keys.parameters()), ...(!cells.hidden && cellOptions(form)),
+      last_row: numberOf(form.last_row), no_header: Boolean(no_header), column_names: column_names.trim() || null,
+      ...values.parameters(), ...((key.trim() || form.input === "records") && keys.parameters()),
+      ...(!cells.hidden && cellOptions(form)),
     };
     const { records, warnings } = await postFile(body, progress);
     report(`Produced ${count(records, "record")}`, warnings.map((text) => `${file.name}: ${text}.`));

@@ -1,0 +1,66 @@
+"""What the procedure needs from a cluster. cli/client/ implements it with requests, and admin/ inside the brokers."""
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
+
+from pykbroker.loading.limits import Limits
+from pykbroker.serde.record import NewRecord
+
+if TYPE_CHECKING:
+    from pykbroker.loading.target_keys import TargetKeys
+    from pykbroker.registry.transfer.calls import Call
+
+T = TypeVar("T")
+MAX_SEARCHED_RECORDS = 1000  # by holds(), from the record's timestamp on
+
+
+class NewTopic(NamedTuple):
+    """How a missing topic is created. None is the broker's default.
+
+    With `is_automatic`, the topic is one that the broker would auto-create for any producer.
+    """
+
+    partitions: int | None
+    replicas: int | None
+    configs: dict[str, str]
+    is_automatic: bool = False
+
+
+class Lookups(Protocol):
+    """What a load reads from the cluster. All methods block."""
+
+    def read_keys(self, keys: "TargetKeys") -> None:
+        """Gives `keys` the topic's newest records, if it exists. Sets `keys.problem` if they cannot be read."""
+
+    def with_registry(self, function: "Callable[[Call], T]") -> T:
+        """Runs a function that makes REST calls. They raise NoRegistry if there is no registry."""
+
+    def holds(self, topic: str, record: NewRecord) -> bool:
+        """Returns whether `topic` has a record with this partition, timestamp, key and value."""
+
+
+class Destination(Lookups, Protocol):
+    """One topic of a cluster, which may be missing. All methods block, and only the last three change anything."""
+
+    name: str
+
+    def partitions(self) -> int | None:
+        """Returns the partition count, or None if the topic is missing."""
+
+    def auto_created_partitions(self) -> int | None:
+        """Returns the count that auto-creation gives, if it is known. Raises an error if auto-creation is disabled."""
+
+    def limits(self, new: NewTopic | None) -> tuple[Limits, int]:
+        """Returns the limits of the topic, or those that the `new` one would have, and the broker's time in ms."""
+
+    def may_lift_retention(self) -> bool:
+        """Returns whether the existing topic may get retention.ms=-1 for old records."""
+
+    def create(self, new: NewTopic, lifted: Mapping[str, str]) -> bool:
+        """Creates the topic, with `lifted` over its configs. Returns false if a client has created it meanwhile."""
+
+    def alter(self, configs: Mapping[str, str | None]) -> None:
+        """Sets configs of the topic. None restores a default."""
+
+    def write(self, records: Iterable[NewRecord]) -> int:
+        """Writes the records in order, and returns their number."""

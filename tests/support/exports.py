@@ -198,7 +198,7 @@ def kafka_ui(records, library):
 
 def kafkactl(records, library):
     def shown(datum):
-        is_binary = datum and datum.kind in ("binary", "long")
+        is_binary = datum and datum.kind in ("binary", "long") and not all(32 <= byte < 127 for byte in datum.data)
         return b64encode(datum.data).decode() if is_binary else _text(datum, library)
 
     return [

@@ -129,7 +129,7 @@ REJECTED = {
     "value '/w==' is text or base64": lines(KAFKACTL | {"Value": "/w=="}),
     "key 'aw==' is text or base64": lines(without(CONFLUENT, "__confluent_index") | {"key": "aw=="}),
     "too large": lines(CONFLUENT | {"value": None, "exceededFields": {"key": False, "value": True}}),
-    "declare the topic's schema": lines(KAFKACTL | {"valueSchema": "{}", "valueSchemaId": 1}),
+    "as the subject TOPIC-value": lines(KAFKACTL | {"valueSchema": "{}", "valueSchemaId": 1}),
     "seems to be decoded Avro": lines(CONFLUENT | {"value": {"name": {"string": "Ann"}}}),
     "rounded the number 1234567890123456800": lines(CONFLUENT | {"value": {"id": 1234567890123456800}}),
     "left out the value, which has 30,000": redpanda("", "json", 30_000),

@@ -69,7 +69,7 @@ class Declared:
 
 
 def _declare(name: str) -> str:
-    return f"declare the topic's {'key_schema' if name == 'key' else 'schema'} in a project"
+    return f"add its schema to your project's `schemas` as the subject TOPIC-{name}"
 
 
 def _unmarked_value(data: bytes, shown: Shown, encoder: "Encoder") -> Any:

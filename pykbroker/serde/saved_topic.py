@@ -157,9 +157,8 @@ def read(
             )
             return topic._replace(records=list(records))
     except NotSavedTopic as error:
-        raise ValueError(
-            f"{path}: not a saved topic, a dump or records ({error}); fill() reads JSON lines and CSV"
-        ) from None
+        problem = f"not a saved topic, a dump or records ({error})"
+        raise ValueError(f"{path}: {problem}; fill() reads JSON lines and CSV") from None
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None
 

@@ -15,7 +15,15 @@ from typing import TYPE_CHECKING, NamedTuple, cast
 
 from pykbroker.registry import subjects
 from pykbroker.registry.transfer.folder import INDEX_NAME, read_index, stored_text, without_version
-from pykbroker.registry.transfer.imports import PROTO_PATH_ADVICE, SUFFIXES, Folder, SourceFile, blaming, root_of
+from pykbroker.registry.transfer.imports import (
+    IDL_SUFFIX,
+    PROTO_PATH_ADVICE,
+    SUFFIXES,
+    Folder,
+    SourceFile,
+    blaming,
+    root_of,
+)
 from pykbroker.registry.transfer.imports import FileError as FileError
 from pykbroker.registry.transfer.proto_path import ProtoPath, is_in, real
 from pykbroker.registry.transfer.references import in_order, parser_of
@@ -29,6 +37,8 @@ from pykbroker.text.files import decode
 if TYPE_CHECKING:
     from pykbroker.schemas.json_schema.schema import JsonSchema
 
+_IDL_PROBLEM = "Avro IDL cannot be read. Convert it to .avsc files, for example with `avro-tools idl2schemata`"
+
 
 class Entry(NamedTuple):
     """A schema to register. `references` has the subject for each imported name.
@@ -36,6 +46,7 @@ class Entry(NamedTuple):
     `schema` is None for a REST body with references, because those are resolved in the registry.
     `saved` has the id and the version of a file that the index of a cloned folder lists.
     `is_mapped` means that the project has chosen the subject, and not the file's name.
+    `lacks_folder` means that no given folder or project has the file, so a subject cannot be its path in one.
     """
 
     path: Path
@@ -45,6 +56,7 @@ class Entry(NamedTuple):
     references: dict[str, str]
     saved: SavedSchema | None = None
     is_mapped: bool = False
+    lacks_folder: bool = False
 
 
 def read(
@@ -70,7 +82,11 @@ def read(
             path.stat()
         root = project_root(path, search)
         if not is_folder:
+            if path.suffix.lower() == IDL_SUFFIX:
+                raise FileError(path, _IDL_PROBLEM)
             found = _entries_of(whole_at(root) if root else root_of(path, folder_at), path, subject, search)
+            if not (root or search.subjects_of(path)):
+                found = [entry._replace(lacks_folder=True) for entry in found]
         elif subject is not None:
             raise FileError(path, "--subject is for one file, and this is a folder")
         else:
@@ -79,6 +95,8 @@ def read(
             alone = [file for file in folder.paths.values() if search.subjects_of(file) and not root]
             found = [each for file in alone for each in _entries_of(root_of(file, folder_at), file, None, search)]
             found += _all_entries(folder, path, search, {real(entry.path) for entry in found})
+            for idl in sorted(each for each in folder.idl_files if is_in(each, path)):
+                warn(f"{idl} is skipped: {_IDL_PROBLEM}")
             for unread, reason, advice in _unread(folder, path, paths, search):
                 if is_strict:
                     raise FileError(unread, f"{reason}. {advice}")

@@ -45,6 +45,7 @@ class Difference(NamedTuple):
     For TOPIC, it is the existing topic whose name collides with the declared one.
     `affected` has the topics from which a setting would delete records, or the subjects that refer to the schemas
     that must be deleted, in the order in which they can be deleted.
+    `reasons` are the registry's for rejecting an incompatible schema.
     """
 
     kind: Kind
@@ -54,3 +55,4 @@ class Difference(NamedTuple):
     declared: str | None = None
     obstacle: Obstacle | None = None
     affected: Sequence[str] = ()
+    reasons: Sequence[str] = ()

@@ -16,6 +16,7 @@ from pykbroker.registry.state import DEFAULT_LEVEL, State
 from pykbroker.registry.transfer.calls import Call, find, in_memory
 from pykbroker.registry.transfer.files import Entry
 from pykbroker.registry.transfer.registration import body_of, look_up, misread_body
+from pykbroker.registry.transfer.responses import sentences
 
 
 def schema_differences(state: StartState, dropped: list[str], copy: State, *, had_level: bool) -> list[Difference]:
@@ -94,11 +95,15 @@ def _of_files(call: Call, entries: Sequence[Entry]) -> Iterator[Difference]:
                 versions[subject] = max(version, versions.get(subject, 0))
             continue
         obstacle = Obstacle.NEEDS_SCHEMA if any(map(missing.get, (subject, *imported))) else None
+        reasons: Sequence[str] = ()
         if is_resolved and subject not in missing and not entry.saved:
+            path, body = path_of("subjects", subject, "versions"), body_of(entry, versions)
             try:
-                added = call("POST", path_of("subjects", subject, "versions"), body_of(entry, versions))
+                added = call("POST", path, body)
             except RegistryError as error:  # `apply` reports any other error
                 obstacle = Obstacle.INCOMPATIBLE if error.code == Code.INCOMPATIBLE else None
+                if obstacle:
+                    reasons = sentences(call("POST", f"/compatibility{path}", body, verbose=True)["messages"])
             else:
                 versions[subject] = added["version"]
                 yield Difference(Kind.SCHEMA, subject, str(entry.path))
@@ -107,7 +112,7 @@ def _of_files(call: Call, entries: Sequence[Entry]) -> Iterator[Difference]:
             obstacle = Obstacle.LOSES_DATA  # a cloned file has been edited, and its version is taken
         missing[subject] = obstacle
         versions.pop(subject, None)
-        yield Difference(Kind.SCHEMA, subject, str(entry.path), obstacle=obstacle)
+        yield Difference(Kind.SCHEMA, subject, str(entry.path), obstacle=obstacle, reasons=reasons)
     for subject, version in versions.items():
         if later := [str(each) for each in call("GET", path_of("subjects", subject, "versions")) if each > version]:
             yield Difference(Kind.LATER_VERSIONS, subject, None, ",".join(later), str(version), Obstacle.LOSES_DATA)

@@ -175,6 +175,9 @@ def describe(folder: Folder, difference: Difference) -> str:
                 f'In the project, add {now}`"{actual}" = -1` to the topic\'s `config`. '
                 f"Then run `{folder.command('apply')}`."
             )
+        case Kind.SCHEMA if difference.obstacle is Obstacle.INCOMPATIBLE:
+            reasons = "".join(f" {words.ended(reason)}" for reason in difference.reasons)
+            return f"The subject {name} lacks the schema of {file}, which is incompatible with it.{reasons}"
         case Kind.LATER_VERSIONS:
             latest = (actual or "").rpartition(",")[2]
             return f"The latest schema of {name} is version {latest}, and the project's file is version {declared}."
@@ -206,7 +209,7 @@ def _consequence(state: State, difference: Difference) -> str:
         case Obstacle.OVERRIDDEN, _:
             return " An option, a variable or --config overrides the project. To use the project's value:"
         case Obstacle.INCOMPATIBLE, _:
-            return " The file is incompatible with the stored versions. To replace them, which keeps the records:"
+            return " Make the file compatible. Or, to replace the stored versions, which keeps the records:"
         case _, Kind.SCHEMA:
             return (
                 " The registry has another schema under the version in that name. To add a version, restore the file, "

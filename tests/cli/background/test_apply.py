@@ -209,3 +209,14 @@ def test_a_suggestion_keeps_its_question_mark_and_gets_no_full_stop(cli, make_pr
     assert "did you mean partitions?\n" in cli(shop, "status")
     cli(shop, "down")
     assert "?." not in cli(shop, "up", 1) + cli(shop, "status", 1)
+
+
+@pytest.mark.slow
+def test_an_incompatible_schema_gets_the_reason_of_the_check_before_the_deletion(cli, make_project):
+    shop = make_project()
+    cli(shop, "up --port 0")
+    (shop / "schemas" / "notes-value.avsc").write_text('"int"')
+    [reason] = cli.json(shop, "schemas check schemas", 1)["problems"]
+    assert cli.json(shop, "status")["differences"][0]["reasons"] == [reason]
+    said = cli(shop, "apply", 1)
+    assert said.index(reason) < said.index("Make the file compatible") < said.index("schemas delete")

@@ -16,6 +16,7 @@ from pykbroker.config.values import definitions_for, release_in
 from pykbroker.errors import KafkaError
 from pykbroker.project.document import Float, Mistake, Place, Table, flattened, spelled, with_slashes
 from pykbroker.project.keys import PROJECT_KEYS, TOPIC_KEYS
+from pykbroker.project.model import Project
 from pykbroker.text.near_names import most_similar
 
 Kind = Literal["broker", "topic"]
@@ -122,3 +123,9 @@ def _release_advice(kind: Kind, name: str, text: str) -> str:
 
     release = last_release_with(kind, name, text)
     return f'; Kafka {release} accepts it, and so does kafka_version = "{release}"' if release else ""
+
+
+def assumed_broker(project: Project) -> BrokerConfig:
+    """Returns the config of a kit that has no settings of its own."""
+    settings = {name: text for name, text in project.settings.items() if "${" not in text}
+    return BrokerConfig(settings | {KAFKA_VERSION: project.kafka_version or ""})

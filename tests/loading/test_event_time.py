@@ -211,6 +211,9 @@ def test_a_time_that_the_topic_would_not_keep_is_rejected_before_it_is_written(
 ):
     now = int(time.time() * 1000)
     outcome = outcome_with(front_end, write(tmp_path, now, now + lead), configs)
+    if (front_end, named) == ("project", "retention.ms"):  # it runs in a kit, which must not fail by the calendar
+        assert (len(outcome.records), outcome.configs[named]) == (2, "-1")
+        return
     assert outcome.has_failed
     assert named in outcome.said
     assert not re.search("--now|`now", outcome.said)

@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from pykbroker.admin.local.project import kit_project
 from pykbroker.config.errors import ConfigError
 from pykbroker.loading.limits import Limits
 from pykbroker.serde import saved_topic
@@ -139,16 +140,21 @@ def test_a_project_keeps_old_records_also_after_clear(file, saved):
 
 
 @pytest.mark.parametrize("chosen", ['config = { "retention.ms" = "1d" }', '[settings]\n"log.retention.hours" = 24'])
-def test_a_project_whose_retention_is_set_does_not_start(file, chosen):
-    with (
-        pytest.raises(ConfigError, match=r'`"retention.ms" = -1`.*`now = true`'),
-        KafkaBroker(project=declare(file, chosen)),
-    ):
-        pass
-    others = [] if chosen.startswith("config") else [chosen]
-    for lines in (["now = true", chosen], ['config = { "retention.ms" = -1 }', *others]):
-        with KafkaBroker(project=declare(file, *lines)) as kafka:
-            assert len(retained(kafka)) == 2
+def test_a_kit_lifts_the_retention_of_its_project_only_for_old_records(file, chosen, caplog):
+    with KafkaBroker(project=declare(file, chosen)) as kafka:
+        assert (retained(kafka), kafka.describe_topic(TOPIC).settings) == ([OLD, NOW], KEPT)
+    notice = f"t gets retention.ms=-1 instead of {DAY}"
+    assert caplog.text.count(notice) == 1
+    assert notice in kit_project(str(file.with_name("pykbroker.toml"))).notices[-1]  # pytest and `run` print these
+    declared = {"retention.ms": str(DAY)} if chosen.startswith("config") else {}
+    for timestamp, lines in ((OLD, ["now = true", chosen]), (NOW, [chosen])):
+        with KafkaBroker(project=declare(write_saved(file, [timestamp]), *lines)) as kafka:
+            assert (len(retained(kafka)), kafka.describe_topic(TOPIC).settings) == (1, declared)
+
+
+def test_a_kit_accepts_records_of_its_project_that_have_grown_too_old_to_write(file):
+    with KafkaBroker(project=declare(file, 'config = { "message.timestamp.before.max.ms" = "1d" }')) as kafka:
+        assert retained(kafka) == [OLD, NOW]
 
 
 SMALL = {"retention.bytes": "2000", "segment.bytes": "1048576"}

@@ -11,6 +11,7 @@ from pykbroker.admin.project.state import StartRecords, StartTopic
 from pykbroker.config.known_names import KAFKA_VERSION
 from pykbroker.isolation.kit import get_logger
 from pykbroker.node.plan import OWN_SETTINGS
+from pykbroker.project.configs import assumed_broker
 from pykbroker.project.model import Project
 from pykbroker.project.reader import read_project
 from pykbroker.project.stamps import Stamp, named_files, stamp_of
@@ -26,7 +27,10 @@ class KitProject:
     def __init__(self, declared: Project, schemas: str | None, files: list[str]) -> None:
         self.declared, self.files, self._schemas = declared, files, schemas
         warnings: list[str] = []
-        self._state = prepare(declared, {}, warnings.append, schemas=schemas)
+        self._state = _for_tests(prepare(declared, {}, warnings.append, schemas=schemas))
+        # A kit's log is seldom shown, and the user must learn that a declared config does not apply.
+        warnings += (lifted := _lift_notices(self._state, declared))
+        self._state = self._state._replace(warnings=self._state.warnings.union(lifted))
         # Only the reading shows which files a schema imports.
         named = set(files)
         imported = [file for file in map(str, self._state.schema_files) if file not in named]
@@ -61,11 +65,30 @@ class KitProject:
         return state._replace(topics=state.topics | others.topics)
 
     def _prepare(self, counts: tuple[tuple[str, int], ...]) -> StartState:
-        return prepare(self.declared, dict(counts), self._warn, schemas=self._schemas)
+        return _for_tests(prepare(self.declared, dict(counts), self._warn, schemas=self._schemas))
 
     def _warn(self, warning: str) -> None:
         if warning not in self._state.warnings:
             LOG.warning("%s", warning)
+
+
+def _for_tests(state: StartState) -> StartState:
+    """Marks the records, because a test must not begin to fail when they have grown too old for their topic."""
+    marked = {
+        name: state.topics[name]._replace(records=records._replace(is_for_tests=True))
+        for name, records in state.files.items()
+    }
+    return state._replace(topics=state.topics | marked)
+
+
+def _lift_notices(state: StartState, project: Project) -> list[str]:
+    if not any(records.extent for records in state.files.values()):
+        return []
+    from pykbroker.admin.project.lifting import overruling
+
+    broker = assumed_broker(project)
+    topics = state.topics.items()
+    return [f"{topic.origin}: {lift.notice(name)}" for name, topic in topics for lift in overruling(topic, broker)]
 
 
 def _emptied(topic: StartTopic) -> StartTopic:

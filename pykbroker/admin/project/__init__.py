@@ -14,6 +14,7 @@ batches     encodes its records as batches, which are the same at each start and
 loading     writes each record once
 dormant     lets a kit create a topic's logs and records at their first use
 ledger      the topic that lists the loads that have begun and ended
+same_records  finds whether a topic has the records that an edited file or other options give
 served      what a cluster knows of its project
 comparing   finds how a running cluster differs from its project; schema_differences does so for the registry
 updating    removes the differences that cost no data, for `pykbroker apply`

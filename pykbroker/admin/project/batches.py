@@ -1,6 +1,6 @@
 """Encodes the records of a file as batches, which are the same at each start and on each node. Raises ConfigError."""
 
-from collections.abc import Generator, Iterable, Sequence
+from collections.abc import Generator, Iterable, Iterator, Sequence
 from itertools import count
 from typing import Final, NamedTuple
 
@@ -21,17 +21,23 @@ class Chunk(NamedTuple):
     batches: list[Batch]
 
 
+def placed(records: Iterable[NewRecord], file: RecordsFile, partitions: int) -> Iterator[tuple[int, NewRecord]]:
+    """Yields each record after its partition."""
+    round_robin, partitioner = count(), chosen(None, WriteRules(file.partitioner, window=file.types.window))
+    for record in records:
+        try:
+            yield choose_partition(file.topic, partitions, record, round_robin, partitioner), record
+        except KafkaError as error:
+            raise ProjectError(f"{file.path}: {error.message}") from None
+
+
 def chunks_of(
     records: Iterable[NewRecord], topic: Target, file: RecordsFile, totals: list[int], skipped: Sequence[int]
 ) -> Generator[Chunk, None, None]:
     """Counts each partition's records in `totals`, and leaves out the first `skipped` of them."""
     chunk: list[NewRecord] = []
-    round_robin, size, partitioner = count(), 0, chosen(None, WriteRules(file.partitioner, window=file.types.window))
-    for record in records:
-        try:
-            number = choose_partition(topic.topic, len(totals), record, round_robin, partitioner)
-        except KafkaError as error:
-            raise ProjectError(f"{file.path}: {error.message}") from None
+    size = 0
+    for number, record in placed(records, file, len(totals)):
         totals[number] += 1
         if totals[number] > skipped[number]:
             chunk.append(record._replace(partition=number))

@@ -17,7 +17,6 @@ from pykbroker.admin.project.types import with_rules
 from pykbroker.admin.records.sending import Target
 from pykbroker.clock import SystemClock
 from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.known_names import KAFKA_VERSION
 from pykbroker.config.stored_min_isr import MIN_ISR
 from pykbroker.config.topic_config import TopicConfig
 from pykbroker.config.validation.validate import validate_topic_overrides
@@ -26,6 +25,7 @@ from pykbroker.ids import TopicPartition
 from pykbroker.loading.expiry import PartitionSizes, check_create_time
 from pykbroker.loading.limits import CREATE_TIME, Extent, Limits, as_configs
 from pykbroker.log import validator
+from pykbroker.project.configs import assumed_broker
 from pykbroker.project.model import Project, ProjectError, RecordsFile
 from pykbroker.serde.data_types import NO_RULES, NO_TYPES
 from pykbroker.serde.framing import part_has_schema
@@ -44,7 +44,7 @@ def with_files(
     Also returns the time in ms at which the age of a record can first change the result.
     """
     rehearsal, topics, room, until = Rehearsal(state.schemas), dict(state.topics), _MAX_KEPT_BYTES, inf
-    assumed = config or _assumed_broker(project)
+    assumed = config or assumed_broker(project)
     if state.compatibility is not None:
         set_level(state.compatibility, rehearsal.schemas)
     if state.schemas is not None:
@@ -98,12 +98,6 @@ def with_files(
 def _result_changes_at(summary: Summary, limits: Limits, now: int) -> float:
     """Returns the time at which the topic may begin to reject the oldest record."""
     return now if limits.limits_age and summary.oldest < inf else inf
-
-
-def _assumed_broker(project: Project) -> BrokerConfig:
-    """Returns the config of a kit that has no settings of its own."""
-    settings = {name: text for name, text in project.settings.items() if "${" not in text}
-    return BrokerConfig(settings | {KAFKA_VERSION: project.kafka_version or ""})
 
 
 def _without_plain(

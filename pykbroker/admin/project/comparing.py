@@ -9,7 +9,7 @@ from pykbroker.admin.json_values import to_json
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.project import cache
-from pykbroker.admin.project.ledger import ENDED, Ledger, content_digest
+from pykbroker.admin.project.ledger import Ledger, content_digest
 from pykbroker.admin.project.served import (
     CONFIGS,
     LEVELS,
@@ -18,6 +18,7 @@ from pykbroker.admin.project.served import (
     ServedProject,
     config_entries,
     declared_names,
+    known_names,
     topic_entry,
     topic_in,
 )
@@ -66,10 +67,13 @@ async def compare(
             *await _setting_differences(cluster, project, warn),
             *await _feature_differences(cluster, project, warn),
         ]
-    known = served.declarations.load()
-    topics = {*state.topics, *map(topic_in, known.get(TOPICS, ())), PROJECT_TOPIC}
+    stored = served.declarations.load()
+    topics = {*state.topics, *map(topic_in, stored.get(TOPICS, ())), PROJECT_TOPIC}
     survey = await cluster.brokers.call_any(survey_topics, list(topics))
-    names = declared_names(state, survey)
+    known = known_names(cluster, state, survey, stored)
+    if known != stored:  # the rest may fail
+        served.declarations.save(known)
+    names = declared_names(state, survey, known)
     dropped = {kind: sorted(set(known.get(kind, ())) - set(own)) for kind, own in names.items()}
     differences: list[Difference] = []
     if state.schemas or state.compatibility or dropped[SUBJECTS] or dropped[LEVELS]:
@@ -265,8 +269,7 @@ async def _topic_differences(
             }
             differences += _shape_differences(name, topic, existing, removed, survey.brokers, config, contents[name])
             if topic.records:
-                identity = survey.ids[name]
-                loaded = ledger.get(identity, ENDED) or served.loaded.get(identity)
+                loaded = await _loaded_digest(cluster, ledger, survey.ids[name], topic.records)
         if topic.records:
             differences += _records_differences(name, topic.records, loaded, contents.get(name, []), blocked_subjects)
     undeclared = sorted(name for name in survey.existing if topic_entry(survey, name) in dropped_topics)
@@ -274,6 +277,18 @@ async def _topic_differences(
         *differences,
         *(Difference(Kind.UNDECLARED_TOPIC, name, obstacle=Obstacle.LOSES_DATA) for name in undeclared),
     ]
+
+
+async def _loaded_digest(cluster: Cluster, ledger: Ledger, identity: str, records: StartRecords) -> str | None:
+    """Returns the digest of the file that the topic got. That is the present one if it gives the same records."""
+    served = cluster.part(ServedProject)
+    loaded = served.loaded.get(identity) or ledger.loaded(identity)
+    if loaded and loaded.digest != records.digest:
+        from pykbroker.admin.project.same_records import has_same_records
+
+        if await has_same_records(cluster, identity, records, loaded):
+            loaded = served.loaded[identity] = loaded._replace(digest=records.digest)
+    return loaded.digest if loaded else None
 
 
 async def _with_rejected_loads(

@@ -1,7 +1,8 @@
 """The compacted topic that lists the loads of records files, and the broker calls that find how far a load has got.
 
 It is an ordinary topic, so all nodes share it, and Apache Kafka can open it. A key is `TOPIC_ID begun` or
-`TOPIC_ID ended`, and the value is the file's digest. A topic that is created again has a new id, and is loaded again.
+`TOPIC_ID ended`. The value is the file's digest, which `begun` follows with the number of partitions. A topic that is
+created again has a new id, and is loaded again.
 """
 
 import hashlib
@@ -12,7 +13,7 @@ from typing import Final, NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call
-from pykbroker.admin.project.state import StartTopic, Warn
+from pykbroker.admin.project.state import Loaded, StartTopic, Warn
 from pykbroker.admin.project.topics import create_missing, survey_topics
 from pykbroker.admin.records.remote_log import RemoteLog
 from pykbroker.admin.records.remote_partitions import log_at
@@ -21,10 +22,17 @@ from pykbroker.admin.topics import topic_id
 from pykbroker.controller_link.internal_replicas import KAFKAS_REPLICAS
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import PROJECT_TOPIC
+from pykbroker.registry.claims import producer_id_at
+from pykbroker.registry.store import TailPosition
 from pykbroker.serde.record import NewRecord
 
 BEGUN, ENDED = "begun", "ended"
 _CONFIG: Final = {"cleanup.policy": "compact"}
+
+
+class Note(NamedTuple):
+    text: str
+    timestamp: int
 
 
 class Ledger:
@@ -32,17 +40,25 @@ class Ledger:
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self._entries: dict[str, str] = {}
+        self._entries: dict[str, Note] = {}
         self._offset = 0
 
     async def refresh(self) -> None:
         [leader, *_] = (await target(self._cluster, PROJECT_TOPIC)).leaders
-        caller = _nearest(self._cluster, leader)
+        caller = nearest(self._cluster, leader)
         entries, self._offset = await self._cluster.brokers.call(caller, read_entries, leader, self._offset)
         self._entries |= entries
 
     def get(self, identity: str, stage: str) -> str | None:
-        return self._entries.get(f"{identity} {stage}")
+        note = self._entries.get(f"{identity} {stage}")
+        return note.text if note else None
+
+    def loaded(self, identity: str) -> Loaded | None:
+        """Returns the load that has ended."""
+        if (digest := self.get(identity, ENDED)) is None:
+            return None
+        plan, since = self._entries.get(f"{identity} {BEGUN}", Note("", 0))
+        return Loaded(digest, int(plan.partition(" ")[2] or 0), since)
 
     async def add(self, stage: str, digests: Mapping[str, str]) -> None:
         """Notes the digests, which are by topic id."""
@@ -60,6 +76,11 @@ class End(NamedTuple):
 
     offset: int
     producer_id: int | None
+
+
+def producer_id_for(identity: str) -> int:
+    """Returns the producer id with which all nodes load the topic that has this id."""
+    return producer_id_at(TailPosition(identity, 0, 0))
 
 
 async def ensure_compacted(cluster: Cluster, name: str, warn: Warn) -> None:
@@ -87,7 +108,7 @@ async def target(cluster: Cluster, topic: str) -> Target:
 async def ends_of(cluster: Cluster, topic: str) -> list[End]:
     leaders = enumerate((await target(cluster, topic)).leaders)
     call = cluster.brokers.call
-    return [await call(_nearest(cluster, leader), read_end, leader, topic, number) for number, leader in leaders]
+    return [await call(nearest(cluster, leader), read_end, leader, topic, number) for number, leader in leaders]
 
 
 async def end_offsets(cluster: Cluster, topic: str) -> list[int]:
@@ -97,7 +118,7 @@ async def end_offsets(cluster: Cluster, topic: str) -> list[int]:
     offsets: dict[int, int] = {}
     for leader in set(leaders):
         numbers = [number for number, own in enumerate(leaders) if own == leader]
-        found = await cluster.brokers.call(_nearest(cluster, leader), read_end_offsets, leader, topic, numbers)
+        found = await cluster.brokers.call(nearest(cluster, leader), read_end_offsets, leader, topic, numbers)
         offsets.update(zip(numbers, found, strict=True))
     return [offsets[number] for number in range(len(leaders))]
 
@@ -105,33 +126,33 @@ async def end_offsets(cluster: Cluster, topic: str) -> list[int]:
 async def content_digest(cluster: Cluster, topic: str) -> str:
     """Returns a digest of the records in the topic's first partition."""
     [leader, *_] = (await target(cluster, topic)).leaders
-    return await cluster.brokers.call(_nearest(cluster, leader), read_digest, leader, topic)
+    return await cluster.brokers.call(nearest(cluster, leader), read_digest, leader, topic)
 
 
-def _nearest(cluster: Cluster, leader: int) -> int:
+def nearest(cluster: Cluster, leader: int) -> int:
     return leader if leader in cluster.brokers.ids else cluster.brokers.ids[0]
 
 
-def _log(local: LocalBroker, leader: int, topic: str, number: int) -> RemoteLog:
+def log_of(local: LocalBroker, leader: int, topic: str, number: int) -> RemoteLog:
     if leader == local.broker.node_id:
         return RemoteLog(local.client.ask, TopicPartition(topic, number), committed=False)
     return log_at(local, leader, topic, number, committed=False)
 
 
 @broker_call
-async def read_entries(local: LocalBroker, leader: int, offset: int) -> tuple[dict[str, str], int]:
-    log, entries = _log(local, leader, PROJECT_TOPIC, 0), {}
+async def read_entries(local: LocalBroker, leader: int, offset: int) -> tuple[dict[str, Note], int]:
+    log, entries = log_of(local, leader, PROJECT_TOPIC, 0), {}
     offset, end = max(offset, await log.start()), await log.end()
     while offset < end:
         records, offset = await log.read(offset, end)
         for record in records:
-            entries[str(record.key or b"", "latin-1")] = str(record.value or b"", "latin-1")
+            entries[str(record.key or b"", "latin-1")] = Note(str(record.value or b"", "latin-1"), record.timestamp)
     return entries, offset
 
 
 @broker_call
 async def read_end(local: LocalBroker, leader: int, topic: str, number: int) -> End:
-    log = _log(local, leader, topic, number)
+    log = log_of(local, leader, topic, number)
     end = await log.end()
     return End(end, await log.producer_at(end - 1) if end and end > await log.start() else None)
 
@@ -145,13 +166,13 @@ async def read_end_offsets(local: LocalBroker, leader: int, topic: str, numbers:
         if own is not None and own.is_leader and own.log.high_watermark == own.log.log_end_offset:
             offsets.append(own.log.high_watermark)
         else:
-            offsets.append(await _log(local, leader, topic, number).end())
+            offsets.append(await log_of(local, leader, topic, number).end())
     return offsets
 
 
 @broker_call
 async def read_digest(local: LocalBroker, leader: int, topic: str) -> str:
-    log, digest = _log(local, leader, topic, 0), hashlib.sha256()
+    log, digest = log_of(local, leader, topic, 0), hashlib.sha256()
     offset, end = await log.start(), await log.end()
     while offset < end:
         records, offset = await log.read(offset, end)

@@ -3,6 +3,7 @@
 The same applies to the timestamps of a file with `timestamp_field`.
 
 A retention that the user has set is never lifted. A load that it would undo is rejected with ConfigError instead.
+Only a test kit lifts the limits on a record's age in any case.
 """
 
 from collections.abc import Container, Mapping
@@ -21,6 +22,7 @@ from pykbroker.project.model import ProjectError
 from pykbroker.serde.options import PROJECT
 
 _RETENTIONS = RETENTION, RETENTION_BYTES
+_AGE_LIMITS = RETENTION, "message.timestamp.before.max.ms", "message.timestamp.difference.max.ms"
 
 
 class Rejected(ProjectError):
@@ -43,16 +45,42 @@ async def lifts_of(
 def check_new(name: str, topic: StartTopic, broker: BrokerConfig) -> None:
     """Raises Rejected if a broker with these settings would not create the topic. It needs no running broker."""
     if (records := topic.records) is not None and records.extent is not None:
-        limits = Limits.of(TopicConfig.build(broker, topic.config)).changed(
-            CREATE_TIME if records.final_configs else {}
-        )
-        on_broker = [key for key in _RETENTIONS if any(map(broker.is_set, TOPIC_SYNONYMS[key]))]
+        limits = _new_limits(topic, records, broker)
+        on_broker = [key for key in _RETENTIONS if _is_set(broker, key)]
         _check_new(name, topic.config, records, limits, SystemClock().wall_ms(), on_broker)
+
+
+def overruling(topic: StartTopic, broker: BrokerConfig) -> list[Lift]:
+    """Returns the lifts that a kit with these settings makes although the user has set those configs."""
+    if (records := topic.records) is None or records.extent is None:
+        return []
+    return [
+        lift
+        for lift in _lifts(records, _new_limits(topic, records, broker), SystemClock().wall_ms())
+        if lift.name in records.declared or (lift.name == RETENTION and _is_set(broker, RETENTION))
+    ]
+
+
+def _new_limits(topic: StartTopic, records: StartRecords, broker: BrokerConfig) -> Limits:
+    return Limits.of(TopicConfig.build(broker, topic.config)).changed(CREATE_TIME if records.final_configs else {})
+
+
+def _is_set(broker: BrokerConfig, key: str) -> bool:
+    return any(map(broker.is_set, TOPIC_SYNONYMS[key]))
 
 
 def _lifts(records: StartRecords, limits: Limits, now: int) -> list[Lift]:
     assert records.extent is not None
-    return [lift for lift in limits.lifts(records.extent, now) if lift.name not in records.declared]
+    return [
+        lift
+        for lift in limits.lifts(records.extent, now)
+        if lift.name not in records.declared or _yields(records, lift.name)
+    ]
+
+
+def _yields(records: StartRecords, key: str) -> bool:
+    """Returns whether the config is lifted even if the user has set it."""
+    return records.is_for_tests and key in _AGE_LIMITS
 
 
 def _check_new(
@@ -107,6 +135,8 @@ async def _limits(
 
 def _is_chosen(records: StartRecords, key: str, own: str | None, *, is_set_on_broker: bool) -> bool:
     """Returns whether the user has set the topic's retention. A value that the file has brought does not count."""
+    if _yields(records, key):
+        return False
     if key in records.declared:
         return True
     if own is None:

@@ -28,9 +28,10 @@ from pykbroker.admin.project.ledger import (
     ends_of,
     ensure_compacted,
     identity_of,
+    producer_id_for,
     target,
 )
-from pykbroker.admin.project.state import StartRecords, Warn
+from pykbroker.admin.project.state import Loaded, StartRecords, Warn
 from pykbroker.admin.records.flushing import flush_topics
 from pykbroker.admin.records.sending import Batch, RecordRejected, Target, send
 from pykbroker.errors import KafkaError
@@ -38,8 +39,7 @@ from pykbroker.isolation.kit import get_logger
 from pykbroker.metadata.topic_names import PROJECT_TOPIC
 from pykbroker.project.model import ProjectError, RecordsFile
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.registry.claims import as_producer, producer_id_at
-from pykbroker.registry.store import TailPosition
+from pykbroker.registry.claims import as_producer
 from pykbroker.serde.record import NewRecord
 from pykbroker.text import words
 
@@ -116,8 +116,9 @@ async def _examine(
     ends = await ends_of(cluster, name)
     progress = _progress(identity, [end.offset for end in ends])
     await ledger.refresh()  # another node may have written those records just now
-    if (loaded := ledger.get(identity, ENDED)) is not None:
-        return None if loaded == records.digest else f"has changed since it was loaded into {name}"
+    if loaded := ledger.loaded(identity):
+        is_loaded = loaded.digest == records.digest or await _adopt(cluster, ledger, identity, records, loaded)
+        return None if is_loaded else f"has changed since it was loaded into {name}"
     if (begun := ledger.get(identity, BEGUN)) is None:
         if any(end.producer_id == progress.producer_id for end in ends):
             return f"may be only partly loaded into {name}, because the note of which file was loaded is lost"
@@ -125,6 +126,19 @@ async def _examine(
     if begun != _plan(records, ends) or _has_foreign_records(ends, progress):
         return f"is only partly loaded, because it or the topic {name} has changed since an interrupted start"
     return _Load(name, identity, progress, None)
+
+
+async def _adopt(cluster: Cluster, ledger: Ledger, identity: str, records: StartRecords, loaded: Loaded) -> bool:
+    """Notes a changed file as loaded if it gives the same records. Returns whether it did. Never prevents the start."""
+    from pykbroker.admin.project.same_records import has_same_records
+
+    try:
+        if is_same := await has_same_records(cluster, identity, records, loaded):
+            await ledger.add(ENDED, {identity: records.digest})
+    except (KafkaError, BrokerUnavailable) as error:
+        LOG.info("Cannot check whether %s still gives the loaded records: %s", records.file.path, error)
+        return False
+    return is_same
 
 
 async def _restore_lost(
@@ -140,7 +154,11 @@ async def _restore_lost(
         return None
     progress = _progress(identity, [end.offset for end in ends])
     loss = f"{name} has lost records"
-    if ledger.get(identity, BEGUN) != _plan(records, ends) or _has_foreign_records(ends, progress):
+    if (
+        not (loaded := ledger.loaded(identity))
+        or loaded.partitions != len(ends)
+        or _has_foreign_records(ends, progress)
+    ):
         return f"is only partly loaded, because {loss} and has changed since"
     LOG.warning("Completing the load of %s, because %s, as after a power failure", records.file.path, loss)
     try:
@@ -152,7 +170,7 @@ async def _restore_lost(
 
 
 def _progress(identity: str, offsets: list[int]) -> Progress:
-    return Progress(producer_id_at(TailPosition(identity, 0, 0)), offsets)
+    return Progress(producer_id_for(identity), offsets)
 
 
 def _plan(records: StartRecords, ends: Sized) -> str:

@@ -10,8 +10,8 @@ import trio
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.operation import operation
 from pykbroker.admin.project.preparing import prepare
-from pykbroker.admin.project.state import StartState
-from pykbroker.admin.project.topics import Survey, survey_topics
+from pykbroker.admin.project.state import Loaded, StartState
+from pykbroker.admin.project.topics import CreatedTopics, Survey, survey_topics
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.values import definitions_for, release_in
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 _TIMESTAMP_STEP_NS = 2 * 10**9  # of the coarsest file system
 TOPICS, CONFIGS, SUBJECTS, LEVELS = "topics", "configs", "subjects", "compatibility"  # the kinds of declared names
+Names = dict[str, list[str]]  # by kind
 
 
 class Declarations(Protocol):
@@ -47,7 +48,7 @@ class ServedProject:
         self.declarations: Declarations | None = None
         # If this is set, a start reports the problem of a Conflict to it instead of failing.
         self.on_conflict: Callable[[str], None] | None = None
-        self.loaded: dict[str, str] = {}  # the digests of records files by topic id, if the cluster has no ledger
+        self.loaded: dict[str, Loaded] = {}  # by topic id, if the ledger lacks the load or has an earlier digest
         self.lock = trio.Lock()
         self._cached: tuple[object, StartState] | None = None
 
@@ -140,10 +141,21 @@ def config_entries(survey: Survey, name: str, config: Mapping[str, str]) -> dict
     return {f"{topic_entry(survey, name)} {key}={value}": key for key, value in config.items()}
 
 
-def declared_names(state: StartState, survey: Survey) -> dict[str, list[str]]:
+def known_names(cluster: Cluster, state: StartState, survey: Survey, stored: Names) -> Names:
+    """Returns the stored names with the topics that the project has created since. Only those are ever reported."""
+    created = cluster.part(CreatedTopics).names
+    new = created & state.topics.keys() & survey.existing.keys()
+    created -= new
+    # Earlier releases have stored each declared topic.
+    others = {name for name, rules in state.rules.items() if rules.is_left_to_streams}
+    topics = {entry for entry in stored.get(TOPICS, ()) if topic_in(entry) not in others}
+    return stored | {TOPICS: sorted(topics.union(topic_entry(survey, name) for name in new))}
+
+
+def declared_names(state: StartState, survey: Survey, known: Names) -> Names:
     topics = sorted(state.topics.keys() & survey.existing)
     return {
-        TOPICS: [topic_entry(survey, name) for name in topics],
+        TOPICS: sorted({topic_entry(survey, name) for name in topics}.intersection(known[TOPICS])),
         CONFIGS: [entry for name in topics for entry in config_entries(survey, name, state.topics[name].config)],
         SUBJECTS: sorted(set(state.schemas.subjects)) if state.schemas else [],
         LEVELS: [""] if state.compatibility else [],
@@ -156,9 +168,12 @@ async def note_start(cluster: Cluster, state: StartState) -> None:
     if served.declarations is None:
         return
     served.reuse(state)
-    known, survey = served.declarations.load(), await cluster.brokers.call_any(survey_topics, list(state.topics))
-    names = {kind: sorted({*own, *known.get(kind, ())}) for kind, own in declared_names(state, survey).items()}
-    if names != known:
+    stored, survey = served.declarations.load(), await cluster.brokers.call_any(survey_topics, list(state.topics))
+    known = known_names(cluster, state, survey, stored)
+    names = {kind: sorted({*own, *known.get(kind, ())}) for kind, own in declared_names(state, survey, known).items()}
+    if names != stored:
         served.declarations.save(names)
     for name, records in () if cluster.has_persistent_data else state.files.items():
-        served.loaded[survey.ids.get(name, "")] = records.digest
+        if name in survey.existing:
+            partitions, since = survey.existing[name].partitions, served.read_at_ns // 10**6
+            served.loaded[survey.ids[name]] = Loaded(records.digest, partitions, since, records.summary.records)

@@ -38,6 +38,7 @@ class StartRecords(NamedTuple):
     `kept` has the records of a small file, with the schema ids of `StartState.registry_records`. A saved topic or a
     dump has `saved` and an `extent`, for which a new topic's limits are lifted, except those that are `declared`.
     Its `final_configs` are from Limits.after_filling(). With `timestamp_field`, `extent` has only the timestamps.
+    With `is_for_tests`, no limit on their age can reject the load.
     """
 
     file: "RecordsFile"
@@ -48,6 +49,19 @@ class StartRecords(NamedTuple):
     extent: "Extent | None" = None
     declared: Mapping[str, str] = {}
     final_configs: Mapping[str, str | None] = {}
+    is_for_tests: bool = False
+
+
+class Loaded(NamedTuple):
+    """A finished load, with the topic's `partitions` then. Records without a timestamp got one from `since` (ms) on.
+
+    `records` is their number, or None if the project's producer id marks them. `partitions` is 0 if it is unknown.
+    """
+
+    digest: str
+    partitions: int
+    since: int
+    records: int | None = None
 
 
 class StartTopic(NamedTuple):

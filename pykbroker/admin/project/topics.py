@@ -48,6 +48,13 @@ class Survey(NamedTuple):
     ids: dict[str, str]
 
 
+class CreatedTopics:
+    """A part of a cluster: the topics that create_missing() has created, and that no declarations list yet."""
+
+    def __init__(self, _: Cluster) -> None:
+        self.names: set[str] = set()
+
+
 async def create_missing(cluster: Cluster, topics: Mapping[str, StartTopic], warn: Warn) -> set[str]:
     """Returns the names of the new topics, when all brokers serve them.
 
@@ -76,6 +83,7 @@ async def create_missing(cluster: Cluster, topics: Mapping[str, StartTopic], war
             advice = _how_to_change(name, existing, wanted)
             warn(f"{topic.origin}: the topic {name} exists with {differences}, and is left as it is. {advice}")
     created, colliding = set(missing), []
+    cluster.part(CreatedTopics).names |= created
     for request in _requests(missing, survey.default_partitions):
         for name, code, message in await cluster.brokers.call_any(request_creations, request):
             error = KafkaError(ErrorCode(code), message)
@@ -89,6 +97,7 @@ async def create_missing(cluster: Cluster, topics: Mapping[str, StartTopic], war
             elif code != ErrorCode.TOPIC_ALREADY_EXISTS:
                 raise cannot_create(name, topics[name], error)
             created.remove(name)
+            cluster.part(CreatedTopics).names.discard(name)
 
     async def are_served() -> bool | None:
         names = [name for name in topics if name not in colliding]

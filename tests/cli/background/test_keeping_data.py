@@ -50,9 +50,12 @@ def test_apply_leaves_the_configs_and_topics_of_an_application(cli, make_project
         assert ("segment.ms" in shown) == bool(config)
 
     (shop / "pykbroker.toml").write_text(TOPICS)
-    assert "changelog is no longer declared" in cli(shop, "apply", 1)
-    cli(shop, "topics delete -y changelog")
-    cli(shop, create)
+    assert "matches its project" in cli(shop, "apply")
+
+    (shop / "pykbroker.toml").write_text(TOPICS.replace("[topics.bills]", ""))
+    assert "bills is no longer declared" in cli(shop, "apply", 1)
+    cli(shop, "topics delete -y bills")
+    cli(shop, "topics create bills")
     assert "matches its project" in cli(shop, "apply")
 
 

@@ -186,6 +186,7 @@ def test_each_option_of_produce_and_load_has_a_key():
         "--key-type",
         "--value-type",
     }
+    own["--input"] += ("records",)  # which `load` reads without an option
     assert all(own[flag] in ((), key.choices) for flag, key in keys.items())
     assert set(RecordsFile._fields) == {"path", "topic", "types", *RECORDS_KEYS}
 

@@ -7,10 +7,12 @@ import pytest
 
 from pykbroker.admin.project import checking, prepare
 from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.project import records as project_records
 from pykbroker.project.model import ProjectError
 from pykbroker.project.reader import read_project
-from pykbroker.project.records import read_records, read_saved
+from pykbroker.project.records import read_records
 from pykbroker.serde import saved_topic
+from pykbroker.serde.data_types import NO_RULES, NO_TYPES
 from pykbroker.serde.dumps import reader
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.schema_file import parse_given
@@ -20,6 +22,10 @@ from pykbroker.testing import KafkaBroker
 RECORD = NewRecord(b"v", b"k", [], 1, 1000)
 SAVED = saved_topic.head_line("old", 2, {}) + saved_topic.record_line(RECORD) + saved_topic.END_LINE
 DUMP = '{"topic":"old","partition":1,"offset":0,"tstype":"create","ts":1000,"broker":1,"key":"k","payload":"v"}\n'
+
+
+def read_saved(file, warn):
+    return project_records.read_saved(file, warn, NO_RULES, NO_TYPES, lambda _: (None, None))
 
 
 @pytest.fixture

@@ -7,20 +7,17 @@ from collections.abc import Iterable, Iterator
 
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.temporary.sorting import Entry, Sorted
-from pykbroker.serde.temporary.spool import RecordSpool, Spool
+from pykbroker.serde.temporary.spool import Spool
 
 
 class KeyOrder:
     """The records, of which only those of the keys in `split` have changed places. Raises ValueError.
 
-    The constructor reads all records. It keeps the keys in memory, and a stream's records in a temporary file.
+    The constructor reads all records, and keeps the keys in memory. `records` is iterated repeatedly.
     """
 
     def __init__(self, records: Iterable[NewRecord]) -> None:
         self._source = records
-        if isinstance(records, Iterator):
-            self._source = spooled = RecordSpool()
-            records = spooled.passing(records)
         self.split: set[bytes] = set()
         places: dict[bytes, int | None] = {}
         for _, key, _, partition, _, _ in records:

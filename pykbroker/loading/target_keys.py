@@ -75,9 +75,9 @@ class TargetKeys:
         """Returns the partitioners that no key contradicts."""
         return self._check.matching
 
-    def likeliest(self) -> Partitioner | None:
-        """Returns the preferred one of `matching`, or else the partitioner that few keys contradict."""
-        return self.matching[0] if self.matching else prevailing(list(self.places.items()), self._partitions)
+    def likeliest(self) -> tuple[Partitioner, ...]:
+        """Returns `matching`, or else the partitioner that few keys contradict, or none."""
+        return self.matching or prevailing(list(self.places.items()), self._partitions)
 
     def partition_of(self, key: bytes, proposed: int) -> int:
         """Returns `proposed`, unless the topic has the key only in other partitions."""

@@ -3,6 +3,7 @@
 import json
 import random
 import time
+from unittest.mock import patch
 from urllib.request import Request, urlopen
 
 import pytest
@@ -113,12 +114,24 @@ def test_a_dump_is_placed_by_key_if_the_topic_lacks_its_partitions(dump, front_e
 
 
 @pytest.mark.parametrize("front_end", FILLING)
-@pytest.mark.parametrize("count", [1, 20])
-def test_a_dump_that_splits_keys_gets_a_warning(dump, front_end, count):
-    records = [record(key=key) for key in KEYS[:count]]
+def test_a_dump_of_a_topic_with_fewer_partitions_is_placed_by_key(dump, front_end):
+    outcome = outcome_of(front_end, dump(keyed(2, CRC32), "pay.DLT"), partitions=3)
+    assert (places(outcome.records), "placed again" in outcome.said) == (places(keyed(3, CRC32)), True)
+
+
+@pytest.mark.parametrize("front_end", FILLING)
+def test_a_dump_whose_one_key_fits_by_chance_gets_a_warning(dump, front_end):
+    records = [record(key=next(key for key in KEYS if FNV1A.partition(key, 3) == 0 != MURMUR2.partition(key, 3)))]
     outcome = outcome_of(front_end, dump(records, "pay.DLT"), partitions=3)
     assert outcome.partitions == {0: records}
     assert "producers may send the same keys to others of the 3 partitions" in outcome.said
+
+
+@pytest.mark.parametrize("front_end", ["command", "pipe", "kit", "project"])
+def test_a_dump_creates_the_fewest_partitions_that_explain_its_keys(dump, front_end):
+    records = [own for own in keyed(7, CRC32) if own.partition < 5]
+    with patch("tests.loading.front_ends.by_partition", lambda kafka: kafka.describe_topic(TOPIC).partitions):
+        assert outcome_of(front_end, dump(records, TOPIC)).partitions == 7
 
 
 @pytest.mark.parametrize("front_end", FILLING)
@@ -132,7 +145,7 @@ def test_a_dump_whose_keys_stay_together_gets_none(dump, front_end):
 @pytest.mark.parametrize("before", [1, 6])
 def test_by_key_partitions_again(dump, front_end, before):
     outcome = outcome_of(front_end, dump(keyed(before), "pay.DLT"), partitions=3, options=["by_key"])
-    assert (places(outcome.records), "partitions" in outcome.said) == (places(keyed(3)), False)
+    assert (places(outcome.records), "partitioned again" in outcome.said) == (places(keyed(3)), False)
 
 
 APPENDING = ["command", "pipe", "kit", "page"]  # a project fills only an empty topic
@@ -276,7 +289,7 @@ def framed_keys(schema_id, hashed_id):
 @pytest.mark.parametrize("front_end", APPENDING)
 @pytest.mark.parametrize("is_declared", [True, False])
 @pytest.mark.parametrize("hashed_id", [1, 2])
-def test_the_partitions_of_keys_are_checked_with_their_new_ids(saved, tmp_path, front_end, is_declared, hashed_id):
+def test_keys_are_placed_by_their_new_ids(saved, tmp_path, front_end, is_declared, hashed_id):
     def prepare(kafka):
         delete_an_id(kafka)
         having(present)(kafka)
@@ -287,12 +300,8 @@ def test_the_partitions_of_keys_are_checked_with_their_new_ids(saved, tmp_path, 
     )
     path = saved(framed_keys(1, hashed_id), 6, schemas=[KEY_SCHEMA])
     outcome = outcome_of(front_end, path, project=project, prepare=prepare)
-    if hashed_id == 1:
-        assert (outcome.has_failed, len(outcome.records)) == (True, len(present))
-        assert "by-key" in outcome.said.replace("_", "-")
-    else:
-        assert (outcome.has_failed, all_places(outcome.records)) == (False, all_places(framed_keys(2, 2)))
-        assert "rewrote the schema id 1 to 2 in 20 keys" in outcome.said
+    assert (outcome.has_failed, all_places(outcome.records)) == (False, all_places(framed_keys(2, 2)))
+    assert "rewrote the schema id 1 to 2 in 20 keys" in outcome.said
 
 
 @pytest.mark.parametrize("front_end", ["command", "pipe", "kit", "page"])

@@ -1,12 +1,13 @@
-"""KeyCheck hashes each key once, and has the result that hashing the key of every record gives."""
+"""The partitioners and the partition counts that explain some keys."""
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from pykbroker.loading import keys
-from pykbroker.loading.keys import KeyCheck
+from pykbroker.loading.keys import FileKeys, KeyCheck
 from pykbroker.serde.partitioners import PARTITIONERS
+from pykbroker.serde.record import NewRecord
 from tests.support.work_meter import WorkMeter
 
 MAX_KEYS = 15
@@ -21,7 +22,7 @@ MAX_KEYS = 15
 def test_the_result_is_that_of_hashing_every_record(partitions, partitioner, records):
     check, seen, matching = KeyCheck(partitions), set(), set(PARTITIONERS)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(keys, "_MAX_KEYS", MAX_KEYS)
+        patch.setattr(keys, "_MAX_HASHED_KEYS", MAX_KEYS)
         for number, shift in records:
             key = b"key-%d" % number
             partition = (partitioner.partition(key, partitions) + shift) % partitions
@@ -29,9 +30,7 @@ def test_the_result_is_that_of_hashing_every_record(partitions, partitioner, rec
             if len(seen) < MAX_KEYS:
                 seen.add(key)
                 matching = {own for own in matching if own.partition(key, partitions) == partition}
-            is_proven = len(seen) >= 10 or matching == set(PARTITIONERS)
-            assert check.may_split(is_suspect=False) == (not matching)
-            assert check.may_split(is_suspect=True) == (not matching or not is_proven)
+            assert set(check.matching) == matching
 
 
 def test_a_repeated_key_is_not_hashed_again():
@@ -40,3 +39,23 @@ def test_a_repeated_key_is_not_hashed_again():
     with meter.counting():
         check.add(b"k" * 100, 0)
     assert meter.lines < 10
+
+
+def keys_of(places):
+    file = FileKeys()
+    list(file.passing(NewRecord(b"", key, [], number) for key, number in places))
+    return file
+
+
+@pytest.mark.parametrize("partitioner", PARTITIONERS, ids=lambda own: own.librdkafka_name)
+@pytest.mark.parametrize(("partitions", "dumped"), [(6, 4), (12, 4), (50, 1), (97, 30)])
+def test_the_keys_of_some_partitions_show_the_count(partitioner, partitions, dumped):
+    places = [(key := b"%d" % number, partitioner.partition(key, partitions)) for number in range(2000)]
+    file = keys_of((key, number) for key, number in places if number == dumped)
+    fewest = next(count for count in range(dumped + 1, 1000) if partitions % count == 0)
+    assert file.fewest_partitions(dumped + 1) == {partitioner: fewest}
+
+
+def test_one_key_does_not_lead_to_a_large_count():
+    counts = [keys_of([(b"%d" % number, 2)]).fewest_partitions(3).values() for number in range(100)]
+    assert max(count for own in counts for count in own) <= 16

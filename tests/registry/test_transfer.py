@@ -79,7 +79,7 @@ def test_a_new_id_is_not_one_that_could_be_kept_and_a_new_key_is_reported():
     source = Registry({"t-key": '"string"', "t-value": ORDER})
     [loaded], warnings = move(source, Registry({"a": PERSON}), NewRecord(framed(2, PAYLOAD), framed(1, b"\2k")))
     assert (loaded.key, loaded.value) == (framed(3, b"\2k"), framed(2, PAYLOAD))
-    assert "another hash" in warnings
+    assert "rewrote the schema id 1 to 3 in 1 key" in warnings
 
 
 @pytest.mark.parametrize("subject", ["t-value", "Order"])

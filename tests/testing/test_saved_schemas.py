@@ -36,8 +36,10 @@ def test_the_kit_logs_rewritten_ids_and_missing_schemas(kafka, tmp_path, caplog)
     assert "not in the file" not in caplog.text
     lines = saved_topic.head_line("old", 1, {}), saved_topic.record_line(FIRST), saved_topic.END_LINE
     (tmp_path / "old").write_text("".join(lines))
-    kafka.load(tmp_path / "old")
-    assert kafka.records("old")[0].value == FIRST.value
+    with pytest.raises(ValueError, match="belongs to people-value"):
+        kafka.load(tmp_path / "old")
+    kafka.load(tmp_path / "old", "people")
+    assert kafka.records("people")[0].value == FIRST.value
     assert "not in the file" in caplog.text
 
 

@@ -1,13 +1,14 @@
 """Reads schemas from a registry with their ids, versions and references. It makes only GET requests."""
 
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from pykbroker.registry import subjects
 from pykbroker.registry.errors import RegistryError
 from pykbroker.registry.rest import path_of
-from pykbroker.registry.transfer.calls import Call, Warn, find, is_outage
+from pykbroker.registry.transfer.calls import Call, Warn, find, is_outage, is_rejection
 from pykbroker.registry.transfer.frames import Use, Uses
-from pykbroker.registry.transfer.references import can_check, fits, in_order, parser_of, targets
+from pykbroker.registry.transfer.references import can_check, fits, in_order, parser_of, record_names, targets
 from pykbroker.registry.transfer.responses import expect, expect_list, saved_schema
 from pykbroker.serde.framing import SchemaKey
 from pykbroker.serde.saved_schema import KEY, VALUE, Place, SavedSchema
@@ -61,6 +62,27 @@ def export_used(call: Call, topic: str, uses: Uses, warn: Warn, on_failure: Warn
     else:
         on_failure(str(failure))
     return schemas
+
+
+class Meaning(NamedTuple):
+    """The subjects and record names of the schema with an id. `fits` says whether it decodes the records' data."""
+
+    subjects: list[str]
+    names: list[str]
+    fits: bool
+
+
+def meanings(call: Call, topic: str, wanted: Iterable[Use], uses: Uses) -> dict[Use, Meaning]:
+    """Returns what the ids mean to a consumer of `topic`. Leaves out those that the registry lacks or does not show."""
+    export, found = _Export(call), {}
+    for use in wanted:
+        try:
+            if meaning := export.meaning(topic, use, uses):
+                found[use] = meaning
+        except RegistryError as error:
+            if not is_rejection(error):
+                break
+    return found
 
 
 def level_of(call: Call, subject: str) -> str | None:
@@ -156,8 +178,21 @@ class _Export:
         elif any(fitting):
             self.add(place)
 
+    def meaning(self, topic: str, use: Use, uses: Uses) -> Meaning | None:
+        if not (places := self._holders(topic, use.role, use.key)):
+            return None
+        self._fetch(places[0])
+        schema, combine = self._read[places[0]], all if uses.may_be_numbers(use) else any
+        is_read = combine(fits(self._parser, schema.place, sample, use.role) for sample in uses.samples[use])
+        return Meaning([subject for subject, _ in places], record_names(self._parser, schema), is_read)
+
     def locate(self, topic: str, role: str, key: SchemaKey) -> Place | None:
-        """Returns the version that a deserializer would use. Each context has its own ids."""
+        """Returns the version that a deserializer would use."""
+        places = self._holders(topic, role, key)
+        return max(places, key=lambda place: (_relation(place[0], topic, role), place[1]), default=None)
+
+    def _holders(self, topic: str, role: str, key: SchemaKey) -> list[Place]:
+        """Returns the versions with the id or GUID. Each context has its own ids."""
         if isinstance(key, str):
             entries = expect_list(find(self._call, "GET", path_of("schemas", "guids", key, "ids")) or [], dict)
             searches = [(expect(entry.get("id"), int), f":{entry.get('context') or '.'}:") for entry in entries]
@@ -168,8 +203,8 @@ class _Export:
             entries = expect_list(find(self._call, "GET", path, subject=subject, deleted=True) or [], dict)
             places = [(expect(entry.get("subject"), str), expect(entry.get("version"), int)) for entry in entries]
             if places:
-                return max(places, key=lambda place: (_relation(place[0], topic, role), place[1]))
-        return None
+                return places
+        return []
 
     def _fetch(self, start: Place) -> list[Place]:
         """Reads a version and all that it references, and returns their places."""

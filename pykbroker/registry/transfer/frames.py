@@ -106,11 +106,14 @@ class Uses:
         if not any(use.role == role and use.key for use, _ in frames):
             self._roles_with_numbers.add(role)
 
+    def may_be_numbers(self, use: Use) -> bool:
+        """Returns whether the data has the size of a Long or a Double."""
+        payloads, size = self.samples[use], _LONG_BYTES - FRAME_BYTES
+        return all(_has_size(use.role, payload, size) for payload in payloads)
+
     def are_numbers(self, use: Use) -> bool:
         """Returns whether the data has the size of a Long or a Double, like other data that has no schema id."""
-        return use.role in self._roles_with_numbers and all(
-            _has_size(use.role, payload, _LONG_BYTES - FRAME_BYTES) for payload in self.samples[use]
-        )
+        return use.role in self._roles_with_numbers and self.may_be_numbers(use)
 
     def add_payload(self, use: Use, payload: bytes) -> None:
         if (samples := self.samples.get(use)) is not None:
@@ -152,10 +155,12 @@ class Rewriter:
                 self._changes[role, old.id] = old, new.id
                 self._changes[role, old.guid] = old, new.guid or new.id
         self._parser: SchemaCache | None = None
-        self._unknown = Uses()
-        self._has_new_keys = False
         self._rewritten: Counter[tuple[str, SchemaKey, SchemaKey]] = Counter()
         self._doubted: Counter[tuple[str, SchemaKey]] = Counter()
+
+    @property
+    def changes_ids(self) -> bool:
+        return any(old not in (None, new) for (_, old), (_, new) in self._changes.items())
 
     @property
     def may_change_keys(self) -> bool:
@@ -167,18 +172,15 @@ class Rewriter:
     def rewrite(self, record: NewRecord) -> NewRecord:
         for use, frame in _frames(record):
             schema, new = self._changes.get((use.role, use.key), (None, None))
-            if schema is None or new is None:
-                self._unknown.add_payload(use, b"")
-            elif new == use.key:
+            if schema is None or new is None or new == use.key:
                 continue
-            elif use.is_in_header or (use.role in schema.used_by and self._fits(schema, use, frame)):
+            if use.is_in_header or (use.role in schema.used_by and self._fits(schema, use, frame)):
                 self._rewritten[use.role, use.key, new] += 1
                 is_key = use.role == KEY
                 data, headers = with_schema_key(getattr(record, use.role), record.headers or (), new, is_key=is_key)
                 record = (record._replace(key=data) if is_key else record._replace(value=data))._replace(
                     headers=headers
                 )
-                self._has_new_keys |= is_key and not use.is_in_header
             else:
                 self._doubted[use.role, use.key] += 1
         return record
@@ -195,13 +197,9 @@ class Rewriter:
         """Passes to `tell` what was rewritten, and to `warn` which records may be misread."""
         for (role, old, new), count in self._rewritten.items():
             tell(f"rewrote the schema id {old} to {new} in {words.count(count, role)}, to match this registry")
-        if self._has_new_keys:
-            warn("a rewritten key has another hash, so producers may send the same key to another partition")
         for (role, old), count in self._doubted.items():
             warn(
                 f"left {words.count(count, role)} unchanged whose first bytes look like the schema id {old}, because "
                 "the bytes may be other binary data. That schema has another id in this registry, so a deserializer "
                 "would misread them"
             )
-        advice = "If the source's registry has them, run `pykbroker save` or `pykbroker clone` with --registry"
-        self._unknown.warn_of_missing((), advice, warn)

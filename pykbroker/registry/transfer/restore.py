@@ -7,6 +7,7 @@ An existing subject keeps its latest version, so a schema that it lacks goes to 
 
 import hashlib
 import json
+import re
 from collections.abc import Iterable, Sequence
 from contextlib import nullcontext
 from http import HTTPStatus
@@ -24,7 +25,7 @@ from pykbroker.registry.transfer.target import Target
 from pykbroker.serde.saved_schema import KEY, Place, SavedSchema
 from pykbroker.text import words
 
-__all__ = ["NotRestored", "Restorer", "forecast", "restore", "topic_of", "warn_of_renaming"]
+__all__ = ["NotRestored", "Restorer", "forecast", "original_subject", "restore", "topic_of", "warn_of_renaming"]
 
 
 def restore(
@@ -464,6 +465,11 @@ def _mirror_error(problem: str) -> RegistryError:
 
 def _held(holder: dict[str, object], schema: SavedSchema) -> SavedSchema:
     return saved_schema(holder | {"subject": schema.subject, "version": schema.version, "id": schema.id})
+
+
+def original_subject(subject: str) -> str:
+    """Returns the subject in place of which a load has used this one, or else `subject` itself."""
+    return re.sub(r"(-loaded-[0-9a-f]{8})+$", "", subject)
 
 
 def _moved(schema: SavedSchema) -> SavedSchema:

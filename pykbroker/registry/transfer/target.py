@@ -58,10 +58,11 @@ class Target:
         """
         context = subjects.context_of(schema.subject)
         if context not in self._schemas:
-            self._schemas[context] = by_words = {}
+            by_words: dict[str, list[SavedSchema]] = {}
             for listed in map(saved_schema, self._all_versions(context)):
                 if subjects.context_of(listed.subject) == context:
                     by_words.setdefault(_words_of(listed), []).append(listed)
+            self._schemas[context] = by_words
         return self._schemas[context].get(_words_of(schema), [])
 
     def _all_versions(self, context: str) -> list[dict[str, Any]]:

@@ -4,6 +4,7 @@ Python's csv module does not say whether a cell was quoted, and its limit for a 
 """
 
 import re
+import sys
 from collections.abc import Iterable, Iterator
 from itertools import repeat
 from typing import NamedTuple
@@ -13,7 +14,6 @@ from pykbroker.serde.text import MAX_PIECE, is_fence
 
 NO_DELIMITER = "\n"  # for a table with one column; a newline never occurs inside a line
 _COMMENT_MARKS = ("#", "//", CONFLICT_MARKER)
-_QUOTED = re.compile(r'"[^"]*"')
 
 
 class Cells(NamedTuple):
@@ -28,18 +28,28 @@ class Cells(NamedTuple):
     is_comment: bool = False  # the line starts like a comment, and so do all lines of an invalid row
 
     @property
+    def outline(self) -> str:
+        """The text with one letter in place of each quoted cell."""
+        if '"' not in self.text:
+            return self.text
+        mark = re.escape(self.delimiter)
+        return re.sub(rf'((?:^|{mark})[ \t]?)(?:(?!{mark})[ \t])*+(?:"[^"]*+")++', r"\1q", self.text)
+
+    @property
     def is_spaced(self) -> bool:
         """Whether a space or a tab follows a delimiter, as in prose or in a typed table."""
         pairs = [self.delimiter + space for space in " \t".replace(self.delimiter, "")]
-        return any(pair in self.text and pair in _QUOTED.sub('""', self.text) for pair in pairs)
+        return any(pair in self.text and pair in self.outline for pair in pairs)
 
     @property
     def fault(self) -> str:
         return f"line {self.line} is not valid CSV: {self.problem}"
 
 
-def split_rows(lines: Iterable[str], delimiter: str, first_line: int = 1, *, strips: bool = True) -> Iterator[Cells]:
-    """Yields the rows that are neither empty nor a Markdown fence.
+def split_rows(
+    lines: Iterable[str], delimiter: str, first_line: int = 1, *, strips: bool = True, last_line: int = sys.maxsize
+) -> Iterator[Cells]:
+    """Yields the rows that start up to `last_line`, and are neither empty nor a Markdown fence.
 
     A quoted cell is kept exactly. With `strips`, the spaces and tabs around any other cell are removed."""
     padding = " \t".replace(delimiter, "")
@@ -48,15 +58,16 @@ def split_rows(lines: Iterable[str], delimiter: str, first_line: int = 1, *, str
     numbered = enumerate(lines, first_line)
     follows_blank = False
     for number, line in numbered:
-        problem, is_comment = None, line.startswith(_COMMENT_MARKS)
+        problem, is_comment, end = None, line.startswith(_COMMENT_MARKS), number
         if '"' in line:
             taken = [line]
             cells, problem = _split_quoted(taken, numbered, delimiter, padding if strips else "", opening)
             if problem:  # a stray quote in a comment may have swallowed rows
                 is_comment = all(each.isspace() or each.startswith(_COMMENT_MARKS) for each in taken)
+            end += len(taken) - 1
             line, has_text = "".join(taken), bool(any(cells) or problem or delimiter == NO_DELIMITER)
         elif "`" in line and is_fence(line):
-            continue
+            cells, has_text = [], False
         else:
             cells = line.rstrip("\r\n").split(delimiter)
             if strips:
@@ -64,6 +75,8 @@ def split_rows(lines: Iterable[str], delimiter: str, first_line: int = 1, *, str
             has_text = bool(line.lstrip(blank)) and not line.isspace()
         if has_text:
             yield tuple.__new__(Cells, (number, cells, line, delimiter, follows_blank, problem, is_comment))
+        if end >= last_line:
+            return
         follows_blank = not has_text
 
 

@@ -1,25 +1,26 @@
 """Reads CSV as spreadsheets and data tools save it. Each row becomes an object of strings, named by the header.
 
 Empty rows, comments (`# `, `// `) and repetitions of the header are skipped. Spaces and tabs around an unquoted cell
-are removed only in a typed file, where at least one row in 50 has a space after a delimiter.
+are removed only in a typed file, where most cells of one column start with a space. A footer is an error.
 An unnamed first column becomes the field "". A repeated name is numbered (`note_2`).
 With `header_row`, given column names replace the header's, and a row such as `# 1,a` is a record.
 """
 
 import re
 import sys
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from itertools import chain, count, islice
 from json.encoder import encode_basestring
 
 from pykbroker.serde.csv_cells import Cells, split_rows
-from pykbroker.serde.csv_layout import Layout, guess_layout, layout_advice, reject_conflict, title_advice
+from pykbroker.serde.csv_layout.footer import FooterCheck
+from pykbroker.serde.csv_layout.guess import Layout, guess_layout, layout_advice, reject_conflict, title_advice
 from pykbroker.serde.csv_layout.header import extent, is_spaced_comment
 from pykbroker.serde.json_file import Row, new_row
 from pykbroker.serde.options import ReadOptions
 
 _SAMPLE_LINES, _SAMPLE_CHARACTERS = 1000, 1_000_000
-_ROWS_PER_SPACE = 50
 _SEP_LINE = re.compile(r'"?sep=([^"\r\n])"?[\r\n]+')  # Excel's optional first line, such as sep=;
 
 
@@ -42,7 +43,8 @@ def csv_rows(
     lines = chain(["\n" if declared else first], lines)
     first_line = options.header_row or 1
     lines = islice(lines, min(first_line - 1, sys.maxsize), None)
-    head = _sample(lines)
+    last_line = min(options.last_row or sys.maxsize, sys.maxsize)
+    head = _sample(islice(lines, max(0, last_line - first_line + 1)))
     layout = guess_layout(head, first_line, delimiter, suffix, key, known, options)
     if options.header_row and (layout is None or layout.table[0].line != first_line):
         expected = "record" if options.no_header else "column names"
@@ -51,7 +53,8 @@ def csv_rows(
         return
     header = layout.table[0]
     head = head[header.line - first_line :]
-    rows = split_rows(chain(head, lines), layout.delimiter, header.line, strips=_is_typed(head, layout.delimiter))
+    strips = _is_typed(head, layout.delimiter)
+    rows = split_rows(chain(head, lines), layout.delimiter, header.line, strips=strips, last_line=last_line)
     if not options.no_header:
         next(rows)
     if options.column_names:
@@ -61,22 +64,32 @@ def csv_rows(
     table = _Table(header, layout, options, has_schema=bool(known or options.columns))
     template = ""  # all rows have the same names, and filling in the values is much faster than json.dumps
     repetition = None if options.no_header else header.text
+    footers, previous = FooterCheck(layout.records, table.width, options), None
+    probe = min(1, table.width - 1)  # most rows have a value in this column, and so need no closer look
     for row in rows:
         if (row.is_comment or row.cells == header.cells or row.text == repetition) and table.skips(row):
             continue
+        cells = row.cells
+        is_odd = row.follows_blank or len(cells) <= probe or not cells[probe] or row.text[0] == "("
+        if is_odd and not (options.last_row or row.problem):
+            footers.check(row, previous)
+        previous = row
         fields, raw = table.fields(row), None
         if needs_raw:
             template = template or _template(fields)
             raw = (template % tuple(map(encode_basestring, fields.values()))).encode()
         yield new_row((row.line, fields, raw, None, layout.delimiter))
+    if previous:
+        footers.check_end(previous)
 
 
 def _is_typed(lines: list[str], delimiter: str) -> bool:
-    """Returns whether a space follows a delimiter in enough rows. A program's rare spaces belong to the cells."""
+    """Returns whether most cells of one column start with a space. A program's rare spaces belong to the cells."""
     if not any(f"{delimiter} " in line or f"{delimiter}\t" in line for line in lines):
         return False
-    spaced = [row.is_spaced for row in split_rows(lines, delimiter) if not is_spaced_comment(row)]
-    return any(spaced) and sum(spaced) * _ROWS_PER_SPACE >= len(spaced)
+    rows = [row.outline.split(delimiter) for row in split_rows(lines, delimiter) if not is_spaced_comment(row)]
+    spaced = Counter(at for cells in rows for at, cell in enumerate(cells) if at and cell.startswith((" ", "\t")))
+    return 2 * max(spaced.values(), default=0) > len(rows)
 
 
 def _lacks_name_for_index(layout: Layout, options: ReadOptions) -> bool:
@@ -112,7 +125,8 @@ class _Table:
         self._has_schema = has_schema
         self._options, self._delimiter, self._header = options, layout.delimiter, header
         self._names = names = _distinct(header.cells[: max(1, extent(header.cells))])
-        self._has_full_row = layout.has_row_of(len(names))
+        self.width = len(names)
+        self._has_full_row = any(len(row.cells) >= len(names) for row in layout.table[1:])
         self._first_line = layout.table[1].line if options.no_header and not options.header_row else None
         # pandas and R write the index as a first column without a name. Its field is named "".
         has_index = any(row.cells and row.cells[0] for row in layout.table[1:])

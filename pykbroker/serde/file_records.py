@@ -8,7 +8,7 @@ from json import JSONDecoder
 from pykbroker.serde import damage
 from pykbroker.serde.csv_file import csv_rows
 from pykbroker.serde.csv_layout.header import folded
-from pykbroker.serde.json_file import Row, bytes_of, json_lines, json_rows, up_to_text
+from pykbroker.serde.json_file import Row, bytes_of, is_json, json_lines, json_rows, up_to_text
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord, new_record
 from pykbroker.serde.text import File, is_fence, text_lines
@@ -81,8 +81,8 @@ def rows_in(
     JSON lines is null. `decoder` replaces the exact one for JSON lines.
     """
     if "json" in suffix and options.implies_csv:
-        header = options.name("no_header" if options.no_header else "header_row")
-        raise ValueError(f"{options.name('delimiter')} and {header} are for CSV, not for JSON")
+        option = next(name for name in ("no_header", "header_row", "last_row", "delimiter") if getattr(options, name))
+        raise ValueError(f"{options.name(option)} is for CSV, not for JSON")
     head = up_to_text(lines)
     if head and is_fence(head[-1]):
         head += up_to_text(lines)
@@ -92,9 +92,27 @@ def rows_in(
     may_be_json = suffix not in _CSV_SUFFIXES and not options.implies_csv
     if "json" not in suffix and not (may_be_json and first.startswith(("{", "["))):
         return csv_rows(lines, suffix, key or options.timestamp_field, options, fields, needs_raw=needs_raw)
+    if separator := _key_separator(first):
+        advice = f"Set {options.setting('input', 'lines')} to write each line as a value"
+        if options.front_end.has_line_options:
+            advice = f"Set {options.setting('key_separator', separator)} to write each line as a key and a value"
+        raise ValueError(f"line {len(head)} is not valid JSON, because it has a key before the value. {advice}")
     lines = without_fences(lines)
-    has_lines = suffix in _JSON_LINES_SUFFIXES or (is_pipe and first.startswith("{") and first.endswith("}"))
-    return (json_lines if has_lines else json_rows)(lines, decoder, has_tombstones=has_tombstones)
+    if suffix in _JSON_LINES_SUFFIXES:
+        return json_lines(lines, decoder, has_tombstones=has_tombstones)
+    if is_pipe and first.startswith("{") and first.endswith("}"):
+        return json_lines(lines, decoder, has_tombstones=has_tombstones, may_span=True)
+    return json_rows(lines, decoder, has_tombstones=has_tombstones)
+
+
+def _key_separator(line: str) -> str | None:
+    """Returns the separator, as the user types it, of a line such as `1|{"id":1}`."""
+    for separator in "|\t:;,=":
+        key, _, value = line.partition(separator)
+        is_key = not key.startswith(("{", "[", '"')) or (separator != "," and is_json(key))
+        if is_key and value.lstrip().startswith(("{", "[")) and is_json(value):
+            return separator.replace("\t", r"\t")
+    return None
 
 
 def without_fences(lines: Iterator[str]) -> Iterator[str]:

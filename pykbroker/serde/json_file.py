@@ -41,9 +41,16 @@ new_row: Callable[[Iterable[Any]], Row] = partial(tuple.__new__, Row)
 
 
 def json_lines(
-    lines: Iterable[str], decoder: json.JSONDecoder | None = None, *, has_tombstones: bool = False
+    lines: Iterator[str],
+    decoder: json.JSONDecoder | None = None,
+    *,
+    has_tombstones: bool = False,
+    may_span: bool = False,
 ) -> Iterator[Row]:
-    """Yields a row for each line that is not blank. With `has_tombstones`, a blank line is null. Raises ValueError."""
+    """Yields a row for each line that is not blank. Raises ValueError.
+
+    With `has_tombstones`, a blank line is null. With `may_span`, a line with only `{` starts a longer object.
+    """
     decoder = decoder or _DECODER
     for number, whole in enumerate(lines, 1):
         if line := whole.strip():
@@ -52,6 +59,9 @@ def json_lines(
                 if end < len(line):
                     raise json.JSONDecodeError("Extra data", line, _after_space(line, end))
             except (json.JSONDecodeError, RecursionError) as error:
+                if may_span and line == "{":
+                    yield from _documents(chain([whole], lines), number)
+                    return
                 is_last = not whole.endswith(("\n", "\r"))
                 problem = invalid_json(error, number, ends_file=is_last)
                 if line in ("[", "{") and not is_last:
@@ -73,21 +83,45 @@ def json_value(line: str, number: int) -> Any:
 def json_rows(
     lines: Iterator[str], decoder: json.JSONDecoder | None = None, *, has_tombstones: bool = False
 ) -> Iterator[Row]:
-    """Reads JSON lines or one document; only a document is held in memory. Raises ValueError."""
+    """Reads JSON lines, or documents that follow each other. Only a document is held in memory. Raises ValueError."""
     first, second = up_to_text(lines), up_to_text(lines)
     lines = chain(first, second, lines)
     start = "".join(first).strip()
     if not start or (("".join(second).strip() or (has_tombstones and start[0] == "{")) and is_json(start)):
-        return json_lines(lines, decoder, has_tombstones=has_tombstones)
-    text = io.StringIO()
-    for line in lines:
-        text.write(line.rstrip("\r\n") + "\n")
-        if text.tell() > MAX_PIECE:
-            raise ValueError("a JSON document may have 100 MB at most: write one record per line instead")
-    try:
-        return iter(list(_items(text.getvalue())))
-    except (json.JSONDecodeError, RecursionError) as error:
-        raise invalid_json(error, 1, ends_file=True) from None
+        return json_lines(lines, decoder, has_tombstones=has_tombstones, may_span=True)
+    return _documents(lines, 1)
+
+
+def _documents(lines: Iterator[str], first_line: int) -> Iterator[Row]:
+    """Yields a row for each document once its last line has arrived. A leading list is split into its items."""
+    text, retry_size, has_lists = io.StringIO(), 0, None
+    for line in chain(lines, [None]):
+        if line is not None:
+            is_first, line = not text.tell(), line.rstrip("\r\n")
+            text.write(line + "\n")
+            if text.tell() > MAX_PIECE:
+                raise ValueError("a JSON document may have 100 MB at most: write one record per line instead")
+            if not (line in ("}", "]") or (is_first and line not in ("{", "["))) or text.tell() < retry_size:
+                continue
+        rest, start = text.getvalue(), 0
+        while (token := _after_space(rest, start)) < len(rest):
+            try:
+                is_later, is_list = has_lists is not None, rest[token] == "["
+                number = first_line + rest.count("\n", start, token)
+                rows, end = _document(rest, token, number, splits=is_list and has_lists is not False)
+            except (json.JSONDecodeError, RecursionError) as error:
+                if line is not None and isinstance(error, json.JSONDecodeError) and damage.ends_early(error):
+                    break
+                raise invalid_json(error, first_line - rest.count("\n", 0, start), ends_file=line is None) from None
+            if has_lists and not (is_list and all(isinstance(row.value, dict) for row in rows)):
+                problem = f"line {number} follows a list, so a record may be a whole list or one of its items"
+                raise ValueError(f"{problem}. Write one record per line")
+            has_lists = has_lists if is_later else is_list
+            yield from rows
+            first_line, start = first_line + rest.count("\n", start, end), end
+        # In JSON without indentation, many lines look like the end. Waiting for twice the size keeps the time linear.
+        text = io.StringIO()
+        retry_size = 2 * text.write(rest[start:])
 
 
 def up_to_text(lines: Iterator[str]) -> list[str]:
@@ -108,24 +142,29 @@ def bytes_of(value: Any, row: Row) -> bytes | None:
         raise ValueError(f"{row.place} has a string with half a surrogate pair, which UTF-8 cannot hold") from None
 
 
-def _items(text: str) -> Iterator[Row]:
-    """Yields the items of a list, or else the whole document. Raises JSONDecodeError, RecursionError."""
-    start = _after_space(text, 0)
-    if text[start] != "[":
-        yield _item(text, _DECODER.decode(text), text.count("\n", 0, start) + 1, None)
-        return
-    start = _after_space(text, start + 1)
-    end, line, counted, number = start, 1, 0, 0
-    while not text.startswith("]", end):
+def _document(text: str, start: int, line: int, *, splits: bool) -> tuple[list[Row], int]:
+    """Returns the value at `start`, or the items of that list, and the start of the next line.
+
+    Raises JSONDecodeError, RecursionError."""
+    rows: list[Row] = []
+    if splits:
+        counted = start
+        end = start = _after_space(text, start + 1)
+        while not text.startswith("]", end):
+            value, end = _DECODER.raw_decode(text, start)
+            line, counted = line + text.count("\n", counted, start), start
+            rows.append(_item(text[start:end], value, line, len(rows) + 1))
+            end = _after_space(text, end)
+            if not text.startswith((",", "]"), end):
+                raise json.JSONDecodeError("Expecting ',' or ']'", text, end)
+            start = _after_space(text, end + 1)
+        end += 1
+    else:
         value, end = _DECODER.raw_decode(text, start)
-        line, counted, number = line + text.count("\n", counted, start), start, number + 1
-        yield _item(text[start:end], value, line, number)
-        end = _after_space(text, end)
-        if not text.startswith((",", "]"), end):
-            raise json.JSONDecodeError("Expecting ',' or ']'", text, end)
-        start = _after_space(text, end + 1)
-    if (rest := _after_space(text, end + 1)) < len(text):
-        raise json.JSONDecodeError("Extra data", text, rest)
+        rows.append(_item(text[start:end], value, line, None))
+    if (extra := _after_space(text, end)) < (line_end := text.index("\n", end)):
+        raise json.JSONDecodeError("Extra data", text, extra)
+    return rows, line_end + 1
 
 
 def _item(text: str, value: Any, line: int, number: int | None) -> Row:

@@ -20,6 +20,7 @@ FIRST_YEAR: Final = 1950
 
 # Options are named as in the kit. These have another name as a flag, and as a key of pykbroker.toml.
 _SINGULAR = {"column_names": "columns", "columns": "column", "nulls": "null", "units": "unit"}
+_SHORT = {"fixed_key": "-k", "key_separator": "-K"}
 _LISTS = ("columns", "nulls", "units")
 # Python has these codecs too, but no file is saved in them, and some need quadratic time.
 _NOT_FOR_FILES = ("idna", "punycode", "unicode-escape", "raw-unicode-escape", "undefined")
@@ -43,7 +44,7 @@ class FrontEnd(NamedTuple):
     def name(self, option: str) -> str:
         """Returns the name of an option as the user types it."""
         if self.syntax == "shell":
-            return "-k" if option == "fixed_key" else f"--{_SINGULAR.get(option, option).replace('_', '-')}"
+            return _SHORT.get(option) or f"--{_SINGULAR.get(option, option).replace('_', '-')}"
         return f"`{_SINGULAR.get(option, option) if self.syntax == 'toml' else option}`"
 
     def setting(self, option: str, value: str | int) -> str:
@@ -155,7 +156,7 @@ class ReadOptions:
             given.delimiter,
             given.header_row,
             given.encoding,
-            last_row=getattr(given, "last_row", None),
+            last_row=given.last_row,
             no_header=given.no_header,
             column_names=names[0] if isinstance(names, tuple) and len(names) == 1 else names,
             decimal=given.decimal,

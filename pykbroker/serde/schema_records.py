@@ -23,11 +23,11 @@ from pykbroker.serde.cells.column import TIMES, ColumnReader, MemberReader
 from pykbroker.serde.cells.conventions import Evidence, OptionNeeded
 from pykbroker.serde.cells.event_time import EventTimeReader
 from pykbroker.serde.cells.table import TableReader, listed
-from pykbroker.serde.csv_layout import no_header_advice
+from pykbroker.serde.csv_layout.doubts import no_header_advice
 from pykbroker.serde.data_types import DataType
 from pykbroker.serde.framing import framed
 from pykbroker.serde.json_file import Row, bytes_of, is_json, json_value, up_to_text
-from pykbroker.serde.options import COMMAND, ReadOptions
+from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import File, is_fence, text_lines
 from pykbroker.serde.type_codecs import Codec
@@ -252,7 +252,7 @@ class ValueEncoder:
 
     def _misfit(self, place: str, error: DataError) -> ValueError:
         # A command may have a schema for keys too, so it names the subject.
-        where = f"{place} does not fit {self._name}" if self._options.front_end is COMMAND else place
+        where = f"{place} does not fit {self._name}" if self._options.front_end.syntax == "shell" else place
         return ValueError(f"{where}: {error}")
 
 

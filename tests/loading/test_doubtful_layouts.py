@@ -159,7 +159,8 @@ def test_the_key_settles_the_header():
         ("code ,n\nA1 ,1\nA1,2\n", ["A1 ", "A1"]),
         ('Stock, March\n\ncode,n,note\nA1 ,1,"a, b"\n# by, me\n A1,2,\n', ["A1 ", " A1"]),
         ("code\nA1 \nA1\n", ["A1 ", "A1"]),
-        ("code,n\nA1 ,1\nA1, 2\n", ["A1", "A1"]),
+        ("code,n\nA1 ,1\nA1, 2\n", ["A1 ", "A1"]),
+        ("code,n\nA1 , 1\nA1, 2\n", ["A1", "A1"]),
         ('code | n\n"A1 " | 1\nA1  | 2\n', ["A1 ", "A1"]),
     ],
 )
@@ -215,3 +216,59 @@ def test_the_advice_writes_the_lines_of_a_pointer_or_a_conflict(text):
 def test_a_key_field_with_two_values_is_rejected():
     with pytest.raises(ValueError, match="line 1 has the field 'id' with two values"):
         rows('{"id":1,"id":2}', "a.jsonl", "id")
+
+
+@pytest.mark.parametrize(
+    ("text", "first"),
+    [
+        (
+            'Name, Vorname;Adresse\nMüller, Jörg;"Hauptstr. 1\nKöln, DE"\n',
+            {"Name, Vorname": "Müller, Jörg", "Adresse": "Hauptstr. 1\nKöln, DE"},
+        ),
+        ("Preis (EUR, netto)\n12\n13\n", {"Preis (EUR, netto)": "12"}),
+        ("id,note\n1, indented\n", {"id": "1", "note": " indented"}),
+        ("id, name\n1, Anna\n2\n", ANNA[0]),
+        ('id,size\n1,24" wide\n', {"id": "1", "size": '24" wide'}),
+        (",0,1\n0,a,b\n", {"": "0", "0": "a", "1": "b"}),
+        ("col1,col2\nval1,val2\n", {"col1": "val1", "col2": "val2"}),
+        ("Student,Grade\nAnna,absent\nTom,5\n", {"Student": "Anna", "Grade": "absent"}),
+        ("Product,Stock\nTea,Sold out\nMilk,5\n", {"Product": "Tea", "Stock": "Sold out"}),
+        ("x,y\nNA,NA\n1,2\n", {"x": "NA", "y": "NA"}),
+        ("name,city\r\r\nAnna,\r\r\nTom,\r\r\n", {"name": "Anna", "city": ""}),
+    ],
+)
+def test_an_awkward_table_is_read_exactly(text, first):
+    assert rows(text)[0] == first
+
+
+def test_a_column_of_decimal_commas_is_not_split_at_the_comma_in_its_name():
+    text = "Preis (EUR, netto)\n12,5\n13,5\n"
+    with pytest.raises(ValueError, match="--delimiter tab for only one column"):
+        rows(text)
+    assert rows(text, delimiter="tab")[0] == {"Preis (EUR, netto)": "12,5"}
+
+
+@pytest.mark.parametrize("text", ["C-1001,ann@example.com,Leeds\nC-1002,bo@example.com,York", "Anna,NULL\nTom,5"])
+def test_a_first_row_with_codes_or_null_markers_may_be_a_record(text):
+    with pytest.raises(ValueError, match="--no-header"):
+        rows(text)
+
+
+@pytest.mark.parametrize("count", [2, 1500])
+@pytest.mark.parametrize("footer", ["(2 rows)", "\nSource: the shop", ",\nReturns,\nid,name\n1,Tom", "\nPrinted,today"])
+def test_a_footer_is_rejected_and_its_advice_works(count, footer):
+    text = "id,name\n" + "1,Anna\n" * count + footer + "\n"
+    line = count + 2 + ("\n" in footer)
+    with pytest.raises(ValueError, match=f"line {line} .* footer.* --last-row {line - 1} "):
+        rows(text)
+    assert rows(text, last_row=line - 1) == ANNA * count
+    assert len(rows(text, last_row=text.count("\n"))) > count
+
+
+def test_the_last_row_is_read_to_its_end_and_no_further():
+    assert rows('id,name\n1,"An\nna"\n"open;a;b\n', last_row=2) == [{"id": "1", "name": "An\nna"}]
+
+
+def test_a_table_for_display_is_rejected():
+    with pytest.raises(ValueError, match="line 2 underlines the header"):
+        rows(" id | name\n----+------\n  1 | Anna\n(1 row)\n", last_row=3)

@@ -4,7 +4,9 @@ import csv
 import gzip
 import io
 import json
+import re
 from contextlib import suppress
+from itertools import islice
 
 import pytest
 from hypothesis import given
@@ -13,7 +15,7 @@ from hypothesis import strategies as st
 from pykbroker.schemas.formats import schema_class
 from pykbroker.serde import csv_cells, schema_records, text
 from pykbroker.serde.file_records import records_of
-from pykbroker.serde.options import COMMAND, ReadOptions
+from pykbroker.serde.options import COMMAND, KIT, PROJECT, ReadOptions
 from pykbroker.serde.text import in_memory, line_runs, text_lines
 
 ANNA = [{"id": "1", "name": "Anna"}]
@@ -95,7 +97,8 @@ def test_the_lines_above_a_table_change_neither_its_header_nor_its_delimiter(tit
 
 
 def test_a_footer_does_not_change_the_delimiter():
-    assert rows("id,name\n1,Anna\n2,Tom\n\nchecked; by\nrows; 2\n")[:1] == ANNA
+    with pytest.raises(ValueError, match=r"line 5 .* may be a footer"):
+        rows("id,name\n1,Anna\n2,Tom\n\nchecked; by\nrows; 2\n")
 
 
 def test_a_repeated_column_name_loses_no_value():
@@ -179,7 +182,7 @@ def test_options_override_the_guesses(content, options, expected):
         ("1,2", ".csv", {"no_header": True, "column_names": "a,a"}, "a name of its own"),
         ("1,2", ".csv", {"no_header": True, "column_names": "a,b,c"}, "line 1 needs a cell for each of a, b, c, but"),
         ("1,2\n3,4,5", ".csv", {"no_header": True, "column_names": "a,b"}, "line 2 needs .* but has 3"),
-        ("[]", ".json", {"no_header": True}, "`no_header` are for CSV"),
+        ("[]", ".json", {"no_header": True}, "`no_header` is for CSV"),
         ("a,b\n\n1,2", ".csv", {"header_row": 2}, "line 2 has no column names"),
         ("a,b", ".csv", {"header_row": 2**70}, "has no column names"),
         ("a,b", ".csv", {"header_row": 0}, "line number, 1 or more"),
@@ -381,3 +384,46 @@ def test_any_text_gives_rows_or_a_message(content, delimiter):
 
 def test_a_label_row_above_a_record_is_the_header():
     assert rows("Name:,Age\nAl,3\nBo,4") == [{"Name:": "Al", "Age": "3"}, {"Name:": "Bo", "Age": "4"}]
+
+
+def test_each_object_of_several_lines_is_yielded_before_more_is_read():
+    pipe = Pipe([b'{\n  "a": {\n    "b": 1\n  }\n}\n', b"{}\n", b'{\n  "a": [\n  ]\n}\n', b'{\n  "a" 1\n}\n'])
+    records = records_of(io.BufferedReader(pipe), "", None, ReadOptions(), is_pipe=True)
+    seen = [(record.line, record.value, len(pipe.pieces)) for record in islice(records, 3)]
+    assert seen == [(1, b'{"a":{"b":1}}', 3), (6, b"{}", 2), (7, b'{"a":[]}', 1)]
+    with pytest.raises(ValueError, match="line 12 is not valid JSON"):
+        next(records)
+
+
+def test_several_lists_are_split_only_if_they_have_objects():
+    assert rows('[\n{"a":1}\n]\n[\n{"a":2}\n]\n', ".json") == [{"a": 1}, {"a": 2}]
+    with pytest.raises(ValueError, match="line 4 follows a list"):
+        rows("[\n1\n]\n[\n2\n]\n", ".json")
+
+
+@pytest.mark.parametrize(
+    ("front_end", "advice"), [(COMMAND, "-K '|'"), (PROJECT, '`key_separator = "|"`'), (KIT, "`input='lines'`")]
+)
+def test_a_key_before_a_json_value_names_an_option_of_the_front_end(front_end, advice):
+    with pytest.raises(ValueError, match=re.escape(f"has a key before the value. Set {advice}")):
+        read('1|{"id":1}\n', ".json", front_end=front_end)
+
+
+def stored(schema_type, source, content):
+    schema = schema_class(schema_type).parse(source, {})
+    encoder = schema_records.Encoder("s", 1, schema)
+    [record] = schema_records.records_of(in_memory(content), ".json", None, ReadOptions(), encoder)
+    return schema.decode(record.value[5:], as_json=True)
+
+
+def test_a_json_number_for_a_date_counts_days():
+    source = '{"type":"record","name":"R","fields":[{"name":"due","type":{"type":"int","logicalType":"date"}}]}'
+    assert stored("AVRO", source, b'{"due":29220}') == {"due": "2050-01-01"}
+
+
+@pytest.mark.parametrize("kind", ["double", "float", "google.protobuf.DoubleValue"])
+def test_a_number_beyond_a_protobuf_double_is_rejected(kind):
+    source = f'syntax = "proto3"; import "google/protobuf/wrappers.proto"; message R {{ {kind} x = 1; }}'
+    assert stored("PROTOBUF", source, b'{"x":"Infinity"}') == {"x": "Infinity"}
+    with pytest.raises(ValueError, match="in the range of"):
+        stored("PROTOBUF", source, b'{"x":3e308}')

@@ -12,6 +12,7 @@ from pykbroker.schemas.floats import FLOAT_OVERFLOW
 from pykbroker.schemas.protobuf import wire
 from pykbroker.schemas.protobuf.tree import Enum
 from pykbroker.text import json_text
+from pykbroker.text.json_text import Number
 
 NUMBER: Final = re.compile(r"[-+]?(?:[0-9]{1,2000}(?:\.[0-9]{0,2000})?|\.[0-9]{1,2000})(?:[eE][-+]?[0-9]{1,4})?")
 MAX_EXACT_DOUBLE: Final = 2**53
@@ -74,7 +75,8 @@ def integer(type_name: str, value: Any) -> int:
 
 
 def _real(type_name: str, value: Any) -> float:
-    if value in ("NaN", "Infinity", "-Infinity") or (isinstance(value, float) and not math.isfinite(value)):
+    is_float = isinstance(value, float) and not isinstance(value, Number)  # a Number such as 3e308 has overflowed
+    if value in ("NaN", "Infinity", "-Infinity") or (is_float and not math.isfinite(value)):
         return float(value)
     number = _number(value)
     real = math.inf if number is None or not -_DOUBLE_OVERFLOW < number < _DOUBLE_OVERFLOW else float(number)

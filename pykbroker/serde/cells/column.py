@@ -99,7 +99,7 @@ class ColumnReader:
             return value
         if cell_type := self._counted_type:
             try:
-                time = self._times.of_number(cell_type, text, Decimal(text))
+                time = self._times.of_json_number(cell_type, text)
             except Mismatch:
                 raise ValueError(f"expected {self._expected()}, but got {text}") from None
             return cell_type.adapt(time) if cell_type.adapt and isinstance(time, str) else time

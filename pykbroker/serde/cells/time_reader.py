@@ -174,6 +174,12 @@ class TimeReader:
             raise ValueError(f"{cell} is out of range for a {kind} in {cell_type.unit or 'millis'}. {advice}")
         return self._iso(kind, cell, reading)
 
+    def of_json_number(self, cell_type: CellType, text: str) -> str | int:
+        """Works like of_number(). Programs write JSON, so only a date that is unlikely by itself may be Excel's."""
+        if cell_type.kind == "date":
+            self._possible_units.discard("excel")
+        return self.of_number(cell_type, text, Decimal(text))
+
     def _rivals(
         self, cell_type: CellType, number: Decimal, likely: dict[str, units.Reading]
     ) -> dict[str, units.Reading]:

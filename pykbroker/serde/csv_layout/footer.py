@@ -1,0 +1,74 @@
+"""Rejects a footer or the title of a section, which would otherwise become a record."""
+
+import re
+from functools import cached_property
+
+from pykbroker.serde.csv_cells import Cells
+from pykbroker.serde.csv_layout.header import extent
+from pykbroker.serde.csv_layout.kinds import column, has_value, is_title, kind
+from pykbroker.serde.options import ReadOptions
+
+_ROW_COUNT = re.compile(r"\(\d+ [^\W\d][\w ()]*\)\s*")  # (2 rows), in any language
+_MAX_FOOTER_LINES = 3
+
+
+class FooterCheck:
+    """Compares rows with the first `records` of a table that has `width` columns. Its methods raise ValueError."""
+
+    def __init__(self, records: list[Cells], width: int, options: ReadOptions) -> None:
+        self._all, self._width, self._options = records, width, options
+        self._first_line = records[0].line if records else 0
+        self._is_double_spaced = len(records) > 1 and all(row.follows_blank for row in records[:3])
+        end = next((at for at, row in enumerate(records) if at and row.follows_blank), None)
+        self._records = [row for row in records[:end] if width == 1 or any(row.cells[1:])]
+        self._words: Cells | None = None  # the latest row below an empty one, if no data shows that it is a record
+
+    def check(self, row: Cells, previous: Cells | None) -> None:
+        """Rejects a row that differs from the records. `previous` is the record above it."""
+        if _ROW_COUNT.fullmatch(row.text) or (previous and self._is_note(row, previous)):
+            raise self._error(row)
+
+    def check_end(self, last: Cells) -> None:
+        """Rejects a few lines of words that an empty row sets apart from a longer table."""
+        if row := self._words:
+            below, above = last.line - row.line + 1, row.line - self._first_line - 1
+            if below <= _MAX_FOOTER_LINES and below < above:
+                raise self._error(row)
+
+    def _error(self, row: Cells) -> ValueError:
+        problem = f"line {row.line} ({row.text.strip()[:40]!r}) may be a footer or the title of a section"
+        end = f"Remove it, or set {self._options.setting('last_row', row.line - 1)} to end the table above it"
+        keep = f"If it is a record, set {self._options.name('last_row')} to the last line of the file"
+        return ValueError(f"{problem}. {end}. {keep}")
+
+    def _is_note(self, row: Cells, previous: Cells) -> bool:
+        cells, is_apart = row.cells, row.follows_blank and not self._is_double_spaced
+        is_alone = self._width > 1 and sum(map(bool, cells)) == 1
+        if not (is_apart or (is_alone and cells[0])):
+            return False
+        is_label = is_title(row) and not (self._records and all(map(is_title, self._records)))
+        if not (is_apart or len(cells) == 1):  # a record of a spreadsheet may have only its first cell
+            return is_label and bool(self._kinds[0])
+        is_narrow = len(cells) < len(previous.cells) or extent(cells) <= 2 < extent(previous.cells) - 1
+        if is_label or (is_apart and (is_alone or is_narrow)):
+            return True
+        fits = [_kind(cell) == own for cell, own in zip(cells, self._kinds, strict=False) if own and has_value(cell)]
+        if is_apart:
+            self._words = None if fits else row
+        return not any(fits) if fits else len(cells) == 1 and len(cells[0].split()) > self._max_words
+
+    @cached_property
+    def _kinds(self) -> list[str | None]:
+        """Has the kind of each column in which all cells have the same."""
+        kinds = (set(map(_kind, column(self._records, at))) for at in range(self._width))
+        return [each.pop() if len(each) == 1 else None for each in kinds]
+
+    @cached_property
+    def _max_words(self) -> int:
+        """The number of words above which a first cell is a sentence."""
+        rows = [row for row in self._all if len(row.cells) >= self._width and not row.follows_blank]
+        return max([3, *(len(cell.split()) for cell in column(rows, 0))])
+
+
+def _kind(cell: str) -> str | None:
+    return "number" if (own := kind(cell.strip())) == "year" else own

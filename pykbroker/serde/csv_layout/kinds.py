@@ -1,0 +1,120 @@
+"""Tells data, such as numbers, dates and codes, from the words that name a column."""
+
+import re
+
+from pykbroker.serde.cells.times import moment_of
+from pykbroker.serde.cells.words import NULLS
+from pykbroker.serde.csv_cells import Cells
+from pykbroker.serde.options import FIRST_YEAR
+
+_YEAR = re.compile(r"\b(?:19|20)\d\d\b")
+_USUAL_NAME = re.compile(
+    r"(?i)(.*[ _])?(id|name)|key|value|e-?mail|date|day|item|product|city|amount|price|count|quantity|qty|score|age"
+)
+_NO_VALUE = NULLS | {"", "-", "?", "unknown", "missing", "pending", "tbd"}
+_DIGITS = re.compile(r"\d+")
+# A number, a date or a time in digits, or an amount such as ($5) or 5.00 EUR.
+_NUMERIC = re.compile(r"[-+]?\d[\d.,:/ TZ+-]*([eE][-+]\d+)?|\W*\d[\W\d]*|\W*\w{0,3}\W*\d[\d,.]*[.,]\d\d\W*\w{0,3}")
+_PERIOD = re.compile(r"^[<>≤≥]|\d[-–/:]\d|\d\+$|^\d\d?\.\d\d?\.\d\d")  # <18, 18-64, 65+, 2026-01, 12:00, 1.3.26
+_LITERAL = re.compile(r'(?is)[\w.+-]+@[\w-]+\.\S+|\w+://\S+|true|false|(?-i:[tf])|[\[{]\s*["{].*')
+_NUMBERED_NAME = re.compile(r"(?:[^\W\d]|[ .-]){2,}(\d\d?|256)|[a-z]\d")  # address_1, sha256, x1
+_LABEL = re.compile(r"[^:]+:([\s,;|]|$)")
+_MAX_LENGTH = 100  # the start of a longer cell shows its kind
+
+
+def kind(cell: str) -> str | None:
+    """Returns "year", "number", "period", "literal" or "code", or None for words."""
+    cell = cell[:_MAX_LENGTH]
+    if _LITERAL.fullmatch(cell):
+        return "literal"
+    if not _DIGITS.search(cell):
+        return None
+    if _NUMERIC.fullmatch(cell):
+        return "year" if _YEAR.fullmatch(cell) else "period" if _PERIOD.search(cell) else "number"
+    return "period" if moment_of(cell, FIRST_YEAR) else "code" if " " not in cell else None
+
+
+def is_data(cell: str) -> bool:
+    return bool(kind(cell)) and not _NUMBERED_NAME.fullmatch(cell.lower())
+
+
+def has_value(cell: str) -> bool:
+    return cell.casefold() not in _NO_VALUE
+
+
+def column(rows: list[Cells], at: int) -> list[str]:
+    """Returns the cells of a column, without empty ones and null markers."""
+    return [cell for row in rows for cell in row.cells[at : at + 1] if has_value(cell)]
+
+
+def data_cell(table: list[Cells]) -> str | None:
+    """Returns a cell of the first row that is like the data below it, and so is hardly a name."""
+    cells, rows = table[0].cells, table[1:]
+    if _counts_up(cells) and not any(_counts_up(row.cells) for row in rows):
+        return None
+    # A single year may be an amount, as in `Rent,2000`.
+    has_years = len(list(filter(_YEAR.fullmatch, cells))) > 1 or _is_only_lower_case(table)
+    for at, cell in enumerate(cells):
+        if (own := kind(cell)) or _DIGITS.search(cell):
+            below = column(rows, at)
+            is_amount = not has_years and (not below or any(map(_NUMERIC.fullmatch, below)))
+            is_like_others = 2 * sum(_are_alike(cell, each) for each in below) > len(below)
+            if own == "number" or is_like_others or (is_amount if own == "year" else not rows and is_data(cell)):
+                return cell
+    above_data = _cells_above_data(table)
+    return None if any(map(has_value, above_data)) else next(filter(None, above_data), None)  # a null marker
+
+
+def _cells_above_data(table: list[Cells]) -> list[str]:
+    columns = ((cell, column(table[1:], at)) for at, cell in enumerate(table[0].cells))
+    return [cell for cell, below in columns if below and all(map(kind, below))]
+
+
+def _are_alike(cell: str, value: str) -> bool:
+    if _NUMBERED_NAME.fullmatch(cell):  # user1 is like user2, but col1 is not like val1
+        return _DIGITS.sub("0", cell) == _DIGITS.sub("0", value)
+    if own := kind(cell):
+        return own == kind(value)
+    return len({re.sub(r"\D+", "a", _DIGITS.sub("0", each)) for each in (cell, value)}) == 1  # 12 Main St, 3 kg
+
+
+def _counts_up(cells: list[str]) -> bool:
+    """Returns whether the numbers of a row are 0, 1, 2 and so on, as pandas names columns, and no coincidence."""
+    numbers = [cell for cell in cells if kind(cell) == "number"]
+    return len(numbers) >= (2 if cells[:2] == ["", "0"] else 5) and numbers == [
+        str(at + (numbers[0] == "1")) for at in range(len(numbers))
+    ]
+
+
+def names_above_data(table: list[Cells]) -> list[str]:
+    """Returns the cells of the first row that are names above a column of data. A record has none."""
+    names = list(filter(has_value, _cells_above_data(table)))
+    return names if names and not data_cell(table) else []
+
+
+def has_clear_header(table: list[Cells]) -> bool:
+    """Returns whether the first row has names, even if the file may as well be plain lines."""
+    if not table or data_cell(table):
+        return False
+    is_lower_case = len(table) > 1 and _is_only_lower_case(table)
+    return is_lower_case or any(map(_USUAL_NAME.fullmatch, table[0].cells)) or bool(names_above_data(table))
+
+
+def _is_only_lower_case(table: list[Cells]) -> bool:
+    first, *below = ("".join(row.cells).islower() for row in table)
+    return first and not any(below)
+
+
+def likeness_to_names(row: Cells) -> tuple[bool, ...]:
+    """Orders rows by how much they look like a header."""
+    cells = list(filter(None, row.cells))
+    has_one_style = len({cell[0].isupper() for cell in cells}) == 1
+    return not is_title(row), any(map(_USUAL_NAME.fullmatch, cells)), "".join(cells).islower(), has_one_style
+
+
+def is_title(row: Cells) -> bool:
+    """Returns whether a row is like `Report 2026`, `Report,March 2026` or `Source: the shop`."""
+    cells = list(filter(None, row.cells))
+    return 0 < len(cells) <= 2 and any(
+        [_LABEL.match(cells[0]), *(" " in each and _YEAR.search(each) for each in cells)]
+    )

@@ -65,12 +65,14 @@ def csv_rows(
     template = ""  # all rows have the same names, and filling in the values is much faster than json.dumps
     repetition = None if options.no_header else header.text
     footers, previous = FooterCheck(layout.records, table.width, options), None
-    probe = min(1, table.width - 1)  # most rows have a value in this column, and so need no closer look
+    probe = min(1, table.width - 1)  # a footer has no value in this column, unless an empty row precedes it
     for row in rows:
         if (row.is_comment or row.cells == header.cells or row.text == repetition) and table.skips(row):
             continue
         cells = row.cells
-        is_odd = row.follows_blank or len(cells) <= probe or not cells[probe] or row.text[0] == "("
+        is_odd = (
+            row.follows_blank or len(cells) <= probe or row.text[0] == "(" or (not cells[probe] and ":" in cells[0])
+        )
         if is_odd and not (options.last_row or row.problem):
             footers.check(row, previous)
         previous = row

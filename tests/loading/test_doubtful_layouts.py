@@ -233,6 +233,7 @@ def test_a_key_field_with_two_values_is_rejected():
         ("col1,col2\nval1,val2\n", {"col1": "val1", "col2": "val2"}),
         ("Student,Grade\nAnna,absent\nTom,5\n", {"Student": "Anna", "Grade": "absent"}),
         ("Product,Stock\nTea,Sold out\nMilk,5\n", {"Product": "Tea", "Stock": "Sold out"}),
+        ("sku,qty\nAB-1,\nCD-2,7\n", {"sku": "AB-1", "qty": ""}),
         ("x,y\nNA,NA\n1,2\n", {"x": "NA", "y": "NA"}),
         ("name,city\r\r\nAnna,\r\r\nTom,\r\r\n", {"name": "Anna", "city": ""}),
     ],

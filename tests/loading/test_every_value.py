@@ -36,8 +36,8 @@ def proto(field):
     return ProtobufSchema.parse(f'syntax = "proto3"; {imports} message R {{ {field} f = 1; }}', {})
 
 
-def values(text, name, schema=None, form=None, **options):
-    encoder = schema and Encoder("s", 1, schema)
+def values(text, name, schema=None, form=None, is_default=False, **options):
+    encoder = schema and Encoder("s", 1, schema, is_default=is_default)
     reader = InputReader(InputFormat(name, **form or {}), ReadOptions(front_end=COMMAND, **options), encoder)
     return [each.value for each in reader.records(in_memory(text.encode()))]
 
@@ -140,7 +140,7 @@ def test_advice_is_left_out_where_it_would_not_work():
     with pytest.raises(ValueError, match=r"a quote is not closed.* Correct it$"):
         values('id,"name,city\n1,a,b\n', "a.csv")
     with pytest.raises(ValueError, match="use --value-type none"):
-        values("hello\n", "-", avro("int"), {"keeps_encoded": True})
+        values("hello\n", "-", avro("int"), is_default=True)
 
 
 def test_a_fixed_key_may_name_a_field_of_a_later_row():

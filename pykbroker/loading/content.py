@@ -4,7 +4,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from pykbroker.loading.destination import Destination, NewTopic
+from pykbroker.loading.destination import Destination, NewTopic, check_creation, new_topic
 from pykbroker.loading.expiry import check_create_time
 from pykbroker.loading.limits import Extent, Limits
 from pykbroker.loading.options import LoadOptions
@@ -12,7 +12,6 @@ from pykbroker.serde.data_types import DeclaredShape, WriteRules
 from pykbroker.serde.options import FrontEnd
 from pykbroker.serde.partitioners import choose_partition
 from pykbroker.serde.record import NewRecord
-from pykbroker.text import words
 
 if TYPE_CHECKING:
     from pykbroker.serde.saved_topic import SavedTopic
@@ -64,14 +63,6 @@ class Content(ABC):
     def report(self, limits: Limits) -> None:  # noqa: B027 (rows have no warnings)
         """Warns about the records that were written."""
 
-    def _check_creation(self, name: str) -> None:
-        if self._rules.is_left_to_streams:
-            raise ValueError(
-                f"there is no topic {words.name(name)}, and the project leaves its creation to Kafka Streams, which "
-                "gives it the right partitions and configs. Start your application first, or declare `partitions` "
-                "and `config` for the topic"
-            )
-
 
 class Rows(Content):
     """Records that are written as a producer would write them. `records` is iterated repeatedly.
@@ -100,8 +91,7 @@ class Rows(Content):
     def look(self, topic: Destination) -> NewTopic | None:
         new = None
         if (count := topic.partitions()) is None:
-            self._check_creation(topic.name)
-            new = NewTopic(*self._shape, is_automatic=self._rules.shape is None)
+            new = new_topic(topic.name, self._rules)
             self.partitions = new.partitions
             count = topic.auto_created_partitions() if new.is_automatic else new.partitions
         for record in self._placed if count else ():
@@ -153,7 +143,7 @@ class SavedRecords(Content):
 
         saved, name, count = self._saved, topic.name, topic.partitions()
         if count is None and saved.is_dump:
-            self._check_creation(name)
+            check_creation(name, self._rules)  # a saved topic brings the right configs
         chosen = count or self._shape.partitions
         self._load = Load(
             saved, name, chosen, self._options, self.front_end, self._warn, self._rules, self._warn_of_harm

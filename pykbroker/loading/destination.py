@@ -4,7 +4,9 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
 from pykbroker.loading.limits import Limits
+from pykbroker.serde.data_types import WriteRules
 from pykbroker.serde.record import NewRecord
+from pykbroker.text import words
 
 if TYPE_CHECKING:
     from pykbroker.loading.target_keys import TargetKeys
@@ -24,6 +26,22 @@ class NewTopic(NamedTuple):
     replicas: int | None
     configs: dict[str, str]
     is_automatic: bool = False
+
+
+def check_creation(name: str, rules: WriteRules) -> None:
+    """Raises ValueError if a writer must not create the missing topic."""
+    if rules.is_left_to_streams:
+        raise ValueError(
+            f"there is no topic {words.name(name)}, and the project leaves its creation to Kafka Streams, which gives "
+            "it the right partitions and configs. Start your application first, or declare `partitions` and `config` "
+            "for the topic"
+        )
+
+
+def new_topic(name: str, rules: WriteRules) -> NewTopic:
+    """Returns how a writer creates a missing topic: as declared, or else as the broker would. Raises ValueError."""
+    check_creation(name, rules)
+    return NewTopic(*rules.shape) if rules.shape else NewTopic(None, None, {}, is_automatic=True)
 
 
 class Lookups(Protocol):

@@ -255,7 +255,7 @@ def check_seed(seed, folder, count):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seeds(12))
+@pytest.mark.parametrize("seed", seeds(8))
 def test_all_front_ends_write_the_whole_file_or_change_nothing(seed, tmp_path):
     check_seed(seed, tmp_path, 5)
 

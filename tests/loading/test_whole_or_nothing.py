@@ -208,9 +208,49 @@ def test_the_declared_schema_encodes_the_rows(write, front_end):
     assert values(write(front_end, "a.jsonl", '{"id": 7}', "s", **plain)) == [b"\0\0\0\0\1\x0e", b'{"id": 7}']
 
 
-@pytest.mark.parametrize("front_end", ["command", "page", "project"])
-def test_encoded_bytes_are_written_as_they_are(write, front_end):
-    assert values(write(front_end, "a.bin", b"\0\0\0\0\1\x0e", "s", input="lines")) == [b"\0\0\0\0\1\x0e"]
+@pytest.mark.parametrize("front_end", ["command", "kit", "page", "project"])
+@pytest.mark.parametrize(("name", "options"), [("a.bin", {"input": "lines"}), ("a.bin", {}), ("a.txt", {})])
+def test_encoded_bytes_are_written_as_they_are(write, front_end, name, options):
+    lines = [b"\0\0\0\0\1\x0e", b"\0\0\0\0\1\x0c"]
+    assert values(write(front_end, name, b"\n".join(lines), "s", **options)) == lines
+
+
+@pytest.mark.parametrize("front_end", ["command", "kit", "page", "project"])
+@pytest.mark.parametrize("name", ["a.bin", "a.PB"])
+@pytest.mark.parametrize("message", [b"\n\3tea\x10\5", b"\0\0\0\0\1\0\n\3tea", b"\x08\1"])
+def test_a_binary_file_needs_its_format(write, front_end, name, message):
+    error, records = write(front_end, name, message)
+    assert ([SPELLINGS[front_end].setting("input", form) in error for form in ("binary", "lines")], records) == (
+        [True, True],
+        [],
+    )
+    assert values(write(front_end, name, message, input="binary")) == [message]
+
+
+@pytest.mark.parametrize("front_end", SPELLINGS)
+def test_a_binary_file_without_the_declared_schema_is_rejected(write, front_end):
+    error, records = write(front_end, "a.pb", b"\x0e", "s", input="binary")
+    assert ("deserializer" in error, records) == (True, [])
+
+
+@pytest.mark.parametrize("front_end", SPELLINGS)
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("text", ['{\n  "a": 1\n}\n{\n  "a": 2\n}\n', '[\r\n{"a": 1},\r\n{"a": 2}]'])
+def test_json_of_several_lines_needs_no_name(write, front_end, encoding, text):
+    assert list(map(json.loads, values(write(front_end, "a", text.encode(encoding))))) == [{"a": 1}, {"a": 2}]
+
+
+@pytest.mark.parametrize("front_end", SPELLINGS)
+def test_lines_that_start_like_json_can_be_kept(write, front_end):
+    assert SPELLINGS[front_end].setting("input", "lines") in write(front_end, "a", "{\nreturn 1;\n}")[0]
+    assert values(write(front_end, "a", "{\nreturn 1;\n}", input="lines")) == [b"{", b"return 1;", b"}"]
+
+
+@pytest.mark.parametrize("front_end", ["command", "kit", "page", "project"])
+def test_the_last_row_leaves_a_footer_out(write, front_end):
+    error, records = write(front_end, "a.csv", text := "id,name\n1,tea\n2,jam\n(2 rows)\n")
+    assert ("line 4" in error, SPELLINGS[front_end].setting("last_row", 3) in error, records) == (True, True, [])
+    assert len(values(write(front_end, "a.csv", text, last_row=3))) == 2
 
 
 @pytest.mark.parametrize(("step", "value"), [("schema", b"\0\0\0\0\1\x0e"), ("value_type", b'{"id": 7}')])
@@ -244,3 +284,26 @@ def test_the_dialog_has_each_option_that_a_message_names():
     offered |= set(re.findall(r'(?m)^  (\w+): "', dialog))
     # The first two are named only for the command and the project, and the last two are in a list of subjects.
     assert {*named, *LoadOptions._fields} - offered <= {"fixed_key", "value_type", "schema", "raw"}
+
+
+@pytest.mark.parametrize("way", ["produce", "load", "fill", "kit load", "kit produce"])
+def test_a_missing_topic_is_created_as_declared_or_left_to_streams(tmp_path, way):
+    (project := tmp_path / "pykbroker.toml").write_text(
+        "[topics.t]\npartitions = 3\nconfig = { 'retention.ms' = 5000 }\n[topics.s-changelog]\nvalue_type = 'none'",
+        "utf-8",
+    )
+    (path := tmp_path / "a.jsonl").write_text('{"value": "a"}', "utf-8")
+    with KafkaBroker(project=project) as kafka:
+        write = {
+            "produce": lambda topic: run(kafka, "produce", topic, path),
+            "load": lambda topic: run(kafka, "load", path, topic),
+            "fill": lambda topic: kafka.fill(topic, path),
+            "kit load": lambda topic: kafka.load(path, topic),
+            "kit produce": lambda topic: kafka.produce(topic, "a"),
+        }[way]
+        kafka.delete_topic("t")
+        write("t")
+        with pytest.raises((Failed, ValueError)):
+            write("s-changelog")
+        topic = kafka.describe_topic("t")
+        assert (kafka.topics(), topic.partitions, topic.settings) == (["t"], 3, {"retention.ms": "5000"})

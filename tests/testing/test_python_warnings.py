@@ -33,7 +33,7 @@ def plant_in_filter(kafka, monkeypatch, tmp_path, notice):
 
 def plant_in_dump(kafka, monkeypatch, tmp_path, notice):
     read = saved_topic.read
-    monkeypatch.setattr(saved_topic, "read", lambda *arguments: arguments[2](notice) or read(*arguments))
+    monkeypatch.setattr(saved_topic, "read", lambda *given, **named: given[2](notice) or read(*given, **named))
     kafka.save("t", tmp_path / "t.kafka")
     kafka.load(tmp_path / "t.kafka")
 

@@ -16,7 +16,8 @@ import pytest
 from pykbroker.admin import registry as running
 from pykbroker.admin.local.options import Options
 from pykbroker.admin.records.schemas_topic import TailPosition, read_tail
-from pykbroker.admin.records.write import target_of, target_or_create, write_all
+from pykbroker.admin.records.sending import target_of
+from pykbroker.admin.records.write import write_rows
 from pykbroker.admin.topics import create_topic
 from pykbroker.cli.main import main
 from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
@@ -393,9 +394,7 @@ def test_write_that_loses_a_race_with_another_writer_leaves_no_record():
             async def overtake(topic, *_):
                 cluster.before_write.remove(overtake)
                 key, value = schema_record("t", 1, 2, '"float"')
-                await write_all(
-                    cluster, await target_or_create(cluster, topic), [NewRecord(value, key)], may_compress=False
-                )
+                await write_rows(cluster, topic, [NewRecord(value, key)])
 
             cluster.before_write.append(overtake)
 
@@ -444,8 +443,8 @@ def test_the_first_read_fails_without_a_leader_instead_of_returning_no_subjects(
     with kit(brokers=2) as (run, url):
         run(lambda cluster: create_topic(cluster, "_schemas", settings={"cleanup.policy": "compact"}))
         stored = [NewRecord(value, key) for key, value in [schema_record("s", 1, 1, '"int"')]]
+        run(lambda cluster: write_rows(cluster, "_schemas", stored))
         target = run(lambda cluster: cluster.brokers.call_any(target_of, "_schemas"))
-        run(lambda cluster: write_all(cluster, target, stored, may_compress=False))
         run(lambda cluster: cluster.stop(target.leaders[0]))
         with monkeypatch.context() as patch:
             patch.setattr("pykbroker.registry.service_loop.STORE_TIMEOUT", 0.1)

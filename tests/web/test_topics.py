@@ -90,7 +90,7 @@ def test_rejections_name_their_cause(cluster, topic):
         ("a.txt", "a\n" * 200_001, "200,000"),
         ("a.csv", "a" * 1_000_000 + "\n1" * 201, "200 MB"),
         ("a.txt", "a" * 10_000_001, "10 MB"),
-        ("a.txt", "a\nb\nc\n" + "d" * 2_000_000, "The record in line 4 is larger"),
+        ("a.txt", "a\nb\nc\n" + "d" * 2_000_000, "line 4: the record is larger"),
     ]:
         assert words in rejection(cluster, "records/produce_file", topic=topic, name=name, content=content)
     assert not find(cluster, topic)

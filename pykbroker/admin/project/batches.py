@@ -32,9 +32,18 @@ def placed(records: Iterable[NewRecord], file: RecordsFile, partitions: int) -> 
 
 
 def chunks_of(
-    records: Iterable[NewRecord], topic: Target, file: RecordsFile, totals: list[int], skipped: Sequence[int]
+    records: Iterable[NewRecord],
+    topic: Target,
+    file: RecordsFile,
+    totals: list[int],
+    skipped: Sequence[int],
+    *,
+    is_saved: bool,
 ) -> Generator[Chunk, None, None]:
-    """Counts each partition's records in `totals`, and leaves out the first `skipped` of them."""
+    """Counts each partition's records in `totals`, and leaves out the first `skipped` of them.
+
+    With `is_saved`, a record that is too large is compressed without the option, as `load` does.
+    """
     chunk: list[NewRecord] = []
     size = 0
     for number, record in placed(records, file, len(totals)):
@@ -43,18 +52,19 @@ def chunks_of(
             chunk.append(record._replace(partition=number))
         size += size_of(record)  # skipped records count too, so that the chunks always end at the same records
         if size >= _CHUNK_BYTES:
-            yield _encode(chunk, topic, file)
+            yield _encode(chunk, topic, file, is_saved)
             chunk, size = [], 0
-    yield _encode(chunk, topic, file)
+    yield _encode(chunk, topic, file, is_saved)
 
 
-def _encode(records: list[NewRecord], topic: Target, file: RecordsFile) -> Chunk:
-    batches = encode_batches(topic, records, count(), may_compress=True)
+def _encode(records: list[NewRecord], topic: Target, file: RecordsFile, is_saved: bool) -> Chunk:
+    batches = encode_batches(topic, records, count(), may_compress=is_saved or bool(file.compression))
     for position, batch in enumerate(batches):
         if len(batch.data) > (limit := min(topic.max_message_bytes, topic.segment_bytes)):
             name = "max.message.bytes" if limit == topic.max_message_bytes else "segment.bytes"
             problem = f"the record is larger than {name} of {topic.topic} allows ({limit:,})"
-            raise rejection(file, records[batch.indexes[0]], problem)
+            advice = "" if is_saved or file.compression else ". Raise that config, or set `compression`"
+            raise rejection(file, records[batch.indexes[0]], problem + advice)
         if file.compression:
             data = batch_of([records[index] for index in batch.indexes], topic.now, CODEC_NAMES[file.compression])
             batches[position] = batch._replace(data=data) if len(data) <= limit else batch

@@ -86,7 +86,8 @@ def with_files(
         if config is not None and (saved is None or lifted.keys() & declared.config.keys()):
             effective = TopicConfig.build(config, {**topic.config, **lifted, **declared.config})
             if not keeper.summary.is_accepted(effective, destination.partitions, destination.now):
-                _validate(destination, effective, file, read() if keeper.kept is None else iter(keeper.kept))
+                content = read() if keeper.kept is None else iter(keeper.kept)
+                _validate(destination, effective, file, content, is_saved=saved is not None)
         room -= 0 if keeper.kept is None else keeper.summary.size
         until = min(until, _result_changes_at(keeper.summary, limits, destination.now))
         own = dict(declared.config)
@@ -148,12 +149,14 @@ def _with_saved_configs(
     )
 
 
-def _validate(destination: Destination, config: TopicConfig, file: RecordsFile, records: Iterator[NewRecord]) -> None:
+def _validate(
+    destination: Destination, config: TopicConfig, file: RecordsFile, records: Iterator[NewRecord], *, is_saved: bool
+) -> None:
     """Passes the batches through the validation of a log."""
     name, (partitions, _, now) = file.topic, destination
     topic = Target(name, [0] * partitions, config.max_message_bytes, now, config.segment_bytes)
     check = partial(validator.check, config=config, now_ms=now)
-    for chunk in chunks_of(records, topic, file, [0] * partitions, [0] * partitions):
+    for chunk in chunks_of(records, topic, file, [0] * partitions, [0] * partitions, is_saved=is_saved):
         for batch in chunk.batches:
             try:
                 check(bytearray(batch.data), topic_partition=TopicPartition(name, batch.partition))

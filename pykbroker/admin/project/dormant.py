@@ -47,7 +47,9 @@ def _batches(records: StartRecords, topic: Target) -> Iterator[tuple[int, bytes]
     from pykbroker.admin.project.batches import chunks_of
 
     count = len(topic.leaders)
-    for chunk in chunks_of(records.kept or (), topic, records.file, [0] * count, [0] * count):
+    for chunk in chunks_of(
+        records.kept or (), topic, records.file, [0] * count, [0] * count, is_saved=records.saved is not None
+    ):
         yield from ((batch.partition, batch.data) for batch in chunk.batches)
 
 

@@ -220,7 +220,7 @@ async def _write_file(
     is_quick = content is not None and records.summary.size <= _QUICK_BYTES
     if content is None:
         content = await _read_again(cluster, name, records, len(totals), warn)
-    with closing(chunks_of(content, topic, file, totals, written)) as chunks:
+    with closing(chunks_of(content, topic, file, totals, written, is_saved=records.saved is not None)) as chunks:
         sequences = list(written)
         while chunk := next(chunks, None) if is_quick else await trio.to_thread.run_sync(next, chunks, None):
             for batch in chunk.batches:

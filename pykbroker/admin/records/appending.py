@@ -1,6 +1,6 @@
-"""Appends many records to a topic in order, and creates a missing topic as the broker does for any producer."""
+"""Appends many records to a topic in order, and creates a missing topic."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from itertools import count
 
 import trio
@@ -10,9 +10,11 @@ from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.records.sending import Batch, RecordRejected, Target, send, target_of
-from pykbroker.admin.topics import PartitionChoices, ensure_topic, no_such_topic
+from pykbroker.admin.records.types import rules_of
+from pykbroker.admin.topics import BROKER_DEFAULT, PartitionChoices, ensure_topic, no_such_topic
 from pykbroker.controller_link.auto_topic_creation import topic_defaults
 from pykbroker.errors import KafkaError
+from pykbroker.loading.destination import NewTopic, new_topic
 from pykbroker.pending import Turn
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.serde.record import NewRecord
@@ -80,11 +82,14 @@ async def auto_created_counts(cluster: Cluster, topic: str) -> tuple[int, int]:
     return defaults
 
 
-async def auto_create(cluster: Cluster, topic: str, configs: Mapping[str, str]) -> bool:
-    """Creates the topic with the broker's counts, and returns whether it is new. Raises KafkaError."""
-    partitions, replicas = await auto_created_counts(cluster, topic)
-    partitions = await cluster.part(PartitionChoices).count_for(topic, partitions)
-    return await ensure_topic(cluster, topic, partitions, replicas, dict(configs))
+async def create(cluster: Cluster, topic: str, new: NewTopic) -> bool:
+    """Returns false if the topic exists already. Raises KafkaError."""
+    if new.is_automatic:
+        partitions, replicas = await auto_created_counts(cluster, topic)
+        partitions = await cluster.part(PartitionChoices).count_for(topic, partitions)
+    else:
+        partitions, replicas = (count or BROKER_DEFAULT for count in (new.partitions, new.replicas))
+    return await ensure_topic(cluster, topic, partitions, replicas, new.configs)
 
 
 async def current_target(cluster: Cluster, topic: str) -> Target | None:
@@ -94,9 +99,9 @@ async def current_target(cluster: Cluster, topic: str) -> Target | None:
 
 
 async def target_or_create(cluster: Cluster, topic: str) -> Target:
-    """Creates a missing topic, as the broker does for any producer. Raises KafkaError."""
+    """Creates a missing topic as declared, or else as the broker would. Raises KafkaError, ValueError."""
     target = await current_target(cluster, topic)
     while target is None:
-        await auto_create(cluster, topic, {})
+        await create(cluster, topic, new_topic(topic, rules_of(cluster, topic)))
         target = await cluster.brokers.call_any(target_of, topic)
     return target

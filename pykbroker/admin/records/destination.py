@@ -12,12 +12,12 @@ from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.records import saved_schemas
-from pykbroker.admin.records.appending import RoundRobin, auto_create, auto_created_counts, current_target, send_all
+from pykbroker.admin.records.appending import RoundRobin, auto_created_counts, create, current_target, send_all
 from pykbroker.admin.records.loading import limits_of, retention_settings
 from pykbroker.admin.records.read import TopicReader
 from pykbroker.admin.records.sending import Batch, Target, encode_batches, target_of
 from pykbroker.admin.records.types import rules_of
-from pykbroker.admin.topics import BROKER_DEFAULT, alter_configs, describe_topics, ensure_topic, mark_lowered, topic_id
+from pykbroker.admin.topics import alter_configs, describe_topics, mark_lowered, topic_id
 from pykbroker.config.stored_min_isr import MIN_ISR
 from pykbroker.errors import KafkaError
 from pykbroker.isolation.kit import get_logger
@@ -138,12 +138,7 @@ class OwnTopic:
 
     async def _create(self, new: NewTopic, lifted: Mapping[str, str]) -> bool:
         cluster, name, configs = self._cluster, self.name, {**new.configs, **lifted}
-        if new.is_automatic:
-            is_new = await auto_create(cluster, name, configs)
-        else:
-            partitions, replicas = (count or BROKER_DEFAULT for count in (new.partitions, new.replicas))
-            is_new = await ensure_topic(cluster, name, partitions, replicas, configs)
-        if not is_new:
+        if not await create(cluster, name, new._replace(configs=configs)):
             await self._look()
             return False
         if MIN_ISR in configs and not (self._rules.shape and MIN_ISR in self._rules.shape.config):

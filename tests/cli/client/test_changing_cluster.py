@@ -4,6 +4,7 @@ from contextlib import closing
 
 import pytest
 
+from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.screen import Failure
@@ -99,21 +100,25 @@ def test_records_that_are_deleted_before_they_are_read_are_reported(kit, kafka, 
     assert f"offsets 0 to 1 of partition 0 of {topic} were deleted before they were read" in capsys.readouterr().err
 
 
+def writer_of(kafka, name):
+    return closing(Writer(kafka, topic_facts.find(kafka, [name])[name]))
+
+
 def test_records_without_a_key_avoid_a_partition_until_its_leader_returns(kit, kafka):
     topic = kit.create_topic(partitions=3)
     offline = next(number for number in range(3) if kit.leader(topic, number) == 3)
-    with closing(Writer(kafka, topic)) as earlier:
+    with writer_of(kafka, topic) as earlier:
         earlier.write([NewRecord(b"first")])
         kit.kill(3)
         try:
             for _ in range(6):
                 earlier.write([NewRecord(b"during")])
-                with closing(Writer(kafka, topic)) as writer:
+                with writer_of(kafka, topic) as writer:
                     writer.write([NewRecord(b"during")])
         finally:
             kit.start(3)
         assert sum(record.text == "during" for record in kit.records(topic)) == 12
-        with closing(Writer(kafka, topic)) as writer:
+        with writer_of(kafka, topic) as writer:
             for _ in range(3):
                 writer.write([NewRecord(b"after")])
         assert kit.records(topic, offline)[-1].text == "after"
@@ -121,7 +126,7 @@ def test_records_without_a_key_avoid_a_partition_until_its_leader_returns(kit, k
 
 def test_the_writer_reports_a_recreated_topic(kit, kafka, capsys):
     topic = kit.create_topic()
-    with closing(Writer(kafka, topic)) as writer:
+    with writer_of(kafka, topic) as writer:
         writer.write([NewRecord(b"lost")])
         kit.delete_topic(topic)
         kit.create_topic(topic)
@@ -132,7 +137,7 @@ def test_the_writer_reports_a_recreated_topic(kit, kafka, capsys):
 
 def test_the_writer_creates_a_deleted_topic_again(kit, kafka):
     topic = kit.create_topic()
-    with closing(Writer(kafka, topic)) as writer:
+    with writer_of(kafka, topic) as writer:
         kit.delete_topic(topic)
         writer.write([NewRecord(b"kept")])
     assert [record.text for record in kit.records(topic)] == ["kept"]

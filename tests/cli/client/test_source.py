@@ -25,4 +25,4 @@ def test_a_file_that_has_changed_is_not_read_again(tmp_path):
         opened.read()
     path.write_bytes(b"ab")
     with given.opened() as opened, pytest.raises(ValueError, match="has changed since it was checked"):
-        opened.read()
+        opened.readline()

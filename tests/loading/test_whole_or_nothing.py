@@ -282,8 +282,8 @@ def test_the_dialog_has_each_option_that_a_message_names():
     dialog = (package / "web/page/views/topic/produce.js").read_text("utf-8")
     offered = set(re.findall(r'(?:input|area|checkbox|oneOf|select)\("(\w+)"', dialog))
     offered |= set(re.findall(r'(?m)^  (\w+): "', dialog))
-    # The first two are named only for the command and the project, and the last two are in a list of subjects.
-    assert {*named, *LoadOptions._fields} - offered <= {"fixed_key", "value_type", "schema", "raw"}
+    # The first three are named only for the command and the project, and the last two are in a list of subjects.
+    assert {*named, *LoadOptions._fields} - offered <= {"fixed_key", "key_separator", "value_type", "schema", "raw"}
 
 
 @pytest.mark.parametrize("way", ["produce", "load", "fill", "kit load", "kit produce"])

@@ -25,7 +25,7 @@ Files
   saved_topic   the format of save and load
   input_file    the input of produce, fill(), an upload or a project: lines or rows, with keys and schemas
   encoders      chooses the schemas or types that encode a file
-  dumps/        the JSON of kcat, rpk, kafkactl, kafka-ui and consume --json, which load reads too
+  dumps/        the JSON of kcat, rpk, kafkactl, the web consoles and consume --json, and records written by hand
   file_records  turns the rows of a JSON or CSV file into records
   schema_records  does the same with schemas for keys and values
   options       ReadOptions: the user's choices for a file. FrontEnd: how messages spell them

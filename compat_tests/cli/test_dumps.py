@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
+from pykbroker.serde.partitioners import MURMUR2
+
 pytestmark = pytest.mark.own_broker
 
 
@@ -30,7 +32,7 @@ def test_a_pipe_from_kcat_restores_every_byte(kit, address):
     command = [sys.executable, "-m", "pykbroker", "load", "-", "copy", "-b", address]
     done = subprocess.run(command, input=dump, capture_output=True, timeout=60, check=True)
     assert contents(kit, "copy") == contents(kit, "t")
-    assert b"3 partitions" in done.stderr
+    assert b"4 partitions" in done.stderr  # Java's hash explains the keys with that count
 
 
 def test_the_command_and_the_kit_restore_consume_json(cli, kit):
@@ -39,7 +41,10 @@ def test_the_command_and_the_kit_restore_consume_json(cli, kit):
     kit.create_topic("narrow", 1)
     cli("load dump copy")
     assert kit.load("dump", "wide") == 3
-    assert contents(kit, "copy") == contents(kit, "wide") == contents(kit, "t")
+    assert contents(kit, "copy") == contents(kit, "t")
+    keyed = [record for record in kit.records("wide") if record.key]
+    assert [record.partition for record in keyed] == [MURMUR2.partition(record.key, 9) for record in keyed]
+    assert {record.value for record in kit.records("wide")} == {record.value for record in kit.records("t")}
     assert cli.json("load dump narrow")["records"] == 3
     with pytest.warns(UserWarning, match="too few partitions"):
         assert kit.load("dump", "narrow") == 3

@@ -64,23 +64,23 @@ def csv_rows(
     table = _Table(header, layout, options, has_schema=bool(known or options.columns))
     template = ""  # all rows have the same names, and filling in the values is much faster than json.dumps
     repetition = None if options.no_header else header.text
-    footers, previous = FooterCheck(layout.records, table.width, options), None
-    probe = min(1, table.width - 1)  # a footer has no value in this column, unless an empty row precedes it
+    footers, previous = FooterCheck(layout.records, len(table.names), options), None
+    names, width, is_simple = table.names, len(table.names), not table.unnamed
+    probe = min(1, width - 1)  # a footer has no value in this column, unless an empty row precedes it
     for row in rows:
-        if (row.is_comment or row.cells == header.cells or row.text == repetition) and table.skips(row):
+        line, cells, text, delimiter, follows_blank, problem, is_comment = row
+        if (is_comment or cells == header.cells or text == repetition) and table.skips(row):
             continue
-        cells = row.cells
-        is_odd = (
-            row.follows_blank or len(cells) <= probe or row.text[0] == "(" or (not cells[probe] and ":" in cells[0])
-        )
-        if is_odd and not (options.last_row or row.problem):
+        is_odd = follows_blank or len(cells) <= probe or text[0] == "(" or (not cells[probe] and ":" in cells[0])
+        if is_odd and not (options.last_row or problem):
             footers.check(row, previous)
-        previous = row
-        fields, raw = table.fields(row), None
+        previous, raw = row, None
+        is_full = is_simple and len(cells) == width and not problem
+        fields = dict(zip(names, cells)) if is_full else table.fields(row)  # noqa: B905 (a keyword makes zip slow)
         if needs_raw:
             template = template or _template(fields)
             raw = (template % tuple(map(encode_basestring, fields.values()))).encode()
-        yield new_row((row.line, fields, raw, None, layout.delimiter))
+        yield new_row((line, fields, raw, None, delimiter))
     if previous:
         footers.check_end(previous)
 
@@ -126,18 +126,17 @@ class _Table:
     def __init__(self, header: Cells, layout: Layout, options: ReadOptions, *, has_schema: bool) -> None:
         self._has_schema = has_schema
         self._options, self._delimiter, self._header = options, layout.delimiter, header
-        self._names = names = _distinct(header.cells[: max(1, extent(header.cells))])
-        self.width = len(names)
+        self.names = names = _distinct(header.cells[: max(1, extent(header.cells))])
         self._has_full_row = any(len(row.cells) >= len(names) for row in layout.table[1:])
         self._first_line = layout.table[1].line if options.no_header and not options.header_row else None
         # pandas and R write the index as a first column without a name. Its field is named "".
         has_index = any(row.cells and row.cells[0] for row in layout.table[1:])
-        self._unnamed = [column for column, name in enumerate(names) if not name and (column or not has_index)]
+        self.unnamed = [column for column, name in enumerate(names) if not name and (column or not has_index)]
 
     def skips(self, row: Cells) -> bool:
         """Returns whether to leave out a row that starts like a comment, or repeats the header."""
         reject_conflict(row)
-        size, width = len(row.cells), len(self._names)
+        size, width = len(row.cells), len(self.names)
         if is_spaced_comment(row):
             if row.problem or extent(row.cells) > width or (size < width and (size == 1 or row.is_spaced)):
                 return True
@@ -154,9 +153,7 @@ class _Table:
         raise ValueError(f"line {row.line} may be a record or {other}. Set {setting} to keep it, or remove it")
 
     def fields(self, row: Cells) -> dict[str, str]:
-        cells, names, options = row.cells, self._names, self._options
-        if len(cells) == len(names) and not (row.problem or self._unnamed):
-            return dict(zip(names, cells))  # noqa: B905 (the lengths are equal, and a keyword makes zip slow)
+        cells, names, options = row.cells, self.names, self._options
         if row.problem:
             raise ValueError(f"{row.fault}. {self._advice()}")
         # Only the number of cells shows that given names belong to these columns.
@@ -172,7 +169,7 @@ class _Table:
                 keep = f"If it is a record, set {options.setting('header_row', row.line)}"
                 raise ValueError(f"{problem}, so it may be a title. {title_advice(options)}. {keep}")
             cells = cells + [""] * missing
-        if any(cells[len(names) :]) or (self._unnamed and any(cells[column] for column in self._unnamed)):
+        if any(cells[len(names) :]) or (self.unnamed and any(cells[column] for column in self.unnamed)):
             column = f"a column that the header in line {self._header.line} does not name"
             may_be_index = self._has_schema and len(cells) == len(names) + 1 and names[0]
             naming = f"{options.setting('header_row', self._header.line)} and {options.name('column_names')}"
@@ -181,9 +178,9 @@ class _Table:
                 advice += f". If the rows start with R's row names, set {options.setting('columns', '=FIELD')}"
             raise ValueError(f"line {row.line} has a value in {column}. {advice}")
         fields = dict(zip(names, cells, strict=False))
-        if self._unnamed:
+        if self.unnamed:
             del fields[""]
-            if not names[0] and self._unnamed[0]:
+            if not names[0] and self.unnamed[0]:
                 fields = {"": cells[0]} | fields
         return fields
 

@@ -1,11 +1,12 @@
 """Rejects a file whose header may be in another line than the guessed one, or may be missing."""
 
 import re
-from itertools import compress, count
+from itertools import compress, count, dropwhile
+from operator import attrgetter
 
 from pykbroker.serde.csv_cells import Cells
 from pykbroker.serde.csv_layout import kinds
-from pykbroker.serde.csv_layout.header import MAX_TITLE_ROWS, extent, is_spaced_comment
+from pykbroker.serde.csv_layout.header import MAX_TITLE_ROWS, extent, is_spaced_comment, records_of
 from pykbroker.serde.csv_layout.kinds import data_cell, has_clear_header, likeness_to_names, names_above_data
 from pykbroker.serde.options import ReadOptions
 
@@ -21,14 +22,17 @@ def check_header_row(
     titles: list[Cells], table: list[Cells], options: ReadOptions, *, may_be_unsplit: bool, may_be_text: bool
 ) -> None:
     """Raises ValueError, with the option for each reading, if the first row of `table` may not be the header."""
-    header, titles = table[0], [row for row in titles if not row.is_comment]
+    header, titles = (
+        table[0],
+        [row for row in dropwhile(attrgetter("is_comment"), titles) if not is_spaced_comment(row)],
+    )
     keep = f"If line {header.line} is the header, set {options.setting('header_row', header.line)}"
     if (faulty := next((row for row in titles if row.problem), None)) and not names_above_data(table):
         raise ValueError(f"{faulty.fault}. Correct it. {keep}")
     if other := _header_above(titles, table, may_be_unsplit=may_be_unsplit):
         raise _two_headers(other, header, options)
     cell = data_cell(table)
-    if not cell and (other := _header_below(header, _records(table))):
+    if not cell and (other := _header_below(header, records_of(table))):
         raise _two_headers(header, other, options)
     if may_be_text := may_be_text and len(header.cells) == 1:
         keep += f". For plain values, set {options.setting('input', 'lines')}"
@@ -42,7 +46,7 @@ def check_names(table: list[Cells], options: ReadOptions, *, is_named: bool) -> 
     """Raises ValueError if the header has a stray quote, or if a row below it has a rule, names or units.
 
     `is_named` says that the header has the key or the schema's fields."""
-    header, rows = table[0], _records(table)
+    header, rows = table[0], records_of(table)
     keep = options.setting("header_row", header.line)
     if header.text.count('"') % 2 and any(map(_QUOTE_AT_WORD.search, header.cells)):
         raise ValueError(f"the header in line {header.line} has a stray quote. Remove it, or set {keep} to keep it")
@@ -65,10 +69,6 @@ def check_names(table: list[Cells], options: ReadOptions, *, is_named: bool) -> 
         raise ValueError(f"{problem}. If it is a record, set {keep}. {advice}")
 
 
-def _records(table: list[Cells]) -> list[Cells]:
-    return [row for row in table[1:] if not (is_spaced_comment(row) or row.cells == table[0].cells)]
-
-
 def _two_headers(first: Cells, second: Cells, options: ReadOptions) -> ValueError:
     lines = " or ".join(f"line {row.line} ({row.text.strip()[:40]!r})" for row in (first, second))
     either = " or ".join(options.setting("header_row", row.line) for row in (first, second))
@@ -86,14 +86,14 @@ def _header_above(titles: list[Cells], table: list[Cells], *, may_be_unsplit: bo
         if len(block) > 1 and has_clear_header(block) and (len(block) > 2 or "".join(block[0].cells).islower()):
             return block[0]
     header = table[0]
-    if not (may_be_unsplit and titles and len(titles[0].cells) == 1) or header.delimiter == "\t":
+    if not (may_be_unsplit and titles and len(titles[0].cells) == 1):
         return None
     # With spaces after its delimiters, any row may be one value, such as a name or an address.
     is_prose = header.is_spaced and len(titles[-1].cells) == 1
     is_grid = header.follows_blank or len(header.cells) > 2
     if header.delimiter == "|":  # no program quotes a list such as red|new
         is_grid = header.follows_blank and len(titles) == 1
-    is_ragged = any(len(row.cells) < len(header.cells) for row in _records(table))
+    is_ragged = any(len(row.cells) < len(header.cells) for row in records_of(table))
     if not is_prose and (has_clear_header(table) or ((is_grid or kinds.is_title(titles[0])) and not is_ragged)):
         return None
     return next((row for row in reversed(titles) if row.follows_blank), titles[0])

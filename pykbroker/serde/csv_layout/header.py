@@ -45,6 +45,11 @@ def is_spaced_comment(row: Cells) -> bool:
     return row.is_comment and row.text.startswith(("# ", "// "))
 
 
+def records_of(table: list[Cells]) -> list[Cells]:
+    """Returns the rows below the header, without comments and repetitions of the header."""
+    return [row for row in table[1:] if not (is_spaced_comment(row) or row.cells == table[0].cells)]
+
+
 def _comment_count(rows: list[Cells]) -> int:
     """Returns the number of comment lines at the top. The last such line may instead be the header, as numpy's is."""
     if not (count := next((at for at, row in enumerate(rows) if not row.is_comment), 0)):

@@ -133,7 +133,7 @@ def test_the_output_of_an_interrupted_save_is_rejected(cli, topic):
     piped = subprocess.run(cli.process(f"load - {topic}-pipe"), input="".join(lines), capture_output=True, text=True)
     assert piped.returncode == 1
     assert "the file is incomplete" in piped.stderr
-    assert "2 records written" in piped.stderr
+    assert "there is no topic" in cli(f"consume {topic}-pipe -e", 1)
 
 
 @pytest.mark.parametrize("number", SIGNALS)
@@ -152,18 +152,24 @@ def test_a_signal_during_save_keeps_the_former_file(cli, topic, number):
     assert [path.read_text() for path in Path().iterdir()] == ["former"]
 
 
-@pytest.mark.parametrize(
-    ("command", "number"), [("produce", signal.SIGTERM), ("load", signal.SIGHUP), ("load", signal.SIGINT)]
-)
-def test_a_signal_during_writing_prints_the_count(cli, topic, command, number):
-    cli(f"topics create {topic} -c retention.ms=-1")  # otherwise `load` first reads the whole pipe
-    lines = {"produce": (f"produce {topic}", "a\nb\n"), "load": ("load -", saved(topic, [{"value": "a"}] * 2))}
-    line, text = lines[command]
-    with started(cli.process(line), stdin=subprocess.PIPE) as child:
-        child.stdin.write(text.removesuffix(END))
+@pytest.mark.parametrize("number", SIGNALS)
+def test_a_signal_during_writing_prints_the_count(cli, topic, number):
+    cli(f"topics create {topic}")
+    with started(cli.process(f"produce {topic}"), stdin=subprocess.PIPE) as child:
+        child.stdin.write("a\nb\n")
         child.stdin.flush()
         cli(f"consume {topic} -o start -n 2")
         assert stop(child, number) == "Stopped; 2 records written."
+
+
+@pytest.mark.parametrize("number", SIGNALS)
+def test_a_signal_while_load_reads_a_pipe_changes_nothing(cli, topic, number):
+    with started(cli.process("load -"), stdin=subprocess.PIPE) as child:
+        # This is more than a pipe holds, so the command has begun to read when the call returns.
+        child.stdin.write(saved(topic, [{"value": "a" * 1000}] * 3000).removesuffix(END))
+        child.stdin.flush()
+        assert stop(child, number) == "Stopped; 0 records written."
+    assert "there is no topic" in cli(f"consume {topic} -e", 1)
 
 
 @pytest.mark.own_broker

@@ -10,7 +10,7 @@ from pykbroker.project.model import ProjectError, RecordsFile
 from pykbroker.project.read_options import read_options
 from pykbroker.serde import saved_topic
 from pykbroker.serde.data_types import TopicTypes, WriteRules
-from pykbroker.serde.dumps.reader import tool_of
+from pykbroker.serde.dumps.recognition import tool_of
 from pykbroker.serde.input_file import InputFormat, InputReader, separator_of, with_common_fields
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_topic import SavedTopic

@@ -56,6 +56,11 @@ class Columns(NamedTuple):
     other: Callable[[str], Column | None] = lambda _: None
 
 
+def folded(name: str) -> str:
+    """Returns a column's name without its case and its outer spaces."""
+    return name.strip().casefold()
+
+
 def plain_name(name: str) -> str:
     """Returns a name without case, spaces and punctuation, so that `Unit Price` matches `unit_price`."""
     return "".join(filter(str.isalnum, name.casefold())) or name

@@ -5,9 +5,8 @@ from collections.abc import Collection, Iterator
 from itertools import chain
 from json import JSONDecoder
 
+from pykbroker.schemas.columns import folded
 from pykbroker.serde import damage
-from pykbroker.serde.csv_file import csv_rows
-from pykbroker.serde.csv_layout.header import folded
 from pykbroker.serde.json_file import Row, bytes_of, is_json, json_lines, json_rows, up_to_text
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord, new_record
@@ -91,6 +90,8 @@ def rows_in(
         raise ValueError(f"line {len(head)} is JSON, not CSV. Set {options.setting('input', 'json')}")
     may_be_json = suffix not in _CSV_SUFFIXES and not options.implies_csv
     if "json" not in suffix and not (may_be_json and first.startswith(("{", "["))):
+        from pykbroker.serde.csv_file import csv_rows  # JSON is read sooner without it
+
         return csv_rows(lines, suffix, key or options.timestamp_field, options, fields, needs_raw=needs_raw)
     if separator := _key_separator(first):
         advice = f"Set {options.setting('input', 'lines')} to write each line as a value"

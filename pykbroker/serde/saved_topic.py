@@ -189,10 +189,10 @@ def stream_file(
     lines = chain(first, lines)
     start = "".join(first)[: len(_START)]
     if not is_handwritten and FORMAT not in start and not _START.startswith(start):
-        from pykbroker.serde.dumps import reader
+        from pykbroker.serde.dumps import reader, recognition
 
         lines, probe = tee(lines)
-        found = reader.start_of(probe)
+        found = recognition.start_of(probe)
         del probe  # otherwise tee() would keep all lines
         if found.tool:
             settling = None if options else front_end.setting("encoding", encoding.removesuffix("-sig"))
@@ -202,7 +202,7 @@ def stream_file(
                 raise ValueError(f"the dump is incomplete: {dump.loss}")
             topic = SavedTopic(dump.topic, dump.partitions, {}, dump.records, is_dump=True, loss=dump.loss)
             return topic, iter(dump.records)
-        if problem := reader.csv_problem(head, front_end.loader):
+        if problem := recognition.csv_problem(head, front_end.loader):
             raise ValueError(problem)
         # A saved topic whose fields were sorted names its format later in the line.
         if found.problem and FORMAT[:-1] not in "".join(first):

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from pykbroker.serde import saved_topic
-from pykbroker.serde.dumps.reader import envelope_problem, tool_of
+from pykbroker.serde.dumps.recognition import envelope_problem, tool_of
 from pykbroker.serde.text import in_memory
 
 TIME, ISO = 1673956802437, "2023-01-17T12:00:02.437Z"

@@ -3,7 +3,7 @@
 import pytest
 
 from pykbroker.serde import saved_topic
-from pykbroker.serde.dumps.reader import envelope_problem, tool_of
+from pykbroker.serde.dumps.recognition import envelope_problem, tool_of
 from pykbroker.serde.text import in_memory
 
 

@@ -46,7 +46,7 @@ def rows(count, partitions=5, topics="t", seed=0):
 
 def read(fields):
     lines = (json.dumps(row) + "\n" for row in fields)
-    return reader.read(lines, "t", lambda _: None, is_converted=False, settling=None)
+    return reader.read(lines, "t", lambda _: None, lambda _: (None, None), is_converted=False, settling=None)
 
 
 @pytest.mark.parametrize(("partitions", "topics"), [(1, "t"), (5, "t"), (100, "t"), (5, "stu"), (3, "u")])

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from pykbroker.web.api.records.dead_letters import source_candidates, source_partition
+from pykbroker.loading.dead_letters import source_candidates, source_partition
 from tests.support.http_broker import served
 from tests.web.test_topics import binary
 

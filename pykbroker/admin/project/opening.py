@@ -17,7 +17,7 @@ from pykbroker.project.read_options import read_options
 from pykbroker.registry.content import LATEST
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.transfer.calls import Call
-from pykbroker.serde.data_types import NO_RULES, DataType, TopicTypes, WriteRules
+from pykbroker.serde.data_types import NO_RULES, NO_TYPES, DataType, TopicTypes, WriteRules
 from pykbroker.serde.encoders import Choice, Encoders, encoders_for_records, encoders_for_rows
 from pykbroker.serde.options import PROJECT
 from pykbroker.serde.record import NewRecord
@@ -108,12 +108,13 @@ def opened(
 
 
 def _checked(file: RecordsFile, saved: SavedTopic, partitions: int | None, warn: Warn, schemas: Schemas) -> Load:
-    own = saved.records
-    assert isinstance(own, records.SavedRecords)
-    project = _Project(file, own.types, schemas)
-    if saved.is_dump:
-        saved = saved._replace(records=own.encoded(partial(project.decoded_encoders, own.rules)))
-    load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, warn, WriteRules(window=own.types.window))
+    project, rules = _Project(file, NO_TYPES, schemas), NO_RULES
+    if isinstance(own := saved.records, records.SavedRecords):  # otherwise a kit has left the records out
+        project = _Project(file, own.types, schemas)
+        rules = WriteRules(schema=own.rules.schema, key_schema=own.rules.key_schema, window=own.types.window)
+        if saved.is_dump:
+            saved = saved._replace(records=own.encoded(partial(project.decoded_encoders, own.rules)))
+    load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, warn, rules)
     with _naming(file):
         load.check(project)
     return load

@@ -5,7 +5,7 @@ The header is the row that names the key or the schema's fields. Otherwise it is
 or an empty row sets it apart, and column names follow.
 """
 
-from pykbroker.schemas.columns import plain_name
+from pykbroker.schemas.columns import folded, plain_name
 from pykbroker.serde.csv_cells import Cells
 from pykbroker.serde.csv_layout.kinds import data_cell, has_clear_header, kind, likeness_to_names, names_above_data
 
@@ -23,10 +23,6 @@ def header_position(rows: list[Cells], key: str | None, fields: set[str]) -> int
         if names_any(row.cells, key if starts_table else None, fields):
             return at
     return position
-
-
-def folded(name: str) -> str:
-    return name.strip().casefold()
 
 
 def extent(cells: list[str]) -> int:

@@ -8,7 +8,8 @@ envelopes     unpacks that object
 long_numbers  finds the numbers that a web console may have changed
 decoded       encodes the keys and values that a tool has decoded
 avro_json     reads the JSON of the tools' Avro libraries
-reader        recognizes a dump, chooses its topic, and rejects it if its data may be garbled
+recognition   tells a dump from other files by its start
+reader        chooses a dump's topic, and rejects the dump if its data may be garbled
 ordering      orders the records, in constant memory
 handwritten   reads records that are written by hand
 """

@@ -1,17 +1,14 @@
-"""Recognizes a dump, and reads the records of one topic from it.
+"""Reads the records of one topic from a dump.
 
 Each partition is ordered by offset. What a tool has decoded is encoded again, and what it has lost is rejected.
 """
 
-import re
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from itertools import groupby, islice, tee
+from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING, NamedTuple
 
-from pykbroker.serde.damage import Damaged, truncation
 from pykbroker.serde.dumps.envelopes import (
     REPLACED,
     REPLACEMENT,
@@ -23,33 +20,20 @@ from pykbroker.serde.dumps.envelopes import (
 )
 from pykbroker.serde.dumps.formats import (
     CONFLUENT,
-    REDPANDA,
     Fields,
     format_of,
-    handwritten_problem,
     is_progress_event,
-    mismatch_of,
-    tool_starting_with,
 )
 from pykbroker.serde.dumps.long_numbers import is_printed_double
-from pykbroker.serde.dumps.objects import Truncated, objects_in
+from pykbroker.serde.dumps.objects import objects_in
+from pykbroker.serde.dumps.recognition import obstacle
 from pykbroker.serde.record import NewRecord, name_bytes, new_record
-from pykbroker.serde.text import File, in_memory, raw_text
 from pykbroker.text import words
 
 if TYPE_CHECKING:
     from pykbroker.serde.schema_records import Encoder
 
 _CONSOLE_CODE_PAGES = ("cp437", "cp850", "cp852", "cp1252")
-_HEAD_BYTES = 1 << 20
-# The first fields of each tool's envelope, without white space.
-_STARTS = {
-    "kcat -J": rb'\[?\{"topic":"[^"]+","partition":\d+,"offset":\d+,"tstype":',
-    "consume --json": rb'\[?\{"topic":"[^"]+","partition":\d+,"offset":\d+,"timestamp":\d+,"key":',
-    "Redpanda Console": rb'\[?\{"partitionID":\d+,"offset":\d+,"timestamp":',
-    "Confluent's console": rb'\[?\{"topic":"[^"]+","partition":\d+,"offset":\d+,"timestamp":\d+,"timestampType":',
-    "kafkactl": rb'\[?\{"Partition":\d+,"Offset":\d+,"(Headers|Key|Value)":',
-}
 
 
 class Dump(NamedTuple):
@@ -62,94 +46,6 @@ class Dump(NamedTuple):
     partitions: int
     records: Iterable[NewRecord]
     loss: str
-
-
-class Start(NamedTuple):
-    """What the first object of a file is. If it is no record at all, `problem` may say why."""
-
-    tool: str | None = None
-    is_handwritten: bool = False
-    problem: str = ""
-
-
-def tool_of(file: File) -> str | None:
-    """Returns the tool that wrote the file, or None if it is no dump. Raises OSError."""
-    try:
-        return tool_starting_with(_first_object(raw_text(file).lines))
-    except ValueError:
-        return None  # the reader of the file's own format reports what is wrong
-
-
-def start_of(lines: Iterator[str]) -> Start:
-    """Works like tool_of(), for the lines of raw_text(). Raises Damaged if the lines end inside the first object."""
-    lines, start = tee(lines)
-    try:
-        line, fields = next(objects_in(lines), (0, Fields()))
-    except ValueError as error:
-        text = "".join(islice(start, 100)).lstrip()
-        if not isinstance(error, Truncated):
-            return Start(problem=str(error) if text.startswith("{") else "")
-        if likely_tool(text.encode(errors="replace")):
-            raise
-        if error.is_sound:
-            raise Damaged(f"{truncation(error.line)}, which is not valid JSON") from None
-        return Start()
-    if (tool := tool_starting_with(fields)) or not line:
-        return Start(tool)
-    problem = handwritten_problem(fields)
-    return Start(problem=f"line {line} {problem}{_obstacle(fields)}") if problem else Start(is_handwritten=True)
-
-
-def _first_object(lines: Iterator[str]) -> Fields:
-    """Raises ValueError if the lines start with anything but an object."""
-    return next(objects_in(lines), (0, Fields()))[1]
-
-
-def _obstacle(fields: Fields) -> str:
-    mismatch = mismatch_of(fields)
-    return f". {mismatch}" if mismatch else ""
-
-
-def likely_tool(head: bytes) -> str | None:
-    """Works like tool_of() for the first bytes of a file. It guesses if they end inside the first record."""
-    return _probe(head)[0]
-
-
-def check_syntax(file: File) -> None:
-    """Reads a dump to its end. Raises Damaged, and ValueError for other problems."""
-    deque(objects_in(raw_text(file).lines), maxlen=0)
-
-
-def envelope_problem(head: bytes, loader: str) -> str | None:
-    """Returns why a file's rows are no values, if `head` is the start of a dump or nearly so."""
-    tool, fields = _probe(head)
-    if tool:
-        return f"it is a dump of {tool}, whose records you can restore with {loader}"
-    if (mismatch := mismatch_of(fields)) and mismatch.is_close:
-        return f"it resembles a dump. {mismatch}. To restore its records, correct that and use {loader}"
-    return None
-
-
-def csv_problem(head: bytes, loader: str) -> str | None:
-    """Returns why a file's rows are no values, if `head` starts with the header of a console's CSV export."""
-    names = set(re.split(r'[,;\t"\ufeff]+', re.split("[\r\n]", head[:1000].decode(errors="replace"))[0]))
-    for form in (REDPANDA, CONFLUENT):
-        if names >= {*form.required, "value"}:
-            problem = f"it looks like a CSV export of {form.tool}, which lacks the exact records"
-            return f"{problem}. Export them as JSON, and restore that with {loader}"
-    return None
-
-
-def _probe(head: bytes) -> tuple[str | None, Fields]:
-    """Returns the likely tool, and the first object if `head` has all of it."""
-    try:
-        fields = _first_object(raw_text(in_memory(head[:_HEAD_BYTES])).lines)
-    except Truncated:
-        start = b"".join(head[:1000].split())
-        return next((tool for tool, pattern in _STARTS.items() if re.match(pattern, start)), None), {}
-    except ValueError:
-        return None, {}
-    return tool_starting_with(fields), fields
 
 
 def read(
@@ -183,7 +79,7 @@ def read(
                 continue
             form, name = format_of(fields), fields.get("topic", "")
             if form is None or not isinstance(name, str):
-                cause = f"its fields are {list(fields)!r:.200}{_obstacle(fields)}"
+                cause = f"its fields are {list(fields)!r:.200}{obstacle(fields)}"
                 raise ValueError(f"line {line} is not a record of a dump: {cause}")
             names.add(name)
             if not (topic or name):

@@ -24,7 +24,7 @@ from pykbroker.loading.headers import HeaderFilter
 from pykbroker.loading.limits import CREATE_TIME, Limits
 from pykbroker.loading.options import LoadOptions
 from pykbroker.serde import saved_topic
-from pykbroker.serde.dumps.reader import likely_tool
+from pykbroker.serde.dumps.recognition import likely_tool
 from pykbroker.serde.options import COMMAND, ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_topic import SavedTopic

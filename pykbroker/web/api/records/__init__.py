@@ -4,5 +4,4 @@ finding       the endpoints that read
 producing     the endpoint that writes one record
 uploading     the endpoint that writes the records of a file
 resending     the endpoints that edit a stored record and send it again
-dead_letters  guesses the topic and partition that a dead letter came from
 """

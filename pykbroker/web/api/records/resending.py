@@ -14,6 +14,7 @@ from pykbroker.admin.records.found import Content
 from pykbroker.admin.records.search import Search, step
 from pykbroker.admin.records.sending import Target, send, target_of
 from pykbroker.admin.records.types import topic_types
+from pykbroker.loading.dead_letters import source_candidates, source_partition
 from pykbroker.loading.headers import HeaderFilter
 from pykbroker.pending import in_thread
 from pykbroker.schemas.base import AVRO, JSON, Schema
@@ -24,7 +25,6 @@ from pykbroker.serde.record import NewRecord
 from pykbroker.serde.shown import CONTROL
 from pykbroker.text import words
 from pykbroker.web.api.endpoint import endpoint
-from pykbroker.web.api.records.dead_letters import source_candidates, source_partition
 from pykbroker.web.api.records.producing import checked_batch, existing_target
 
 MAX_EDITED_BYTES = 1_000_000

@@ -27,7 +27,7 @@ from pykbroker.loading.options import LoadOptions
 from pykbroker.pending import in_thread
 from pykbroker.serde import input_file, saved_topic
 from pykbroker.serde.data_types import WriteRules
-from pykbroker.serde.dumps.reader import likely_tool, tool_of
+from pykbroker.serde.dumps.recognition import likely_tool, tool_of
 from pykbroker.serde.encoders import Choice, Encoders, encoders_for_records, encoders_for_rows, type_encoders
 from pykbroker.serde.options import PAGE, ReadOptions
 from pykbroker.serde.record import NewRecord

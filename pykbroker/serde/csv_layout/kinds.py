@@ -2,7 +2,6 @@
 
 import re
 
-from pykbroker.serde.cells.times import moment_of
 from pykbroker.serde.cells.words import NULLS
 from pykbroker.serde.csv_cells import Cells
 from pykbroker.serde.options import FIRST_YEAR
@@ -31,6 +30,8 @@ def kind(cell: str) -> str | None:
         return None
     if _NUMERIC.fullmatch(cell):
         return "year" if _YEAR.fullmatch(cell) else "period" if _PERIOD.search(cell) else "number"
+    from pykbroker.serde.cells.times import moment_of  # a table of words and numbers is read sooner without it
+
     return "period" if moment_of(cell, FIRST_YEAR) else "code" if " " not in cell else None
 
 

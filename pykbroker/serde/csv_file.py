@@ -1,8 +1,8 @@
 """Reads CSV as spreadsheets and data tools save it. Each row becomes an object of strings, named by the header.
 
 Empty rows, comments (`# `, `// `) and repetitions of the header are skipped. Spaces and tabs around an unquoted cell
-are removed only in a typed file, where most cells of one column start with a space. A footer is an error.
-An unnamed first column becomes the field "". A repeated name is numbered (`note_2`).
+are removed only in a typed file, where most cells of a column start with a space.
+A footer is an error. An unnamed first column becomes the field "". A repeated name is numbered (`note_2`).
 With `header_row`, given column names replace the header's, and a row such as `# 1,a` is a record.
 """
 
@@ -53,7 +53,7 @@ def csv_rows(
         return
     header = layout.table[0]
     head = head[header.line - first_line :]
-    strips = _is_typed(head, layout.delimiter)
+    strips = _is_typed(head, layout.delimiter, None if options.no_header else header)
     rows = split_rows(chain(head, lines), layout.delimiter, header.line, strips=strips, last_line=last_line)
     if not options.no_header:
         next(rows)
@@ -72,7 +72,7 @@ def csv_rows(
         if (is_comment or cells == header.cells or text == repetition) and table.skips(row):
             continue
         is_odd = follows_blank or len(cells) <= probe or text[0] == "(" or (not cells[probe] and ":" in cells[0])
-        if is_odd and not (options.last_row or problem):
+        if (is_odd or (not probe and previous and not previous.cells[0])) and not (options.last_row or problem):
             footers.check(row, previous)
         previous, raw = row, None
         is_full = is_simple and len(cells) == width and not problem
@@ -85,13 +85,17 @@ def csv_rows(
         footers.check_end(previous)
 
 
-def _is_typed(lines: list[str], delimiter: str) -> bool:
-    """Returns whether most cells of one column start with a space. A program's rare spaces belong to the cells."""
+def _is_typed(lines: list[str], delimiter: str, header: Cells | None) -> bool:
+    """Returns whether most cells of one column start with a space. A program's spaces belong to the cells.
+
+    No program writes a space before a name. So below a header without one, that must apply to all but the first column.
+    """
     if not any(f"{delimiter} " in line or f"{delimiter}\t" in line for line in lines):
         return False
     rows = [row.outline.split(delimiter) for row in split_rows(lines, delimiter) if not is_spaced_comment(row)]
     spaced = Counter(at for cells in rows for at, cell in enumerate(cells) if at and cell.startswith((" ", "\t")))
-    return 2 * max(spaced.values(), default=0) > len(rows)
+    needed = 1 if header is None or header.is_spaced else max(1, len(header.cells) - 1)
+    return sum(2 * number > len(rows) for number in spaced.values()) >= needed
 
 
 def _lacks_name_for_index(layout: Layout, options: ReadOptions) -> bool:

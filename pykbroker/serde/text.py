@@ -87,7 +87,8 @@ def line_runs(
     encoding = _encoding(head, options, "utf-8")  # a value may have zero bytes, so only a mark shows UTF-16
     advice = f" To write its lines unchanged, use {options.setting('input', 'lines')}"
     if not is_literal:
-        _reject_binary(head, encoding, options, advice)
+        whole = f", or {options.setting('input', 'binary')} to write the file as one record"
+        _reject_binary(head, encoding, options, advice + whole)
     cr_ends_lines = _cr_ends_lines(head, encoding, is_literal=is_literal)
     numbered = enumerate(_lines(file, encoding), 1) if cr_ends_lines else _lf_lines(file, encoding)
     if is_literal:

@@ -29,6 +29,9 @@ DATA = [
     (["amount", "Preis (EUR, netto)", "Weight, kg", "Q1"], lambda r: f"{r.uniform(-50, 900):.2f}"),
     (["day", "Created at", "Datum"], lambda r: f"2026-{r.randint(1, 12):02}-{r.randint(1, 28):02}"),
     (["customer", "SKU", "ref_1"], lambda r: f"C-{r.randrange(1000, 9999)}"),
+    (["s3_key", "file_1_name", "2020_scan"], lambda r: f"img/{r.randrange(99)}.png"),
+    (["iso_3166_2", "Flight"], lambda r: f"{r.choice(['DE', 'FR', 'LH'])}{r.randrange(10, 99)}"),
+    (["time", "Measured"], lambda r: f"2026-01-{r.randint(1, 28):02} {r.randrange(24):02}:00:00"),
     (["email", "Contact"], lambda r: f"{r.choice(['ann', 'bo.li', 'cy7'])}@example.com"),
     (["uuid", "sha256"], lambda r: f"{r.getrandbits(64):016x}"),
     (["link", "Homepage"], lambda r: f"https://example.com/{r.choice(['a', 'shop/tea', '?q=1'])}"),
@@ -38,6 +41,7 @@ WORDS = [
     (["name", "Name, Vorname", "Student"], lambda r: r.choice(PEOPLE)),
     (["city", "Ort", "Address 1"], lambda r: r.choice(["Leeds", "Köln", "New York", "São Paulo"])),
     (["note", "Comment", 'Size "XL"', "in/out"], lambda r: r.choice(HARD)),
+    (["token"], lambda r: r.choice([" Hello", " there"])),
     (["tags", "Genres"], lambda r: "|".join(r.sample(["red", "new", "sale", "eco"], r.randint(1, 3)))),
 ]
 NO_NUMBER = [None, None, None, "n/a", "NULL", "-", "pending", "Absent", "sold out"]
@@ -78,10 +82,10 @@ def table(r, writer, *, needs_data):
 
 
 def looks_typed(names, rows):
-    """Spaces are removed if most cells of a column start with one. `Name, Vorname` above `Ott, Eva` is typed too."""
+    """Spaces are removed if most cells of all later columns start with one. `Name, Vorname` above `Ott, Eva` too."""
     is_pair = len(names) == 1 and all(", " in row[0] for row in [names, *rows] if row[0])
-    columns = zip(names, *rows, strict=True)
-    return is_pair or any(2 * sum(cell.startswith(" ") for cell in column) > len(column) for column in columns)
+    later = list(zip(names, *rows, strict=True))[len(names) > 1 :]
+    return is_pair or all(2 * sum(cell.startswith(" ") for cell in column) > len(column) for column in later)
 
 
 def generated(r):

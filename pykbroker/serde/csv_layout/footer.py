@@ -44,15 +44,20 @@ class FooterCheck:
     def _is_note(self, row: Cells, previous: Cells) -> bool:
         cells, is_apart = row.cells, row.follows_blank and not self._is_double_spaced
         is_alone = self._width > 1 and sum(map(bool, cells)) == 1
-        if not (is_apart or (is_alone and cells[0])):
-            return False
         is_label = is_title(row) and not (self._records and all(map(is_title, self._records)))
+        if not (is_apart or (is_alone and cells[0])):
+            return is_label and previous.cells == [""]  # that is an empty row of a single column
+        fits = [_kind(cell) == own for cell, own in zip(cells, self._kinds, strict=False) if own and has_value(cell)]
+        # A year may be the title of a section, and any text with a digit and no space counts as a code.
+        is_doubtful = (is_apart and is_alone and kind(cells[0]) == "year") or (is_label and kind(cells[0]) == "code")
+        if len(cells) >= self._width and len(fits) == sum(map(has_value, cells)) > 0 and all(fits) and not is_doubtful:
+            self._words = None
+            return False  # a record with missing values
         if not (is_apart or len(cells) == 1):  # a record of a spreadsheet may have only its first cell
             return is_label and bool(self._kinds[0])
         is_narrow = len(cells) < len(previous.cells) or extent(cells) <= 2 < extent(previous.cells) - 1
         if is_label or (is_apart and (is_alone or is_narrow)):
             return True
-        fits = [_kind(cell) == own for cell, own in zip(cells, self._kinds, strict=False) if own and has_value(cell)]
         if is_apart:
             self._words = None if fits else row
         return not any(fits) if fits else len(cells) == 1 and len(cells[0].split()) > self._max_words

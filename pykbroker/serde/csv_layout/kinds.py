@@ -17,6 +17,7 @@ _NUMERIC = re.compile(r"[-+]?\d[\d.,:/ TZ+-]*([eE][-+]\d+)?|\W*\d[\W\d]*|\W*\w{0
 _PERIOD = re.compile(r"^[<>≤≥]|\d[-–/:]\d|\d\+$|^\d\d?\.\d\d?\.\d\d")  # <18, 18-64, 65+, 2026-01, 12:00, 1.3.26
 _LITERAL = re.compile(r'(?is)[\w.+-]+@[\w-]+\.\S+|\w+://\S+|true|false|(?-i:[tf])|[\[{]\s*["{].*')
 _NUMBERED_NAME = re.compile(r"(?:[^\W\d]|[ .-]){2,}(\d\d?|256)|[a-z]\d")  # address_1, sha256, x1
+_NAME_WITH_DIGITS = re.compile(r"\w*_\w*|[^\W\d]+\d{1,3}[^\W\d]*")  # md5_hash, col_100, s3Key
 _LABEL = re.compile(r"[^:]+:([\s,;|]|$)")
 _MAX_LENGTH = 100  # the start of a longer cell shows its kind
 
@@ -36,7 +37,12 @@ def kind(cell: str) -> str | None:
 
 
 def is_data(cell: str) -> bool:
-    return bool(kind(cell)) and not _NUMBERED_NAME.fullmatch(cell.lower())
+    return bool(kind(cell)) and not _is_numbered_name(cell) and not ("_" in cell and _NAME_WITH_DIGITS.fullmatch(cell))
+
+
+def _is_numbered_name(cell: str) -> bool:
+    """Returns whether a cell is like address_1 or Q1. Capitals before two digits are a code, such as LH59."""
+    return bool(_NUMBERED_NAME.fullmatch(cell.lower())) and not (cell.isupper() and cell[-2:].isdigit())
 
 
 def has_value(cell: str) -> bool:
@@ -55,11 +61,12 @@ def data_cell(table: list[Cells]) -> str | None:
         return None
     # A single year may be an amount, as in `Rent,2000`.
     has_years = len(list(filter(_YEAR.fullmatch, cells))) > 1 or _is_only_lower_case(table)
+    has_name = any(has_value(cell) and not kind(cell) for cell in _cells_above_data(table))
     for at, cell in enumerate(cells):
         if (own := kind(cell)) or _DIGITS.search(cell):
             below = column(rows, at)
             is_amount = not has_years and (not below or any(map(_NUMERIC.fullmatch, below)))
-            is_like_others = 2 * sum(_are_alike(cell, each) for each in below) > len(below)
+            is_like_others = 2 * sum(_are_alike(cell, each, has_name=has_name) for each in below) > len(below)
             if own == "number" or is_like_others or (is_amount if own == "year" else not rows and is_data(cell)):
                 return cell
     above_data = _cells_above_data(table)
@@ -71,12 +78,24 @@ def _cells_above_data(table: list[Cells]) -> list[str]:
     return [cell for cell, below in columns if below and all(map(kind, below))]
 
 
-def _are_alike(cell: str, value: str) -> bool:
-    if _NUMBERED_NAME.fullmatch(cell):  # user1 is like user2, but col1 is not like val1
-        return _DIGITS.sub("0", cell) == _DIGITS.sub("0", value)
-    if own := kind(cell):
+def _are_alike(cell: str, value: str, *, has_name: bool) -> bool:
+    """Returns whether the cell is like a value below it. `has_name` says that its row has a word above data."""
+    own = kind(cell)
+    if own and own != "code":
         return own == kind(value)
-    return len({re.sub(r"\D+", "a", _DIGITS.sub("0", each)) for each in (cell, value)}) == 1  # 12 Main St, 3 kg
+    # Many names have digits, such as s3_key. So user1 is like user2, but col1 is not like val1.
+    if _is_numbered_name(cell):
+        return _DIGITS.sub("0", cell) == _DIGITS.sub("0", value)
+    is_short = len(_DIGITS.findall(cell)) < 3  # unlike a UUID
+    if own and not (is_short and (has_name or _NAME_WITH_DIGITS.fullmatch(cell))):
+        return own == kind(value)
+    return _shape(cell) == _shape(value)
+
+
+def _shape(cell: str) -> str:
+    """Returns what codes such as AB-12 and C-3 have in common, or the words `12 Main St` and `3 High Road`."""
+    digits = _DIGITS.sub("0", cell[:_MAX_LENGTH])
+    return re.sub(r"\D+", "a", digits) if " " in cell else re.sub("[A-Z]+", "A", re.sub(r"[^\W\dA-Z_]+", "a", digits))
 
 
 def _counts_up(cells: list[str]) -> bool:
@@ -117,5 +136,8 @@ def is_title(row: Cells) -> bool:
     """Returns whether a row is like `Report 2026`, `Report,March 2026` or `Source: the shop`."""
     cells = list(filter(None, row.cells))
     return 0 < len(cells) <= 2 and any(
-        [_LABEL.match(cells[0]), *(" " in each and _YEAR.search(each) for each in cells)]
+        [
+            _LABEL.match(cells[0]),
+            *(" " in each and _YEAR.search(each) and not _NUMERIC.fullmatch(each) for each in cells),
+        ]
     )

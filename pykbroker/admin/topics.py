@@ -109,11 +109,23 @@ async def ensure_topic(
     cluster: Cluster, name: str, partitions: int, replicas: int, settings: dict[str, str], *, may_exist: bool = True
 ) -> bool:
     """Creates the topic and waits until all brokers serve it. Returns whether it is new. Raises KafkaError."""
-    if abs(partitions) >= 2**31 or abs(replicas) >= 2**15:
-        raise ValueError("no topic can have that many partitions or replicas")
+    _check_counts(partitions, replicas)
     is_new = await cluster.brokers.call_any(request_creation, name, partitions, replicas, settings, may_exist)
     await _wait_until_served(cluster, name)
     return is_new
+
+
+async def validate_creation(
+    cluster: Cluster, name: str, partitions: int, replicas: int, settings: dict[str, str]
+) -> None:
+    """Raises the KafkaError of ensure_topic(), and creates nothing."""
+    _check_counts(partitions, replicas)
+    await cluster.brokers.call_any(request_creation, name, partitions, replicas, settings, True, True)
+
+
+def _check_counts(partitions: int, replicas: int) -> None:
+    if abs(partitions) >= 2**31 or abs(replicas) >= 2**15:
+        raise ValueError("no topic can have that many partitions or replicas")
 
 
 async def _wait_until_served(cluster: Cluster, name: str, partitions: int = 1) -> None:
@@ -126,11 +138,18 @@ async def _wait_until_served(cluster: Cluster, name: str, partitions: int = 1) -
 
 @broker_call
 async def request_creation(
-    local: LocalBroker, name: str, partitions: int, replicas: int, settings: dict[str, str], may_exist: bool
+    local: LocalBroker,
+    name: str,
+    partitions: int,
+    replicas: int,
+    settings: dict[str, str],
+    may_exist: bool,
+    validate_only: bool = False,
 ) -> bool:
     configs = [CreatableTopicConfig(name=key, value=value) for key, value in settings.items()]
     topic = CreatableTopic(name=name, num_partitions=partitions, replication_factor=replicas, configs=configs)
-    [result] = (await local.client.ask(CreateTopicsRequest(topics=[topic], timeout_ms=TIMEOUT * 1000))).topics
+    request = CreateTopicsRequest(topics=[topic], timeout_ms=TIMEOUT * 1000, validate_only=validate_only)
+    [result] = (await local.client.ask(request)).topics
     if result.error_code and not (may_exist and result.error_code == ErrorCode.TOPIC_ALREADY_EXISTS):
         raise KafkaError(ErrorCode(result.error_code), result.error_message)
     return not result.error_code

@@ -31,7 +31,7 @@ class Content(ABC):
     def __init__(self, rules: WriteRules, front_end: FrontEnd, compression: str | None) -> None:
         self._rules, self.front_end, self._compression = rules, front_end, compression
         self._shape = rules.shape or _UNDECLARED
-        self.declared = self._shape.config
+        self.declared, self.is_declared = self._shape.config, rules.shape is not None
 
     @abstractmethod
     def look(self, topic: Destination) -> NewTopic | None:
@@ -67,9 +67,9 @@ class Content(ABC):
 class Rows(Content):
     """Records that are written as a producer would write them. `records` is iterated repeatedly.
 
-    `extremes` returns some records. If a topic accepts these, it accepts all. The rows of a pipe may never end, so with
-    `is_streamed` they are iterated once, and `extremes` returns the first. `placed` has the records that name a
-    partition. With `has_event_time`, the timestamps follow the rule for old records.
+    `extremes` returns some records. If a topic accepts these uncompressed, it accepts all. The rows of a pipe may never
+    end, so with `is_streamed` they are iterated once, and `extremes` returns the first. `placed` has the records that
+    name a partition. With `has_event_time`, the timestamps follow the rule for old records.
     """
 
     def __init__(
@@ -99,7 +99,10 @@ class Rows(Content):
         return new
 
     def measure(self, limits: Limits) -> Extent:
-        return limits.measure(self._extremes(), self._compression)
+        extent = limits.measure(self._extremes(), self._compression)
+        if extent.max_bytes > limits.safe_bytes and not self._is_streamed:  # a smaller record may compress less
+            return limits.measure(self._records, self._compression)
+        return extent
 
     def kept(self, extent: Extent) -> Extent:
         return Extent(oldest=extent.oldest, newest=extent.newest) if self._has_event_time else Extent()

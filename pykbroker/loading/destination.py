@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from pykbroker.registry.transfer.calls import Call
 
 T = TypeVar("T")
-MAX_SEARCHED_RECORDS = 1000  # by holds(), from the record's timestamp on
+MAX_SEARCHED_RECORDS = 100_000  # by holds(), from the record's timestamp on; a late event comes well after that
 
 
 class NewTopic(NamedTuple):

@@ -6,6 +6,7 @@ from itertools import islice
 from math import gcd
 from typing import Final
 
+from pykbroker.serde.framing import FRAME_BYTES, framed, schema_id
 from pykbroker.serde.partitioners import PARTITIONERS, Partitioner
 from pykbroker.serde.record import NewRecord
 
@@ -55,11 +56,12 @@ def prevailing(places: list[tuple[bytes, int]], partitions: int) -> tuple[Partit
 class FileKeys:
     """The first keys of a file, with the partitions that its records name. Let all records pass before any query.
 
-    `inner_key` returns the part of a key that chooses its partition.
+    `inner_key` returns the part of a key that chooses its partition. `former_id` is the schema id with which the keys
+    were hashed in their source, if they now have another.
     """
 
-    def __init__(self, inner_key: Callable[[bytes], bytes] | None = None) -> None:
-        self._inner_key = inner_key
+    def __init__(self, inner_key: Callable[[bytes], bytes] | None = None, former_id: int | None = None) -> None:
+        self._inner_key, self._former_id = inner_key, former_id
         self.places: dict[bytes, int | None] = {}
         self.split: dict[bytes, set[int]] = {}  # the keys that are in several partitions
         self.is_complete = True
@@ -82,7 +84,11 @@ class FileKeys:
     def sample(self) -> list[tuple[bytes, int]]:
         """Returns keys from all over `places`, with their partitions. librdkafka does not hash an empty key."""
         spread = islice(self.places.items(), 0, None, len(self.places) // _MAX_HASHED_KEYS + 1)
-        return [(key, partition) for key, partition in spread if key and partition is not None]
+        return [(self._as_hashed(key), partition) for key, partition in spread if key and partition is not None]
+
+    def _as_hashed(self, key: bytes) -> bytes:
+        is_changed = 0 < (former := self._former_id or 0) < 2**31 and schema_id(key) is not None
+        return framed(former, key[FRAME_BYTES:]) if is_changed else key
 
     @property
     def _candidates(self) -> tuple[Partitioner, ...]:

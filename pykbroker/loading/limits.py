@@ -94,7 +94,7 @@ class Limits:
         self.keeps_timestamps = configs.get(_TIMESTAMP_TYPE) != "LogAppendTime"
         self.max_batch_bytes = min(map(self._number, _SIZES))
         # Compression can enlarge a record a little.
-        self._safe_bytes = min(self.max_batch_bytes, self._number(_DECOMPRESSED)) * 99 // 100 - 64
+        self.safe_bytes = min(self.max_batch_bytes, self._number(_DECOMPRESSED)) * 99 // 100 - 64
         self._max_age, self._max_lead = (
             self._number(_DIFFERENCE if self._number(own) == NO_LIMIT else own) for own in (_BEFORE, _AFTER)
         )
@@ -150,7 +150,7 @@ class Limits:
         """Returns false for most records that need no lift, much faster than lifts() does."""
         timestamp = record.timestamp
         return (
-            size_of(record) > self._safe_bytes
+            size_of(record) > self.safe_bytes
             or (self.needs_key and record.key is None)
             or (timestamp is not None and not now + _AGING_MS - self._max_age <= timestamp <= now + self._max_lead)
             or self.would_expire(timestamp, now)
@@ -196,7 +196,7 @@ class Limits:
         if self.needs_key and record.key is None:
             problem = f"{topic} is compacted, so each record needs a key"
             raise RecordRejected(ErrorCode.INVALID_RECORD, record.explain(problem))
-        if size_of(record) > self._safe_bytes and (name := self._exceeded(record, compression)):
+        if size_of(record) > self.safe_bytes and (name := self._exceeded(record, compression)):
             problem = f"the record is larger than {name} of {topic} allows ({self._number(name):,})"
             raise RecordRejected(_SIZE_ERRORS[name], record.explain(problem), {name: str(size_of(record))})
 
@@ -217,7 +217,7 @@ class Limits:
         `compression` is the writer's codec, or None if it compresses only what is too large.
         """
         max_bytes, max_batch_bytes, oldest, newest, has_keyless, partition_bytes = earlier or Extent()
-        safe_bytes = self._safe_bytes
+        safe_bytes = self.safe_bytes
         for record in records:
             if (size := size_of(record)) > max_batch_bytes or size > safe_bytes:
                 encoded = size if size <= safe_bytes else self._batch_bytes(record, compression)

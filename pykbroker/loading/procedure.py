@@ -14,6 +14,7 @@ from pykbroker.loading.limits import CREATE_TIME, Extent, Lift, Limits, as_confi
 from pykbroker.serde.record import NewRecord
 
 Warn: TypeAlias = Callable[[str], object]
+_DECLARING = 'declare `"{name}" = -1` in the `config` of the project\'s topic'
 
 
 def write_file(topic: Destination, content: Content, warn: Warn) -> int:
@@ -27,7 +28,9 @@ def write_file(topic: Destination, content: Content, warn: Warn) -> int:
     extent = content.measure(limits)
     lifts = _lifts(topic, new, content, limits, extent, now)
     limits = limits.changed(as_configs(lifts))
-    check_kept(topic.name, limits, content.kept(extent), now, content.front_end)
+    # Only its declaration can keep a missing topic from getting the configs that it needs.
+    front_end = content.front_end._replace(keeping=_DECLARING) if new else content.front_end
+    check_kept(topic.name, limits, content.kept(extent), now, front_end)
     content.check(topic, limits, extent, now)
 
     content.register(topic)

@@ -3,13 +3,13 @@
 import io
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.project.keys import PRODUCE_KEYS
 from pykbroker.project.model import ProjectError, RecordsFile
 from pykbroker.project.read_options import read_options
 from pykbroker.serde import saved_topic
-from pykbroker.serde.data_types import TopicTypes, WriteRules
+from pykbroker.serde.data_types import NO_RULES, NO_TYPES, TopicTypes, WriteRules
 from pykbroker.serde.dumps.recognition import tool_of
 from pykbroker.serde.input_file import InputFormat, InputReader, separator_of, with_common_fields
 from pykbroker.serde.record import NewRecord
@@ -23,27 +23,32 @@ Warn = Callable[[str], object]
 _ENCODING_KEYS = ("schema", "key_schema", "message", "key_message")
 
 
+class Declarations(NamedTuple):
+    """A topic's `rules` and `types`, which encode decoded values, and the names of all `topics` of its project."""
+
+    rules: WriteRules = NO_RULES
+    types: TopicTypes = NO_TYPES
+    topics: frozenset[str] = frozenset()
+
+
 class SavedRecords:
     """The records of a saved topic or a dump, which can be iterated repeatedly. Iterating raises ProjectError.
 
-    `rules` and `types` are the topic's declarations, which encode decoded values. `parsed` spares a dump without such
-    values a second parse. It is not pickled, so another process reads the file again.
+    `parsed` spares a dump without decoded values a second parse. It is not pickled, so another process reads the file.
     """
 
-    def __init__(
-        self, file: RecordsFile, rules: WriteRules, types: TopicTypes, parsed: Iterable[NewRecord] | None = None
-    ) -> None:
-        self.file, self.rules, self.types, self._parsed = file, rules, types, parsed
+    def __init__(self, file: RecordsFile, declared: Declarations, parsed: Iterable[NewRecord] | None = None) -> None:
+        self.file, self.declared, self._parsed = file, declared, parsed
 
-    def __reduce__(self) -> tuple[type, tuple[RecordsFile, WriteRules, TopicTypes]]:
-        return SavedRecords, (self.file, self.rules, self.types)
+    def __reduce__(self) -> tuple[type, tuple[RecordsFile, Declarations]]:
+        return SavedRecords, (self.file, self.declared)
 
-    def encoded(self, encoders: saved_topic.Encoders) -> Iterable[NewRecord]:
-        """Returns the records of a dump, with the schema ids of `encoders`."""
+    def encoded(self, saved: SavedTopic, encoders: saved_topic.Encoders) -> SavedTopic:
+        """Returns the dump `saved` with its records, which have the schema ids of `encoders`."""
         if self._parsed is not None:
-            return self._parsed
+            return saved._replace(records=self._parsed)
         with _opened(self.file) as stream:
-            return _stream(self.file, stream, lambda _: None, encoders)[0].records
+            return _stream(self.file, stream, lambda _: None, encoders)[0]
 
     def __iter__(self) -> Iterator[NewRecord]:
         with _opened(self.file) as stream:
@@ -51,7 +56,7 @@ class SavedRecords:
 
 
 def read_saved(
-    file: RecordsFile, warn: Warn, rules: WriteRules, types: TopicTypes, encoders: saved_topic.Encoders
+    file: RecordsFile, warn: Warn, declared: Declarations, encoders: saved_topic.Encoders
 ) -> SavedTopic | None:
     """Returns the topic if `load` reads the file, or None if `produce` does. Raises ProjectError."""
     if not _has_whole_records(file):
@@ -65,7 +70,7 @@ def read_saved(
     with _opened(file) as stream:
         saved, _ = _stream(file, stream, lambda warning: warn(f"{file.path}: {warning}"), noting)
     parsed = saved.records if saved.is_dump and not any(used) else None  # another registry may give other ids
-    return saved._replace(records=SavedRecords(file, rules, types, parsed))
+    return saved._replace(records=SavedRecords(file, declared, parsed))
 
 
 def _stream(

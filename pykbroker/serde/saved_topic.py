@@ -35,6 +35,16 @@ _OTHER_FORMAT = f"it starts neither with the format {FORMAT!r}, nor with a recor
 _MAX_STEM = 50  # characters; the name of the temporary file must fit into 255 bytes
 
 
+class Encoded(NamedTuple):
+    """What the reader has encoded with the project's schemas. `ids` has the schema ids that it has written.
+
+    `former_key_id` is the other id that the encoded keys had in their source, or 0 if the file does not say.
+    """
+
+    ids: tuple[int, ...] = ()
+    former_key_id: int | None = None
+
+
 class SavedTopic(NamedTuple):
     name: str
     partitions: int
@@ -45,6 +55,7 @@ class SavedTopic(NamedTuple):
     has_settings: bool = True  # false if the broker did not show them to `save`
     loss: str = ""  # why the file lacks some of its source's records
     is_handwritten: bool = False  # if so, it also counts as a dump
+    encoded: Encoded = Encoded()
 
     def fits(self, partitions: int) -> bool:
         """Returns whether the records can keep their partitions in a topic with that many."""
@@ -201,6 +212,7 @@ def stream_file(
             if dump.loss and not may_be_partial:
                 raise ValueError(f"the dump is incomplete: {dump.loss}")
             topic = SavedTopic(dump.topic, dump.partitions, {}, dump.records, is_dump=True, loss=dump.loss)
+            topic = topic._replace(encoded=Encoded(dump.encoded_ids, dump.former_key_id))
             return topic, iter(dump.records)
         if problem := recognition.csv_problem(head, front_end.loader):
             raise ValueError(problem)

@@ -100,8 +100,13 @@ def project(folder, subject, topic, path):
     return folder / "pykbroker.toml"
 
 
-def test_a_project_rejects_a_foreign_id_too(tmp_path, file):
+@pytest.mark.parametrize("sign", ["another topic", "its own schema"])
+def test_a_project_rejects_a_foreign_id_too(tmp_path, file, sign):
     declared = project(tmp_path, "people-value", TOPIC, file(TOPIC, TEA))
+    if sign == "another topic":
+        declared.write_text(declared.read_text("utf-8") + "[topics.people]", "utf-8")
+    else:
+        (tmp_path / "schemas" / f"{TOPIC}-value.avsc").write_text(PERSON, "utf-8")
     with pytest.raises((ValueError, ConfigError), match="no_schemas = true"), KafkaBroker(project=declared):
         pass
 
@@ -137,3 +142,18 @@ def test_long_values_that_all_start_like_an_id_get_only_a_warning(kafka, file, c
     with_people(kafka)
     records = [TEA._replace(value=number.to_bytes(8)) for number in (20_000_000, LIKE_A_PERSON)]
     assert (kafka.load(file("counts", *records)), WARNING in caplog.text) == (2, True)
+
+
+def test_a_subject_that_is_named_after_no_declared_topic_is_the_projects_own(tmp_path, file):
+    declared = project(tmp_path, "order-value", "orders", file("orders", TEA))
+    with captured_notices(), KafkaBroker(project=declared) as kafka:
+        assert [own.decoded for own in kafka.records("orders")] == [{"item": "tea"}]
+
+
+@pytest.mark.parametrize("front_end", ["command", "kit"])
+def test_a_late_event_of_this_cluster_is_recognized(file, front_end):
+    def prepare(kafka):
+        with_people(kafka)
+        kafka._call(fill, "copy", [TEA._replace(key=b"early", timestamp=NOW + 1)] * 2500 + [TEA])
+
+    assert outcome_of(front_end, file("copy", TEA), prepare=prepare).records == [TEA]

@@ -7,6 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
+from pykbroker.serde.partitioners import PARTITIONERS
 from tests.loading.front_ends import TOPIC, outcome_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("front_end", ["command", "kit", "page", "project"])]
@@ -18,7 +19,7 @@ EXPORT = {"partition": 0, "offset": 0, "timestamp": 1000 * NOW, "timestampType":
 EXPORT |= {"value": {"item": {"string": "tea"}}}
 
 
-def outcome(front_end, folder, rows, *, is_handwritten=True, has_schema=False):
+def outcome(front_end, folder, rows, *, is_handwritten=True, has_schema=False, has_key_schema=False):
     """Loads into a topic with three partitions. If it `has_schema`, its keys are longs."""
     (path := folder / "orders.jsonl").write_text("".join(f"{json.dumps(row)}\n" for row in rows), "utf-8")
     options = {"input": "records"} if is_handwritten and front_end in ("page", "project") else {}
@@ -27,6 +28,10 @@ def outcome(front_end, folder, rows, *, is_handwritten=True, has_schema=False):
         (folder / "schemas").mkdir()
         (folder / "schemas" / f"{TOPIC}-value.avsc").write_text(json.dumps(SCHEMA), "utf-8")
         lines = ["schemas = 'schemas'", *lines, "key_type = 'long'"]
+    if has_key_schema:
+        (folder / "schemas").mkdir()
+        (folder / "schemas" / f"{TOPIC}-key.avsc").write_text('"int"', "utf-8")
+        lines = ["schemas = 'schemas'", *lines]
     if front_end == "project":
         lines += [f"records = '{path.name}'", *(f"{name} = '{value}'" for name, value in options.items())]
     (project := folder / "pykbroker.toml").write_text("\n".join(lines), "utf-8")
@@ -75,3 +80,15 @@ def test_a_decoded_export_without_a_schema_is_rejected(front_end, tmp_path):
     result = outcome(front_end, tmp_path, [EXPORT], is_handwritten=False)
     assert (result.has_failed, result.records) == (True, [])
     assert "decoded Avro" in result.said
+
+
+@pytest.mark.parametrize("partitioner", PARTITIONERS, ids=["java", "sarama", "librdkafka"])
+def test_a_decoded_key_is_placed_by_its_new_bytes_and_the_hash_of_its_source(front_end, tmp_path, partitioner):
+    def place(schema_id, number):
+        return partitioner.partition(bytes([0, 0, 0, 0, schema_id, 2 * number]), 3)
+
+    fields = {"topic": TOPIC, "timestamp": 1000 * NOW, "value": "v", "headers": [], "key_schema": 4}
+    rows = [fields | {"partition": place(4, n), "offset": n, "key": n} for n in range(40)]
+    result = outcome(front_end, tmp_path, rows, is_handwritten=False, has_key_schema=True)
+    assert {record.key[5] // 2: record.partition for record in result.records} == {n: place(1, n) for n in range(40)}
+    assert "schema ids" not in result.said

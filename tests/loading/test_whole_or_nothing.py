@@ -8,6 +8,7 @@ from io import StringIO
 from pathlib import Path
 from random import Random
 from unittest.mock import patch
+from urllib.request import urlopen
 
 import pytest
 
@@ -19,9 +20,10 @@ from pykbroker.loading.options import LoadOptions
 from pykbroker.serde import saved_topic
 from pykbroker.serde.options import COMMAND, KIT, PAGE, PROJECT
 from pykbroker.serde.record import NewRecord, Record
+from pykbroker.serde.saved_schema import VALUE, SavedSchema
 from pykbroker.testing import KafkaBroker
 from pykbroker.web.api.records.uploading import produce_file
-from tests.loading.front_ends import SETTINGS, Failed, run
+from tests.loading.front_ends import SETTINGS, Failed, plain_pipe, run
 
 pytestmark = pytest.mark.slow
 SPELLINGS = {"command": COMMAND, "redirected": COMMAND, "kit": KIT, "page": PAGE, "project": PROJECT}
@@ -240,6 +242,12 @@ def test_json_of_several_lines_needs_no_name(write, front_end, encoding, text):
     assert list(map(json.loads, values(write(front_end, "a", text.encode(encoding))))) == [{"a": 1}, {"a": 2}]
 
 
+def test_a_pipe_of_json_may_start_with_an_empty_object(kafka, tmp_path):
+    (path := tmp_path / "a").write_text('{}\n{\n  "a": 2\n}\n', "utf-8")
+    plain_pipe(kafka, path, {})
+    assert [record.json for record in kafka.records("t")] == [{}, {"a": 2}]
+
+
 @pytest.mark.parametrize("front_end", SPELLINGS)
 def test_lines_that_start_like_json_can_be_kept(write, front_end):
     assert SPELLINGS[front_end].setting("input", "lines") in write(front_end, "a", "{\nreturn 1;\n}")[0]
@@ -307,3 +315,32 @@ def test_a_missing_topic_is_created_as_declared_or_left_to_streams(tmp_path, way
             write("s-changelog")
         topic = kafka.describe_topic("t")
         assert (kafka.topics(), topic.partitions, topic.settings) == (["t"], 3, {"retention.ms": "5000"})
+
+
+def test_a_smaller_record_that_compresses_less_stops_the_whole_file(write):
+    text = "\n".join(["a", "x" * 2 * len(LARGE), LARGE])
+    error, records = write("command", "a.txt", text, configs={"max.message.bytes": "2000"}, compression="gzip")
+    assert ("line 3" in error, records) == (True, [])
+
+
+def test_a_topic_that_cannot_be_created_gets_no_schemas(kafka, tmp_path):
+    schema = SavedSchema("lost-value", 1, 77, None, "AVRO", '"int"', used_by=(VALUE,))
+    (path := tmp_path / "a.kafka").write_text(
+        saved_topic.head_line("t", 1, {}, [schema]) + saved_topic.END_LINE, "utf-8"
+    )
+    with pytest.raises(KafkaError, match="INVALID_TOPIC"):
+        kafka.load(path, "bad name")
+    with urlopen(f"{kafka.schema_registry_url}/subjects") as response:
+        assert "lost-value" not in json.load(response)
+
+
+def test_the_advice_for_a_missing_declared_topic_names_the_project(tmp_path, capsys):
+    configs = "config = { 'retention.ms' = 5000, 'max.message.bytes' = 2000 }"
+    (project := tmp_path / "pykbroker.toml").write_text(f"[topics.t]\n{configs}", "utf-8")
+    with KafkaBroker(project=project) as kafka:
+        kafka.delete_topic("t")
+        for record in {"value": LARGE}, {"value": "a", "timestamp": 10**12}:
+            (path := tmp_path / "a.jsonl").write_text(json.dumps(record), "utf-8")
+            with pytest.raises(Failed):
+                run(kafka, "load", path, "t")
+            assert "in the `config` of the project's topic" in capsys.readouterr().err

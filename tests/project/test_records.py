@@ -12,7 +12,6 @@ from pykbroker.project.model import ProjectError
 from pykbroker.project.reader import read_project
 from pykbroker.project.records import read_records
 from pykbroker.serde import saved_topic
-from pykbroker.serde.data_types import NO_RULES, NO_TYPES
 from pykbroker.serde.dumps import reader
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.schema_file import parse_given
@@ -25,7 +24,7 @@ DUMP = '{"topic":"old","partition":1,"offset":0,"tstype":"create","ts":1000,"bro
 
 
 def read_saved(file, warn):
-    return project_records.read_saved(file, warn, NO_RULES, NO_TYPES, lambda _: (None, None))
+    return project_records.read_saved(file, warn, project_records.Declarations(), lambda _: (None, None))
 
 
 @pytest.fixture

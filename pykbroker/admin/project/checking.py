@@ -27,6 +27,7 @@ from pykbroker.loading.limits import CREATE_TIME, Extent, Limits, as_configs
 from pykbroker.log import validator
 from pykbroker.project.configs import assumed_broker
 from pykbroker.project.model import Project, ProjectError, RecordsFile
+from pykbroker.project.records import Declarations
 from pykbroker.serde.data_types import NO_RULES, NO_TYPES
 from pykbroker.serde.framing import part_has_schema
 from pykbroker.serde.options import PROJECT
@@ -50,6 +51,7 @@ def with_files(
     if state.schemas is not None:
         add_folder(state.schemas, warn, rehearsal.schemas)
     subjects, rules = rehearsal.schemas.call("GET", "/subjects"), with_rules(state, project).rules
+    names = frozenset(project.topics)
     for name, declared in project.topics.items():
         types = state.types.get(name, NO_TYPES)
         for data_type in filter(None, types):
@@ -59,7 +61,8 @@ def with_files(
             continue
         # The types are options only of a file of rows. They apply to a dump only where it has decoded values.
         file, topic = file._replace(types=NO_TYPES), topics[name]
-        if (saved := read_saved(file, rules.get(name, NO_RULES), types, warn, rehearsal.schemas)) is None:
+        declarations = Declarations(rules.get(name, NO_RULES), types, names)
+        if (saved := read_saved(file, declarations, warn, rehearsal.schemas)) is None:
             file = file._replace(types=types)
         else:
             topic = topic._replace(partitions=topic.partitions or partitions_for(file, saved, rehearsal.schemas))

@@ -17,7 +17,7 @@ from pykbroker.project.read_options import read_options
 from pykbroker.registry.content import LATEST
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.transfer.calls import Call
-from pykbroker.serde.data_types import NO_RULES, NO_TYPES, DataType, TopicTypes, WriteRules
+from pykbroker.serde.data_types import NO_RULES, DataType, TopicTypes, WriteRules
 from pykbroker.serde.encoders import Choice, Encoders, encoders_for_records, encoders_for_rows
 from pykbroker.serde.options import PROJECT
 from pykbroker.serde.record import NewRecord
@@ -70,11 +70,10 @@ class _Project(NamedTuple):
         return False
 
 
-def read_saved(
-    file: RecordsFile, rules: WriteRules, types: TopicTypes, warn: Warn, schemas: Schemas
-) -> SavedTopic | None:
-    """Returns the topic if `load` reads the file. `rules` and `types` encode the decoded values of a dump."""
-    return records.read_saved(file, warn, rules, types, partial(_Project(file, types, schemas).decoded_encoders, rules))
+def read_saved(file: RecordsFile, declared: records.Declarations, warn: Warn, schemas: Schemas) -> SavedTopic | None:
+    """Returns the topic if `load` reads the file, or None if `produce` does."""
+    encoders = partial(_Project(file, declared.types, schemas).decoded_encoders, declared.rules)
+    return records.read_saved(file, warn, declared, encoders)
 
 
 def partitions_for(file: RecordsFile, saved: SavedTopic, schemas: Schemas) -> int:
@@ -108,13 +107,13 @@ def opened(
 
 
 def _checked(file: RecordsFile, saved: SavedTopic, partitions: int | None, warn: Warn, schemas: Schemas) -> Load:
-    project, rules = _Project(file, NO_TYPES, schemas), NO_RULES
-    if isinstance(own := saved.records, records.SavedRecords):  # otherwise a kit has left the records out
-        project = _Project(file, own.types, schemas)
-        rules = WriteRules(schema=own.rules.schema, key_schema=own.rules.key_schema, window=own.types.window)
-        if saved.is_dump:
-            saved = saved._replace(records=own.encoded(partial(project.decoded_encoders, own.rules)))
-    load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, warn, rules)
+    own = saved.records if isinstance(saved.records, records.SavedRecords) else None  # a kit may leave them out
+    rules, types, topics = own.declared if own else records.Declarations()
+    project = _Project(file, types, schemas)
+    if own and saved.is_dump:
+        saved = own.encoded(saved, partial(project.decoded_encoders, rules))
+    rules = WriteRules(schema=rules.schema, key_schema=rules.key_schema, window=types.window)
+    load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, warn, rules, topics=topics)
     with _naming(file):
         load.check(project)
     return load

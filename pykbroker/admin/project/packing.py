@@ -18,6 +18,7 @@ _MODULES: Final = {
     "SchemaFolder": "admin.project.state",
     "Summary": "admin.project.kept",
     "Extent": "loading.limits",
+    "Declarations": "project.records",
     "RecordsFile": "project.model",
     "Entry": "registry.transfer.files",
     "DataType": "serde.data_types",
@@ -26,6 +27,7 @@ _MODULES: Final = {
     "WriteRules": "serde.data_types",
     "NewRecord": "serde.record",
     "SavedSchema": "serde.saved_schema",
+    "Encoded": "serde.saved_topic",
     "SavedTopic": "serde.saved_topic",
     "Reference": "serde.schema_cache",
     "SchemaTexts": "serde.schema_cache",
@@ -76,7 +78,7 @@ def pack(value: object) -> bytes:
         if kind is KeptRecords:
             return [name, *map(tagged, value.parts)]
         if name == "SavedRecords":
-            return [name, *map(tagged, (value.file, value.rules, value.types))]
+            return [name, *map(tagged, (value.file, value.declared))]
         raise Unpackable(f"a {name} cannot be stored")
 
     return b"\n".join((json.dumps(tagged(value), separators=(",", ":")).encode(), blob))

@@ -17,7 +17,14 @@ from pykbroker.admin.records.loading import limits_of, retention_settings
 from pykbroker.admin.records.read import TopicReader
 from pykbroker.admin.records.sending import Batch, Target, encode_batches, target_of
 from pykbroker.admin.records.types import rules_of
-from pykbroker.admin.topics import alter_configs, describe_topics, mark_lowered, topic_id
+from pykbroker.admin.topics import (
+    BROKER_DEFAULT,
+    alter_configs,
+    describe_topics,
+    mark_lowered,
+    topic_id,
+    validate_creation,
+)
 from pykbroker.config.stored_min_isr import MIN_ISR
 from pykbroker.errors import KafkaError
 from pykbroker.isolation.kit import get_logger
@@ -115,7 +122,13 @@ class OwnTopic:
         return trio.from_thread.run(self._cluster.brokers.call_any, default_partitions) if count < 0 else count
 
     def limits(self, new: NewTopic | None) -> tuple[Limits, int]:
-        return self._limits or self._run(limits_of, new and new.configs)
+        return self._limits or trio.from_thread.run(self._planned_limits, new)
+
+    async def _planned_limits(self, new: NewTopic | None) -> tuple[Limits, int]:
+        if new and not new.is_automatic:  # schemas are registered before the creation, so it must not fail
+            counts = (count or BROKER_DEFAULT for count in (new.partitions, new.replicas))
+            await validate_creation(self._cluster, self.name, next(counts), next(counts), new.configs)
+        return await limits_of(self._cluster, self.name, new and new.configs)
 
     def may_lift_retention(self) -> bool:
         return not self._cluster.has_persistent_data and self._run(_has_default_retention)
@@ -198,9 +211,12 @@ async def _holds(cluster: Cluster, topic: str, record: NewRecord) -> bool:
     if (start := next((offset for offset in offsets if offset is not None), None)) is None:
         return False
     reader = TopicReader(cluster, topic, partition=number, offsets={number: start})
-    await reader.catch_up({number: start + MAX_SEARCHED_RECORDS})
     wanted = timestamp, record.key, record.value
-    return any((own.timestamp, own.key, own.value) == wanted for own in await reader.merged())
+    for count in MAX_SEARCHED_RECORDS // 100, MAX_SEARCHED_RECORDS:
+        await reader.catch_up({number: start + count})
+        if any((own.timestamp, own.key, own.value) == wanted for own in await reader.merged()):
+            return True
+    return False
 
 
 @broker_call

@@ -186,15 +186,22 @@ class RemoteTopic(ABC):
     @abstractmethod
     def write(self, records: Iterable[NewRecord]) -> int: ...
 
+    def _size_advice(self, sizes: Mapping[str, str], *, is_declared: bool) -> str:
+        if not sizes:
+            return ""
+        if self.is_new and is_declared:
+            configs = " and ".join(f'`"{name}" = {size}`' for name, size in sizes.items())
+            return f". First declare {configs} in the `config` of the project's topic, and run `pykbroker apply`"
+        flags = [word for name, size in sizes.items() for word in ("-c", f"{name}={size}")]
+        return f". First run {command('topics create' if self.is_new else 'topics alter', [self.name], flags)}"
+
     def fill(self, content: Content, path: str) -> Writer:
         """Writes the content of the file `path` by the procedure, and returns the closed writer."""
         with source.naming(path), before_writing(lambda: self.writer is None):
             try:
                 write_file(self, content, warn)
             except RecordRejected as error:
-                flags = [word for name, size in error.sizes.items() for word in ("-c", f"{name}={size}")]
-                changing = command("topics create" if self.is_new else "topics alter", [self.name], flags)
-                raise ValueError(f"{error}. First run {changing}" if flags else error) from None
+                raise ValueError(f"{error}{self._size_advice(error.sizes, is_declared=content.is_declared)}") from None
             except KafkaError as error:
                 raise Failure(str(error.message)) from None
         assert self.writer is not None

@@ -32,6 +32,13 @@ class Declared:
     def __init__(self, look_up: Callable[[], "tuple[Encoder | None, Encoder | None]"], settling: str | None) -> None:
         """`settling` is as in reader.read()."""
         self._encoders, self._settling = cache(look_up), settling
+        self.ids: set[int] = set()  # that it has written
+        self._former_key_ids: set[int] = set()
+
+    @property
+    def former_key_id(self) -> int | None:
+        """Returns the id that the changed keys had, 0 if they show no single one, or None if none has changed."""
+        return 0 if len(self._former_key_ids) > 1 else min(self._former_key_ids, default=None)
 
     def record(self, form: Format, envelope: Envelope) -> NewRecord:
         """Returns the record as it was before the tool decoded it. Raises ValueError."""
@@ -61,7 +68,13 @@ class Declared:
             return None
         try:
             value = json_text.loads(data) if shown.remedy else _unmarked_value(data, shown, encoder)
-            return None if value is None and not shown.remedy else _encode(form, encoder, value, shown.size)
+            if value is None and not shown.remedy:
+                return None
+            if not encoder.codec:
+                self.ids.add(encoder.id)
+                if is_key and shown.schema_id != encoder.id:
+                    self._former_key_ids.add(shown.schema_id if type(shown.schema_id) is int else 0)
+            return _encode(form, encoder, value, shown.size)
         except (ValueError, RecursionError) as error:
             problem = "it is nested too deeply" if isinstance(error, RecursionError) else str(error)
             advice = f"Declare the schema that it was written with, or {shown.remedy or COPY_AGAIN}"

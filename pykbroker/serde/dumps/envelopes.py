@@ -45,11 +45,13 @@ _INCLUDE_RAW = f'save the messages again with "Include raw data", or {COPY_AGAIN
 class Shown(NamedTuple):
     """Marks a key or value that a tool may have decoded. If it surely has, the data is JSON, and there is a `remedy`.
 
-    `is_string` says that the data is the content of a JSON string. `size` is that of the original."""
+    `is_string` says that the data is the content of a JSON string. `size` and `schema_id` are those of the original,
+    as far as the tool prints them."""
 
     remedy: str = ""
     is_string: bool = False
     size: int | None = None
+    schema_id: object = None
 
 
 _UNMARKED, _UNMARKED_STRING = Shown(), Shown(is_string=True)
@@ -126,7 +128,7 @@ def _kcat_part(fields: Fields, name: str) -> _Part:
     if error in fields:  # kcat then prints null, which is no tombstone
         raise ValueError(f"kcat could not decode the {name}, so the dump does not have it: {remedy}")
     if schema_id in fields or not isinstance(shown, str | None):
-        return dumps(shown), Shown(remedy)
+        return dumps(shown), Shown(remedy, schema_id=fields.get(schema_id))
     return _raw(shown), None
 
 
@@ -163,7 +165,8 @@ def _of_consume(fields: Fields) -> Envelope:
 
 def _consume_part(fields: Fields, name: str) -> _Part:
     if f"{name}_schema" in fields:
-        return dumps(fields[name]), Shown("dump the topic again with --no-decode, or use `pykbroker save`")
+        remedy = "dump the topic again with --no-decode, or use `pykbroker save`"
+        return dumps(fields[name]), Shown(remedy, schema_id=fields[f"{name}_schema"])
     return _text_or_base64(fields[name]), None
 
 
@@ -204,7 +207,7 @@ def _serialized(fields: Fields, name: str, text: Any) -> _Part:
     serde, size = str(fields.get(f"{name}Serde") or "String"), fields.get(f"{name}Size")
     if (data := _utf8(text)) is not None:
         if serde in ("SchemaRegistry", "ProtobufFile") or fields.get(f"{name}SchemaId"):
-            return data, Shown(remedy)
+            return data, Shown(remedy, schema_id=fields.get(f"{name}SchemaId"))
         if serde not in _SERDES:
             raise _decoded(name, remedy)
         try:
@@ -253,7 +256,7 @@ def _of_kafkactl(fields: Fields) -> Envelope:
         _milliseconds(fields["Timestamp"]) if has_time else None,
     )
     value = Shown(COPY_AGAIN) if "valueSchemaId" in fields else _UNMARKED
-    key = Shown(COPY_AGAIN) if "keySchemaId" in fields else _UNMARKED
+    key = Shown(COPY_AGAIN, schema_id=fields["keySchemaId"]) if "keySchemaId" in fields else _UNMARKED
     return Envelope(_number(fields, "Offset"), record, False, value, key)
 
 
@@ -283,7 +286,7 @@ def _payload(part: Fields, name: str) -> _Part:
         data = dumps(payload)
         if str(encoding).startswith("json") and isinstance(size, int):
             _check_numbers(data, size - FRAME_BYTES, name)
-        return data, Shown(_INCLUDE_RAW, size=size)
+        return data, Shown(_INCLUDE_RAW, size=size, schema_id=part.get("schemaId"))
     if encoding == "uint" and size in (1, 2, 4, 8):
         with suppress(ValueError, OverflowError):
             return int(str(payload)).to_bytes(int(size)), None

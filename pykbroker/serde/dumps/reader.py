@@ -40,12 +40,14 @@ class Dump(NamedTuple):
     """`partitions` is a minimum, because a dump does not show the empty ones.
 
     `records` can be iterated repeatedly and concurrently, also in a forked child, but cannot be pickled.
-    `loss` says why records are missing, if the dump shows that."""
+    `loss` says why records are missing, if the dump shows that. The last fields are those of saved_topic.Encoded."""
 
     topic: str
     partitions: int
     records: Iterable[NewRecord]
     loss: str
+    encoded_ids: tuple[int, ...]
+    former_key_id: int | None
 
 
 def read(
@@ -107,7 +109,9 @@ def read(
     if settling and (doubt := rounding.doubts.get(name)) and not rounding.is_disproved:
         raise doubt_error(doubt, settling)
     records = topics[name]
-    return Dump(name or topic or "", records.partitions, records, _loss(last_event))
+    return Dump(
+        name or topic or "", records.partitions, records, _loss(last_event), tuple(declared.ids), declared.former_key_id
+    )
 
 
 class _Rounding:

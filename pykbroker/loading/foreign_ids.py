@@ -3,7 +3,7 @@
 The target's registry may have given such an id to another schema, and consumers would then misread the records.
 """
 
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
 from pykbroker.registry.transfer.frames import Use, Uses
@@ -24,15 +24,9 @@ _LONG_BYTES: Final = 8
 
 
 class ForeignIds:
-    """Let all records pass, and call check(). Then report `warning`, if there is one.
+    """Let all records pass, and call check(). Then report `warning`, if there is one."""
 
-    `topics` has all names that a subject may be named after, if they are known.
-    """
-
-    def __init__(
-        self, saved: SavedTopic, topic: str, front_end: FrontEnd, rules: WriteRules, topics: Container[str] | None
-    ) -> None:
-        self._topics = topics
+    def __init__(self, saved: SavedTopic, topic: str, front_end: FrontEnd, rules: WriteRules) -> None:
         self._saved, self._topic, self._front_end, self._rules = saved, topic, front_end, rules
         self._known = {key for own in saved.schemas if not own.is_earlier for key in (own.id, own.guid)}
         self._known.update(saved.encoded.ids)
@@ -100,11 +94,7 @@ class ForeignIds:
             return False  # a GUID means the same schema in every registry
         names, headers = (self._topic, self._saved.name), self._firsts[use].headers or ()
         related = {*names, *(source for name in names for source in source_candidates(name, headers))}
-        owners = (_topic_of(own, meaning.names) for own in meaning.subjects)
-        # A subject such as order-value may be the one of the topic orders, unless that has another.
-        has_own = self._rules.key_schema if use.role == KEY else self._rules.schema
-        topics = None if has_own or not meaning.fits else self._topics
-        return all(own and own not in related and (topics is None or own in topics) for own in owners)
+        return all((topic := _topic_of(own, meaning.names)) and topic not in related for own in meaning.subjects)
 
     def _rejection(self, use: Use, meaning: "Meaning") -> str:
         return (

@@ -87,8 +87,7 @@ class FileKeys:
         return [(self._as_hashed(key), partition) for key, partition in spread if key and partition is not None]
 
     def _as_hashed(self, key: bytes) -> bytes:
-        is_changed = 0 < (former := self._former_id or 0) < 2**31 and schema_id(key) is not None
-        return framed(former, key[FRAME_BYTES:]) if is_changed else key
+        return framed(self._former_id, key[FRAME_BYTES:]) if self._former_id and schema_id(key) is not None else key
 
     @property
     def _candidates(self) -> tuple[Partitioner, ...]:

@@ -1,7 +1,7 @@
 """Gives each record of a load its partition, schema ids and timestamp, and reports what may surprise the user."""
 
 from collections import deque
-from collections.abc import Callable, Container, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from pykbroker.loading.destination import Lookups
 from pykbroker.loading.expiry import PartitionSizes
@@ -24,7 +24,6 @@ class Load:
     Call check(), which only reads, and then register(). Then write records(), and call report().
     `saved.records` is iterated repeatedly.
     `warn_of_harm` replaces `warn` for the warnings that a key may be split or a record misread.
-    `topics` has the names of all topics, if a project declares them.
     """
 
     def __init__(
@@ -37,13 +36,11 @@ class Load:
         warn: Callable[[str], object],
         rules: WriteRules,
         warn_of_harm: Callable[[str], object] | None = None,
-        *,
-        topics: Container[str] | None = None,
     ) -> None:
         self._warn_of_harm = warn_of_harm or warn
         self._saved, self._topic, self._options, self._front_end, self._warn = saved, topic, options, front_end, warn
         self._schemas = () if options.no_schemas else saved.schemas
-        self._foreign_ids = None if options.no_schemas else ForeignIds(saved, topic, front_end, rules, topics)
+        self._foreign_ids = None if options.no_schemas else ForeignIds(saved, topic, front_end, rules)
         self._rewriter: Rewriter | None = None
         self._is_read = self._has_timestamps = False
         if partitions is None and not saved.has_settings:

@@ -24,11 +24,10 @@ _ENCODING_KEYS = ("schema", "key_schema", "message", "key_message")
 
 
 class Declarations(NamedTuple):
-    """A topic's `rules` and `types`, which encode decoded values, and the names of all `topics` of its project."""
+    """A topic's `rules` and `types`, which encode decoded values."""
 
     rules: WriteRules = NO_RULES
     types: TopicTypes = NO_TYPES
-    topics: frozenset[str] = frozenset()
 
 
 class SavedRecords:

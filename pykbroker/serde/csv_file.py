@@ -94,8 +94,10 @@ def _is_typed(lines: list[str], delimiter: str, header: Cells | None) -> bool:
         return False
     rows = [row.outline.split(delimiter) for row in split_rows(lines, delimiter) if not is_spaced_comment(row)]
     spaced = Counter(at for cells in rows for at, cell in enumerate(cells) if at and cell.startswith((" ", "\t")))
-    needed = 1 if header is None or header.is_spaced else max(1, len(header.cells) - 1)
-    return sum(2 * number > len(rows) for number in spaced.values()) >= needed
+    if header is None or header.is_spaced:
+        return 2 * max(spaced.values(), default=0) > len(rows)
+    filled = Counter(at for cells in rows[1:] for at, cell in enumerate(cells) if at and cell.rstrip("\r\n"))
+    return 2 * max(spaced.values(), default=0) > len(rows) and all(2 * spaced[at] > filled[at] for at in filled)
 
 
 def _lacks_name_for_index(layout: Layout, options: ReadOptions) -> bool:

@@ -273,3 +273,42 @@ def test_the_last_row_is_read_to_its_end_and_no_further():
 def test_a_table_for_display_is_rejected():
     with pytest.raises(ValueError, match="line 2 underlines the header"):
         rows(" id | name\n----+------\n  1 | Anna\n(1 row)\n", last_row=3)
+
+
+@pytest.mark.parametrize(
+    ("text", "count"),
+    [
+        ("id,ICD10\n1,E11\n2,I10\n3,J45\n", 3),
+        ("ID,COL01,COL02\n1,A1,B2\n2,A2,B3\n", 2),
+        ("Title,ISBN13\n", 0),
+        ("a,b,c,d,e,f\n,,,,,\n", 0),
+        ("x,y,t\n1,2,t\n3,4,f\n", 2),
+        ("GEOID10,NAME10,CLASSFP10\n08001,Adams,H1\n08003,Alamosa,H1\n", 2),
+        ("id,name\np_2_bc,tax_p_2_bc\np_2_sc,tax_p_2_sc\np_7-5_bc,tax_p_7-5_bc\n", 3),
+        ('title\nAlien\n""\nBlade Runner 2049\nUp\n', 4),
+        ("a,b\n1.0,x\n,\n3.0,\n4.0,y\n", 3),
+        ("time,temp,hum\n2026-01-01 10:00:00,20.5,3\n2026-01-01 11:00:00,,\n2026-01-01 12:00:00,21,4\n", 3),
+    ],
+)
+def test_names_with_digits_and_rows_with_gaps_are_ordinary(text, count):
+    assert len(rows(text)) == count
+
+
+@pytest.mark.parametrize(
+    ("text", "option"),
+    [
+        ("Exported,2026-03-01 10:00\nname,city\nAnn,Leeds\nBo,York\n", "--header-row"),
+        ("ab12cd,Ann,Leeds\n9f3a77,Bo,York\nx8k2p1,Cy,Bath\n", "--no-header"),
+        ("SKU_001,Tea\n", "--no-header"),
+        ("state,n\nAL,1\nAK,2\nSource: the shop,\n", "--last-row"),
+        ("Order,Item,Amount\nA-1001,tea,5\nA-1002,bun,6\n,,\nQ2,,\n", "--last-row"),
+        ('id\n1\n2\n""\nSource: the shop\n', "--last-row"),
+    ],
+)
+def test_titles_codes_and_footers_are_no_ordinary_rows(text, option):
+    with pytest.raises(ValueError, match=option):
+        rows(text)
+
+
+def test_a_typed_file_may_have_a_column_that_is_mostly_empty():
+    assert rows("sku,name,note\nA1, Tea, green\nB2, Bun,\nC3, Cake,\n")[0]["name"] == "Tea"

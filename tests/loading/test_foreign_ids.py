@@ -100,13 +100,8 @@ def project(folder, subject, topic, path):
     return folder / "pykbroker.toml"
 
 
-@pytest.mark.parametrize("sign", ["another topic", "its own schema"])
-def test_a_project_rejects_a_foreign_id_too(tmp_path, file, sign):
+def test_a_project_rejects_a_foreign_id_too(tmp_path, file):
     declared = project(tmp_path, "people-value", TOPIC, file(TOPIC, TEA))
-    if sign == "another topic":
-        declared.write_text(declared.read_text("utf-8") + "[topics.people]", "utf-8")
-    else:
-        (tmp_path / "schemas" / f"{TOPIC}-value.avsc").write_text(PERSON, "utf-8")
     with pytest.raises((ValueError, ConfigError), match="no_schemas = true"), KafkaBroker(project=declared):
         pass
 
@@ -144,8 +139,9 @@ def test_long_values_that_all_start_like_an_id_get_only_a_warning(kafka, file, c
     assert (kafka.load(file("counts", *records)), WARNING in caplog.text) == (2, True)
 
 
-def test_a_subject_that_is_named_after_no_declared_topic_is_the_projects_own(tmp_path, file):
-    declared = project(tmp_path, "order-value", "orders", file("orders", TEA))
+def test_a_project_can_name_the_subject_of_its_dump(tmp_path):
+    declared = project(tmp_path, "order-value", "orders", write_dump(tmp_path / "a.json", "orders", [TEA]))
+    declared.write_text(declared.read_text("utf-8") + 'schema = "order-value"', "utf-8")
     with captured_notices(), KafkaBroker(project=declared) as kafka:
         assert [own.decoded for own in kafka.records("orders")] == [{"item": "tea"}]
 

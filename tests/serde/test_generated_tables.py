@@ -31,6 +31,7 @@ DATA = [
     (["customer", "SKU", "ref_1"], lambda r: f"C-{r.randrange(1000, 9999)}"),
     (["s3_key", "file_1_name", "2020_scan"], lambda r: f"img/{r.randrange(99)}.png"),
     (["iso_3166_2", "Flight"], lambda r: f"{r.choice(['DE', 'FR', 'LH'])}{r.randrange(10, 99)}"),
+    (["payer", "Stripe"], lambda r: f"cus_{r.randbytes(4).hex()}7X"),
     (["time", "Measured"], lambda r: f"2026-01-{r.randint(1, 28):02} {r.randrange(24):02}:00:00"),
     (["email", "Contact"], lambda r: f"{r.choice(['ann', 'bo.li', 'cy7'])}@example.com"),
     (["uuid", "sha256"], lambda r: f"{r.getrandbits(64):016x}"),
@@ -85,7 +86,10 @@ def looks_typed(names, rows):
     """Spaces are removed if most cells of all later columns start with one. `Name, Vorname` above `Ott, Eva` too."""
     is_pair = len(names) == 1 and all(", " in row[0] for row in [names, *rows] if row[0])
     later = list(zip(names, *rows, strict=True))[len(names) > 1 :]
-    return is_pair or all(2 * sum(cell.startswith(" ") for cell in column) > len(column) for column in later)
+    filled = [list(filter(None, column[1:])) for column in later]
+    return is_pair or (
+        any(filled) and all(2 * sum(cell.startswith(" ") for cell in cells) > len(cells) for cells in filled if cells)
+    )
 
 
 def generated(r):
@@ -96,7 +100,8 @@ def generated(r):
     while True:
         names, rows = table(r, writer, needs_data=form in ("no header", "title"))
         # An empty first record makes the header of one column the same bytes as a title.
-        if any(rows[0]) and not looks_typed(names, rows):
+        # A single record such as LH59 is the same as an empty table with the column ISBN13.
+        if any(rows[0]) and not looks_typed(names, rows) and (form != "no header" or len(rows) > 1):
             break
     if form == "plain" and not writer.needs_quotes and any(cell.startswith('"') for row in rows for cell in row):
         form = "invalid CSV"

@@ -51,7 +51,6 @@ def with_files(
     if state.schemas is not None:
         add_folder(state.schemas, warn, rehearsal.schemas)
     subjects, rules = rehearsal.schemas.call("GET", "/subjects"), with_rules(state, project).rules
-    names = frozenset(project.topics)
     for name, declared in project.topics.items():
         types = state.types.get(name, NO_TYPES)
         for data_type in filter(None, types):
@@ -61,7 +60,7 @@ def with_files(
             continue
         # The types are options only of a file of rows. They apply to a dump only where it has decoded values.
         file, topic = file._replace(types=NO_TYPES), topics[name]
-        declarations = Declarations(rules.get(name, NO_RULES), types, names)
+        declarations = Declarations(rules.get(name, NO_RULES), types)
         if (saved := read_saved(file, declarations, warn, rehearsal.schemas)) is None:
             file = file._replace(types=types)
         else:

@@ -108,12 +108,12 @@ def opened(
 
 def _checked(file: RecordsFile, saved: SavedTopic, partitions: int | None, warn: Warn, schemas: Schemas) -> Load:
     own = saved.records if isinstance(saved.records, records.SavedRecords) else None  # a kit may leave them out
-    rules, types, topics = own.declared if own else records.Declarations()
+    rules, types = own.declared if own else records.Declarations()
     project = _Project(file, types, schemas)
     if own and saved.is_dump:
         saved = own.encoded(saved, partial(project.decoded_encoders, rules))
     rules = WriteRules(schema=rules.schema, key_schema=rules.key_schema, window=types.window)
-    load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, warn, rules, topics=topics)
+    load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, warn, rules)
     with _naming(file):
         load.check(project)
     return load

@@ -57,7 +57,8 @@ def check_names(table: list[Cells], options: ReadOptions, *, is_named: bool) -> 
     at = next(compress(count(-1), has_data), -1)  # the row above the first data
     if at < 0 or not (words := names_above_data(rows[at:])):
         return
-    if any(map(kinds.kind, words)) and any(kinds.kind(each) and not kinds.is_data(each) for each in rows[at + 1].cells):
+    near = [each for row in (*rows[:at][-1:], rows[at + 1]) for each in row.cells]
+    if any(map(kinds.kind, words)) and any(kinds.kind(each) and not kinds.is_data(each) for each in near):
         return  # AB-1 above CD-2 is a code, and no numbered name
     row, own, other = rows[at], likeness_to_names(header), likeness_to_names(rows[at])
     # A record has its word for a missing number beside other text. A row of units has nothing else.

@@ -5,7 +5,7 @@ from functools import cached_property
 
 from pykbroker.serde.csv_cells import Cells
 from pykbroker.serde.csv_layout.header import extent
-from pykbroker.serde.csv_layout.kinds import column, has_value, is_title, kind
+from pykbroker.serde.csv_layout.kinds import column, has_value, is_label, is_title, kind
 from pykbroker.serde.options import ReadOptions
 
 _ROW_COUNT = re.compile(r"\(\d+ [^\W\d][\w ()]*\)\s*")  # (2 rows), in any language
@@ -21,6 +21,7 @@ class FooterCheck:
         self._is_double_spaced = len(records) > 1 and all(row.follows_blank for row in records[:3])
         end = next((at for at, row in enumerate(records) if at and row.follows_blank), None)
         self._records = [row for row in records[:end] if width == 1 or any(row.cells[1:])]
+        self._heading: Cells | None = None  # a title that is a footer only as the last row
         self._words: Cells | None = None  # the latest row below an empty one, if no data shows that it is a record
 
     def check(self, row: Cells, previous: Cells | None) -> None:
@@ -30,6 +31,8 @@ class FooterCheck:
 
     def check_end(self, last: Cells) -> None:
         """Rejects a few lines of words that an empty row sets apart from a longer table."""
+        if last is self._heading:
+            raise self._error(last)
         if row := self._words:
             below, above = last.line - row.line + 1, row.line - self._first_line - 1
             if below <= _MAX_FOOTER_LINES and below < above:
@@ -44,19 +47,25 @@ class FooterCheck:
     def _is_note(self, row: Cells, previous: Cells) -> bool:
         cells, is_apart = row.cells, row.follows_blank and not self._is_double_spaced
         is_alone = self._width > 1 and sum(map(bool, cells)) == 1
-        is_label = is_title(row) and not (self._records and all(map(is_title, self._records)))
+        alike = (is_title(each) and is_label(each) == is_label(row) for each in self._records)
+        is_heading = is_title(row) and ((is_apart and is_label(row)) or not (self._records and all(alike)))
         if not (is_apart or (is_alone and cells[0])):
-            return is_label and previous.cells == [""]  # that is an empty row of a single column
+            if is_heading and previous.cells == [""]:  # that may be an empty row of a single column
+                self._heading = row
+            return False
         fits = [_kind(cell) == own for cell, own in zip(cells, self._kinds, strict=False) if own and has_value(cell)]
-        # A year may be the title of a section, and any text with a digit and no space counts as a code.
-        is_doubtful = (is_apart and is_alone and kind(cells[0]) == "year") or (is_label and kind(cells[0]) == "code")
+        # A title may be a year, a date or a code such as Q2.
+        first = kind(cells[0])
+        is_doubtful = first != "number" if is_apart and is_alone else is_heading and first == "code"
         if len(cells) >= self._width and len(fits) == sum(map(has_value, cells)) > 0 and all(fits) and not is_doubtful:
             self._words = None
             return False  # a record with missing values
         if not (is_apart or len(cells) == 1):  # a record of a spreadsheet may have only its first cell
-            return is_label and bool(self._kinds[0])
+            if is_heading and is_label(row) and (any(previous.cells[1:]) or previous is self._heading):
+                self._heading = row
+            return is_heading and bool(self._kinds[0])
         is_narrow = len(cells) < len(previous.cells) or extent(cells) <= 2 < extent(previous.cells) - 1
-        if is_label or (is_apart and (is_alone or is_narrow)):
+        if is_heading or (is_apart and (is_alone or is_narrow)):
             return True
         if is_apart:
             self._words = None if fits else row

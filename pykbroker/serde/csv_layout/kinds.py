@@ -17,7 +17,7 @@ _NUMERIC = re.compile(r"[-+]?\d[\d.,:/ TZ+-]*([eE][-+]\d+)?|\W*\d[\W\d]*|\W*\w{0
 _PERIOD = re.compile(r"^[<>≤≥]|\d[-–/:]\d|\d\+$|^\d\d?\.\d\d?\.\d\d")  # <18, 18-64, 65+, 2026-01, 12:00, 1.3.26
 _LITERAL = re.compile(r'(?is)[\w.+-]+@[\w-]+\.\S+|\w+://\S+|true|false|(?-i:[tf])|[\[{]\s*["{].*')
 _NUMBERED_NAME = re.compile(r"(?:[^\W\d]|[ .-]){2,}(\d\d?|256)|[a-z]\d")  # address_1, sha256, x1
-_NAME_WITH_DIGITS = re.compile(r"\w*_\w*|[^\W\d]+\d{1,3}[^\W\d]*")  # md5_hash, col_100, s3Key
+_SNAKE_CASE = re.compile(r"[a-z\d]+(?:_[a-z\d]+)+")  # md5_hash, col_100
 _LABEL = re.compile(r"[^:]+:([\s,;|]|$)")
 _MAX_LENGTH = 100  # the start of a longer cell shows its kind
 
@@ -37,7 +37,7 @@ def kind(cell: str) -> str | None:
 
 
 def is_data(cell: str) -> bool:
-    return bool(kind(cell)) and not _is_numbered_name(cell) and not ("_" in cell and _NAME_WITH_DIGITS.fullmatch(cell))
+    return bool(kind(cell)) and not _is_numbered_name(cell) and not _SNAKE_CASE.fullmatch(cell)
 
 
 def _is_numbered_name(cell: str) -> bool:
@@ -62,12 +62,14 @@ def data_cell(table: list[Cells]) -> str | None:
     # A single year may be an amount, as in `Rent,2000`.
     has_years = len(list(filter(_YEAR.fullmatch, cells))) > 1 or _is_only_lower_case(table)
     has_name = any(has_value(cell) and not kind(cell) for cell in _cells_above_data(table))
+    has_name = has_name or any(map(_USUAL_NAME.fullmatch, cells))
     for at, cell in enumerate(cells):
         if (own := kind(cell)) or _DIGITS.search(cell):
             below = column(rows, at)
             is_amount = not has_years and (not below or any(map(_NUMERIC.fullmatch, below)))
             is_like_others = 2 * sum(_are_alike(cell, each, has_name=has_name) for each in below) > len(below)
-            if own == "number" or is_like_others or (is_amount if own == "year" else not rows and is_data(cell)):
+            is_only_row = not rows and is_data(cell) and len(cell) > 1 and not _NUMBERED_NAME.fullmatch(cell.lower())
+            if own == "number" or is_like_others or (is_amount if own == "year" else is_only_row):
                 return cell
     above_data = _cells_above_data(table)
     return None if any(map(has_value, above_data)) else next(filter(None, above_data), None)  # a null marker
@@ -79,15 +81,17 @@ def _cells_above_data(table: list[Cells]) -> list[str]:
 
 
 def _are_alike(cell: str, value: str, *, has_name: bool) -> bool:
-    """Returns whether the cell is like a value below it. `has_name` says that its row has a word above data."""
+    """Returns whether the cell is like a value below it. `has_name` says that another cell of its row is a name."""
     own = kind(cell)
     if own and own != "code":
-        return own == kind(value)
+        return own == kind(value) and not (has_name and cell in ("t", "f"))  # psql's booleans are names too
     # Many names have digits, such as s3_key. So user1 is like user2, but col1 is not like val1.
     if _is_numbered_name(cell):
         return _DIGITS.sub("0", cell) == _DIGITS.sub("0", value)
+    if _NUMBERED_NAME.fullmatch(cell.lower()):  # DE31 is like LH7, but ICD10 is not like E11
+        return len(_DIGITS.sub("", cell)) == len(_DIGITS.sub("", value)) and _shape(cell) == _shape(value)
     is_short = len(_DIGITS.findall(cell)) < 3  # unlike a UUID
-    if own and not (is_short and (has_name or _NAME_WITH_DIGITS.fullmatch(cell))):
+    if own and not (is_short and (has_name or ("_" in cell and "_" not in value))):
         return own == kind(value)
     return _shape(cell) == _shape(value)
 
@@ -132,12 +136,13 @@ def likeness_to_names(row: Cells) -> tuple[bool, ...]:
     return not is_title(row), any(map(_USUAL_NAME.fullmatch, cells)), "".join(cells).islower(), has_one_style
 
 
+def is_label(row: Cells) -> bool:
+    return _LABEL.match(next(filter(None, row.cells), "")) is not None
+
+
 def is_title(row: Cells) -> bool:
     """Returns whether a row is like `Report 2026`, `Report,March 2026` or `Source: the shop`."""
     cells = list(filter(None, row.cells))
-    return 0 < len(cells) <= 2 and any(
-        [
-            _LABEL.match(cells[0]),
-            *(" " in each and _YEAR.search(each) and not _NUMERIC.fullmatch(each) for each in cells),
-        ]
-    )
+    if not 0 < len(cells) <= 2 or (len(cells) == 1 and _NUMERIC.fullmatch(cells[0])):
+        return False
+    return is_label(row) or any(" " in each and _YEAR.search(each) for each in cells)

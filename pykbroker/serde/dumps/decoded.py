@@ -72,8 +72,9 @@ class Declared:
                 return None
             if not encoder.codec:
                 self.ids.add(encoder.id)
-                if is_key and shown.schema_id != encoder.id:
-                    self._former_key_ids.add(shown.schema_id if type(shown.schema_id) is int else 0)
+                former = int(text) if re.fullmatch("[0-9]{1,9}", text := str(shown.schema_id)) else 0
+                if is_key and former != encoder.id:
+                    self._former_key_ids.add(former)
             return _encode(form, encoder, value, shown.size)
         except (ValueError, RecursionError) as error:
             problem = "it is nested too deeply" if isinstance(error, RecursionError) else str(error)

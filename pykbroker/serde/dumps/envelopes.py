@@ -207,7 +207,9 @@ def _serialized(fields: Fields, name: str, text: Any) -> _Part:
     serde, size = str(fields.get(f"{name}Serde") or "String"), fields.get(f"{name}Size")
     if (data := _utf8(text)) is not None:
         if serde in ("SchemaRegistry", "ProtobufFile") or fields.get(f"{name}SchemaId"):
-            return data, Shown(remedy, schema_id=fields.get(f"{name}SchemaId"))
+            details = fields.get(f"{name}DeserializeProperties")
+            stated = (details.get("id") or details.get("schemaId")) if isinstance(details, dict) else None
+            return data, Shown(remedy, schema_id=stated or fields.get(f"{name}SchemaId"))
         if serde not in _SERDES:
             raise _decoded(name, remedy)
         try:

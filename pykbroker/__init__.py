@@ -12,4 +12,4 @@ The base imports only itself. The broker does what Apache Kafka does, and import
 both. In the broker, only node/ imports the workbench, to attach it. README.md in this directory maps the packages.
 """
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"

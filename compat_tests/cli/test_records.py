@@ -66,7 +66,7 @@ def test_a_rejection_by_the_broker_is_reported(cli, monkeypatch):
 
 
 def test_no_line_after_a_rejected_one_is_written_to_any_partition(cli, kit, monkeypatch):
-    monkeypatch.setattr(source, "can_be_read_twice", lambda _: False)  # as for a pipe
+    monkeypatch.setattr(source, "_is_regular", lambda _: False)  # as for a pipe
     cli("topics create t -p 3 -c max.message.bytes=1kB")
     values = [b"%05d" % number for number in range(2000)]
     Path("a").write_bytes(b"\n".join([*values, b"x" * 2000, *values]))

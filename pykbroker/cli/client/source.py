@@ -33,6 +33,10 @@ def _stamp_of(file: io.FileIO) -> tuple[int, int]:
     return status.st_size, status.st_mtime_ns
 
 
+def _is_regular(path: str) -> bool:
+    return stat.S_ISREG(os.fstat(standard_input().fileno()).st_mode) if path == "-" else os.path.isfile(path)
+
+
 def name_of(path: str) -> str:
     return "standard input" if path == "-" else path
 
@@ -51,9 +55,7 @@ class Input:
 
     def __init__(self, path: str) -> None:
         self.path = path
-        self.is_regular = (
-            stat.S_ISREG(os.fstat(standard_input().fileno()).st_mode) if path == "-" else os.path.isfile(path)
-        )
+        self.is_regular = _is_regular(path)
         self._start: int | None = None  # standard input keeps its position, and so does /dev/fd/N on macOS
         self._stamp: tuple[int, int] | None = None
 

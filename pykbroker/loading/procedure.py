@@ -14,7 +14,7 @@ from pykbroker.loading.limits import CREATE_TIME, Extent, Lift, Limits, as_confi
 from pykbroker.serde.record import NewRecord
 
 Warn: TypeAlias = Callable[[str], object]
-_DECLARING = 'declare `"{name}" = -1` in the `config` of the project\'s topic'
+_DECLARING = 'declare `"{name}" = -1` in the `config` of the project\'s topic, and apply that change'
 
 
 def write_file(topic: Destination, content: Content, warn: Warn) -> int:

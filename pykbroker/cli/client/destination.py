@@ -191,7 +191,7 @@ class RemoteTopic(ABC):
             return ""
         if self.is_new and is_declared:
             configs = " and ".join(f'`"{name}" = {size}`' for name, size in sizes.items())
-            return f". First declare {configs} in the `config` of the project's topic, and run `pykbroker apply`"
+            return f". First declare {configs} in the `config` of the project's topic, and apply that change"
         flags = [word for name, size in sizes.items() for word in ("-c", f"{name}={size}")]
         return f". First run {command('topics create' if self.is_new else 'topics alter', [self.name], flags)}"
 

@@ -43,7 +43,7 @@ def test_the_advice_of_client_commands_and_of_the_log(cli, make_project):
     for folder in (here, there):
         cli(folder, "topics delete t -y")
     (here / "empty.txt").touch()
-    cli.follow(here, cli(here, f"produce t empty.txt -b {address}", None), "apply")
+    cli(here, f"produce t empty.txt -b {address}")  # creates the topic as the other project declares it
     assert policies(cli, there) == "compact"
     cli(here, "topics t", 1)
 

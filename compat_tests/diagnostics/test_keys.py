@@ -6,6 +6,7 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewPartitions
 from kafka import KafkaProducer
+from kafka.partitioner.default import murmur2
 
 pytestmark = pytest.mark.own_broker
 KEYS = [b"user-%d" % number for number in range(5)]
@@ -129,10 +130,10 @@ def test_keys_split_by_added_partitions_are_not_reported(kafka, send_later):
 def test_producer_with_a_stale_partition_count_is_not_reported(kafka):
     with closing(KafkaProducer(**kafka.client_kwargs(), client_id="before")) as producer:
         producer.send("orders", b"x").get(30)
-        kafka.hold("Metadata", client_id="before")
         add_partitions(kafka)
+        # The producer may refresh its metadata at any time, so it gets the partitions of the old count explicitly.
         for key in MANY_KEYS:
-            producer.send("orders", b"x", key).get(30)
+            producer.send("orders", b"x", key, partition=(murmur2(key) & 0x7FFFFFFF) % 6).get(30)
         kafka_python(kafka, MANY_KEYS)
         assert_split_but_silent(kafka)
 

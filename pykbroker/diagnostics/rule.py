@@ -15,6 +15,8 @@ class Finding(NamedTuple):
     counts as a cure only with `ends_cured`, because most findings also stop when their client leaves.
 
     The level "info" makes the finding a note. Use it for a guess, and for a fact that the program may intend.
+
+    A finding that `is_past` is about an event that has no effect any more, so it is never the cause of another one.
     """
 
     subject: Hashable
@@ -27,6 +29,7 @@ class Finding(NamedTuple):
     times: int = 1
     lasts: float = 60.0
     ends_cured: bool = False
+    is_past: bool = False
 
 
 class Over(NamedTuple):

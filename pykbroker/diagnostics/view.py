@@ -1,6 +1,7 @@
 """The read-only state of a broker, as the rules see it during one run (a "sweep")."""
 
 from collections.abc import Iterable
+from datetime import UTC, datetime
 from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -72,6 +73,13 @@ class View:
         return {
             broker.id: endpoint for broker in brokers if broker.is_active and (endpoint := broker.endpoint(listener))
         }
+
+    @property
+    def time_of_day(self) -> str:
+        """Returns `now` for a message. It is in UTC, because the reader may be in another time zone than the broker."""
+        clock = self.broker.clock
+        seconds = clock.wall_ms() / 1000 - (clock.monotonic() - self.now)
+        return f"{datetime.fromtimestamp(seconds, UTC):%H:%M:%S} UTC"
 
     def group(self, name: str) -> GroupView | None:
         """Returns a group that this broker coordinates, even if it has no members."""

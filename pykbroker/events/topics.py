@@ -12,9 +12,9 @@ class TopicsDeleted(NamedTuple):
 
 
 class PartitionsAdded(NamedTuple):
-    """`names`: the topics that have more partitions than before."""
+    """`names` has the topics that have more partitions than before, each with its earlier count."""
 
-    names: tuple[str, ...]
+    names: dict[str, int]
 
 
 class ArrivedExpired(NamedTuple):

@@ -26,7 +26,7 @@ def test_an_expiry_between_the_events_and_the_sweep_continues_the_episode(monkey
     diagnosis = Diagnosis([dead_member.DeadMember])
 
     def check(now, *events):
-        view = SimpleNamespace(now=now, groups=groups, incomplete_at=-1)
+        view = SimpleNamespace(now=now, groups=groups, incomplete_at=-1, time_of_day="12:00:00 UTC")
         list(diagnosis.play([(now, event) for event in events], view))
         list(diagnosis.episodes.settle(now))
 

@@ -40,6 +40,12 @@ def test_consequence_is_not_reported_while_its_cause_is():
     assert play(episodes, 1, same, other, rule="consequence") == [("other", 1, False)]
 
 
+def test_past_event_is_no_cause():
+    episodes = fresh()
+    play(episodes, 0, Finding("a", "was removed", group="billing", is_past=True))
+    assert play(episodes, 1, Finding("b", "idle", group="billing"), rule="consequence") == [("idle", 1, False)]
+
+
 def test_number_of_episodes_is_bounded():
     episodes = fresh()
     for now in range(0, 2000, 100):

@@ -44,13 +44,14 @@ def form_group(client, assigned):
 )
 def test_zookeeper_mode_is_named_for_a_group_without_partitions_if_it_can_help(settings, is_named, caplog):
     with KafkaBroker(settings={DELAY: 0, **settings}) as kafka, RawClient(kafka.bootstrap_servers) as client:
+        address = kafka.bootstrap_servers
         form_group(client, assignment())
         kafka.produce(kafka.create_topic("t"), "x")
         kafka.events()
         kafka.clock.advance(seconds=6)
         (event,) = [event for event in kafka.events() if event.rule == "unnoticed_topic"]
     assert ("--kafka-version 3.9-zookeeper" in event.text) == is_named
-    assert event.text in caplog.text
+    assert event.text in caplog.text.replace(f" -b {address}", "")
     assert "its own group.id" not in event.text
 
 

@@ -115,12 +115,30 @@ class RepeatedError(Rule):
                 yield finding._replace(times=1)
 
 
+def _subscription_remedy(topic: str) -> str | None:
+    """Returns the advice for an invalid name that was probably meant to select several topics."""
+    if not set(topic).isdisjoint("*+?|\\^"):
+        return (
+            "The name looks like a pattern, but the client has sent it as a topic's name. With librdkafka, as in "
+            "confluent-kafka, begin a pattern with ^. Other clients have a separate argument or type for patterns."
+        )
+    if "," in topic:
+        return (
+            "The client has sent the whole text, with its comma, as one topic's name. "
+            "To subscribe to several topics, pass a list that has one name in each item."
+        )
+    return None
+
+
 def _finding(sampled: SampledRequest, error: str, topic: str | None, view: View) -> Finding:
     """Builds the finding. Leaves out the response's error message, because it may quote a secret config."""
     peer, group = sampled.peer, getattr(sampled.request, "group_id", None) or None
     about = (f" for topic {words.name(topic)}" if topic else "") + (f" in group {words.name(group)}" if group else "")
     text = f"{words.client(peer.client, peer.host)} sent {sampled.api}{about} and was refused with {error}."
-    if remedy := _REMEDIES.get(f"{sampled.api} {error}") or _REMEDIES.get(error):
+    remedy = _REMEDIES.get(f"{sampled.api} {error}") or _REMEDIES.get(error)
+    if topic and (sampled.key, error) == (ApiKey.METADATA, "INVALID_TOPIC_EXCEPTION"):
+        remedy = _subscription_remedy(topic) or remedy
+    if remedy:
         text += " " + remedy.format(config=view.broker.config)
     subject = peer.client, peer.host, sampled.key, error, topic, group
     return Finding(subject, text, group=group, topic=topic, client=peer.client or None, times=_TIMES)

@@ -86,12 +86,15 @@ def _by_denial(peer: Peer, denied: Denied) -> Finding:
 
 
 def _from_error_code(sampled: SampledRequest, code: int, topic: str | None) -> Finding:
-    """Builds the finding from the error code, if a remote controller denied the request or no resource is known."""
+    """Builds the finding from the error code, if a remote controller denied the request or no resource is known.
+
+    The code does not show whether an ACL denies the request or none allows it.
+    """
     about = f" for topic {words.name(topic)}" if topic else ""
     is_idempotent = sampled.key == ApiKey.INIT_PRODUCER_ID and code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED
     text = (
         f"{_describe_peer(sampled.peer)} may not send {sampled.api}{about} ({ErrorCode(code).name}). "
-        f"Add an ACL that allows {'WRITE on its topic' if is_idempotent else 'it'}."
+        f"Check the ACLs: one must allow {'WRITE on its topic' if is_idempotent else 'it'}, and none may deny it."
     )
     subject = sampled.peer.principal, sampled.api, topic
     return Finding(subject, text, "error", topic=topic, client=sampled.peer.client or None)

@@ -87,13 +87,13 @@ class UnknownTopic(Rule):
     def sweep(self, view: View) -> Findings:
         self._typos.begin_sweep()
         before, self._subscribed = self._subscribed, dict(self._misspelt_subscriptions(view))
-        yield from (Over(key, is_cured=True) for key in before if key[2] in view.broker.image.topics)
+        yield from (self._created(key, view) for key in before if key[2] in view.broker.image.topics)
         yield from self._subscribed.values()
         for key, wanted in list(self._wanted.items()):
             topic = key[2]
             if topic in view.broker.image.topics:
                 del self._wanted[key]
-                yield Over(key, is_cured=True)
+                yield self._created(key, view)
             elif key in self._subscribed:
                 del self._wanted[key]
             elif view.now - wanted.latest > MAX_GAP_SECONDS:
@@ -112,6 +112,14 @@ class UnknownTopic(Rule):
                 since = self._read_since[topic] = earlier.get(topic, view.now)
                 if view.now - since >= CERTAIN_AFTER and records_written(topic, view, since + CERTAIN_AFTER) == 0:
                     yield from self._misspelt(topic, reader, near, view)
+
+    def _created(self, key: _Key, view: View) -> Over:
+        """Ends the episode of a topic that now exists. Auto-creation does not cure a typo."""
+        topic = key[2]
+        # Another broker may have auto-created it.
+        may_be_automatic = view.broker.config.auto_create_topics_enable and view.is_cluster
+        is_deliberate = not (may_be_automatic or topic in self._typos.creators)
+        return Over(key, is_cured=is_deliberate or self._typos.near(topic, view) == [])
 
     def _misspelt_subscriptions(self, view: View) -> Iterator[tuple[_Key, Finding]]:
         """Reports a missing topic only if a similar one exists, because a consumer may start before its topic."""

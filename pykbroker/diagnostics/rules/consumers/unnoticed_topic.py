@@ -2,17 +2,22 @@
 
 Classic members do not send their subscription patterns, so the rule sees only the topics that they list. With the
 newer protocols the broker computes the assignment, and sees changes immediately.
+
+Kafka Streams needs more than to notice new partitions, so it gets the note of grown_inputs.py instead.
 """
 
 from typing import TYPE_CHECKING
 
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
+from pykbroker.diagnostics.rules.consumers.grown_inputs import GrownInputs
 from pykbroker.diagnostics.view import View
 from pykbroker.errors import MalformedFrame
+from pykbroker.events.topics import PartitionsAdded
 from pykbroker.ids import TopicPartition
 from pykbroker.state.groups import GroupView
 from pykbroker.text import words
+from pykbroker.text.advice import command
 from pykbroker.text.release_option import release_option
 
 if TYPE_CHECKING:
@@ -25,14 +30,22 @@ ASSIGNING_ALL = frozenset(("range", "roundrobin", "sticky", "cooperative-sticky"
 
 
 class UnnoticedTopic(Rule):
+    EVENTS = (PartitionsAdded,)
     CAUSED_BY = ("dead_member",)
 
     def __init__(self) -> None:
         # The key is the group, its generation and the id of one of its members.
         self._known: Recent[tuple[str, int, str], dict[str, int]] = Recent()
         self._open_subjects: list[tuple[str, str]] = []
+        self._grown_inputs = GrownInputs()
+
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, PartitionsAdded)
+        self._grown_inputs.add(event, view)
+        return ()
 
     def sweep(self, view: View) -> Findings:
+        yield from self._grown_inputs.findings(view)
         yield from (Over(subject) for subject in self._open_subjects if subject[0] not in view.groups)
         self._open_subjects = []
         if not view.groups:
@@ -67,7 +80,8 @@ class UnnoticedTopic(Rule):
                     "Only some of its members subscribe to it, and some clients, such as KafkaJS, assign only the "
                     "leader's topics. Give each subscription its own group.id. Another cause is old metadata. "
                 )
-            text += "Clients look for changes every 5 min by default (metadata.max.age.ms): lower it or restart them."
+            text += "Clients look for changes at their start, and every 5 min by default (metadata.max.age.ms)."
+            text += _skip_warning(seen, name, new)
             if not known:
                 text += " To avoid this, create the topic before its consumers start."
             if not known and _zookeeper_mode_differs(view):
@@ -75,6 +89,20 @@ class UnnoticedTopic(Rule):
                 text += f" If they rely on Kafka with ZooKeeper to auto-create it, use {option}."
             self._open_subjects.append((group, name))
             yield Finding((group, name), text, group=group, topic=name, after=CERTAIN_AFTER, ends_cured=True)
+
+
+def _skip_warning(seen: GroupView, topic: str, new: range) -> str:
+    """Advises a reset of only the partitions without an offset, because the group would repeat the others' records."""
+    numbers = [number for number in new if TopicPartition(topic, number) not in seen.committed]
+    if not numbers:
+        return " Restart the consumers to end the wait."
+    selection = [] if numbers == list(range(new.stop)) else ["-p", ",".join(map(str, numbers))]
+    reset = command("groups reset", [seen.name, topic], [*selection, "--to", "start"])
+    return (
+        " With auto.offset.reset=earliest, the group then reads these records. With latest, the default of most "
+        "clients, it skips them as soon as it notices the change, also after a restart. In that case, stop the "
+        f"consumers, run {reset}, and start them again."
+    )
 
 
 def _zookeeper_mode_differs(view: View) -> bool:

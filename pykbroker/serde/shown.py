@@ -15,8 +15,11 @@ _ESCAPE = re.compile(r'\\(?:u(?i:d[89ab][0-9a-f]{2})\\u(?i:d[c-f][0-9a-f]{2})|u[
 _MAY_BE_VISIBLE = re.compile(rb"\\[u/]")  # the other escapes stand for quotes, backslashes and control characters
 _CACHED_ESCAPES = 4096
 _ESCAPABLE = re.compile(r"""[^ -~]|["\\/<>&'+=`]""")
-_SEEMS_JSON = re.compile(r'":|, "|[\[{]')
-_PUNCTUATION = re.compile(r"\s*+([\[\]{},:])\s*+")
+_SEEMS_JSON = re.compile(r'":|[\[\]{}]|[,:](?:\s|$)|\s[,:]|^[,:]')
+_PUNCTUATION = re.compile(r"(\s*+[\[\]{},:]\s*+)")
+_NUMBER = re.compile(r"-?[0-9]+")
+_MAX_PARTS = 2  # each part of a text that is looked for costs a pass over the data
+_ESCAPE_TAIL = len("u2019")
 _HEX = re.compile(rb"[0-9a-f]{2}(?: [0-9a-f]{2})+")
 CONTROL = re.compile(rb"[\x00-\x08\x0e-\x1a]")  # the page shows data with such a byte as hex
 _SPACE = rb"\s*+"
@@ -30,6 +33,7 @@ _NUMERIC_HEADERS = {
     *("retry_topic-attempts", "retry_topic-backoff-timestamp", "retry_topic-original-timestamp"),
     "kafka_deliveryAttempt",
 }
+_NUMERIC_HEADER_SIGNS = b"original-", b"retry_topic-", b"kafka_deliveryAttempt"  # each name has one of them
 _LONG_BYTES = 8
 
 
@@ -40,18 +44,14 @@ def header_number(name: str | bytes, value: bytes | None) -> int | None:
     return int.from_bytes(value, signed=True)
 
 
-def header_value(name: str, value: bytes | None) -> bytes:
+def header_value(name: str | bytes, value: bytes | None) -> bytes:
     """Returns a header's value, or the digits of its header_number()."""
     return value or b"" if (number := header_number(name, value)) is None else b"%d" % number
 
 
 def with_letters(data: bytes) -> bytes:
     """Returns JSON with visible characters in place of their escapes, as the page shows it. Other data is unchanged."""
-    if not _MAY_BE_VISIBLE.search(data) or b"\0" in data:
-        return data
-    try:
-        json_text.loads(data)
-    except (ValueError, RecursionError):
+    if not _MAY_BE_VISIBLE.search(data) or not _is_json(data):
         return data
     text = _ESCAPE.sub(lambda escape: _shown(escape[0]), data.decode("utf-8", "surrogateescape"))
     return text.encode("utf-8", "surrogateescape")
@@ -91,44 +91,121 @@ class TypedKey:
 
 
 class TypedText:
-    """Finds a text in bytes, ignoring case, JSON's escapes, and the white space around JSON's punctuation."""
+    """Finds a text as the page shows it, ignoring case, JSON's escapes, and the white space between JSON's tokens."""
 
     def __init__(self, text: str) -> None:
-        self._text, self._folded = text, text.casefold()
+        self._folded = text.casefold()
         self._lowered = text.encode().lower()
         self._is_ascii = text.isascii()
         # The page shows the escapes of quotes and line breaks.
-        self._unescaped = _ESCAPE.sub(lambda escape: _character(escape[0]), text)
+        unescaped = _ESCAPE.sub(lambda escape: _character(escape[0]), text)
+        self._texts = {text, unescaped}
+        self._has_backslash = "\\" in text
         self._seems_json = bool(_SEEMS_JSON.search(text))
-        plain = [part for piece in self._pieces(self._unescaped) for part in _ESCAPABLE.split(piece)]
-        self._needed = max(plain, key=len, default="").encode().lower()
+        pieces = _PUNCTUATION.split(unescaped)[::2] if self._seems_json else [unescaped]
+        plain = [part for piece in pieces for part in _ESCAPABLE.split(piece)]
+        self._plain_parts = sorted({part.encode().lower() for part in plain}, key=len, reverse=True)[:_MAX_PARTS]
+        self._needed = self._plain_parts[0]
         self._is_plain = self._needed == self._lowered
         # Data without this sign has the text only as it was typed.
         self._sign = b"\\" if any(map(str.isascii, _ESCAPABLE.findall(text))) else b"\\u"
-        if self._seems_json or self._unescaped != text:
+        if unescaped != text:
             self._sign = b""
+        self._binary = bytes.fromhex(text) if _HEX.fullmatch(self._lowered) else None
+        self._is_number = bool(_NUMBER.fullmatch(text))
+
+    def may_be_in(self, data: bytes) -> bool:
+        """Returns False if no key, value or header that is stored in `data` shows the text."""
+        if self._is_number:
+            return self._lowered in data or any(map(data.__contains__, _NUMERIC_HEADER_SIGNS))
+        lowered = data.lower()
+        if all(map(lowered.__contains__, self._plain_parts)):
+            if self._is_plain or any(pattern.search(lowered) for pattern, _ in self._spaced_patterns):
+                return True
+            # The spaced patterns have tried all spellings, apart from those that only case folding finds.
+            if not (self._seems_json and self._is_ascii) and self._position(data, lowered) >= 0:
+                return True
+        return self._binary is not None and self._binary in data
 
     def is_in(self, data: bytes) -> bool:
+        """Returns whether one key, value or header shows the text."""
+        if self._binary is not None and self._binary in data and _is_binary(data):
+            return True
+        start = self._start(data)
+        if start < 0:
+            return False
+        may_split_escape = self._has_backslash or b"\\" in data[max(0, start - _ESCAPE_TAIL) : start]
+        return not (may_split_escape and _is_container(data)) or self._start(with_letters(data)) >= 0
+
+    def _start(self, data: bytes) -> int:
+        """Returns where the text starts, or -1."""
         lowered = data.lower()
         if self._needed not in lowered:
-            return False
-        if self._is_plain:
-            return True
-        if self._sign in data:
-            return self._pattern.search(lowered) is not None
+            return -1
+        start = self._position(data, lowered)
+        if start < 0 and self._seems_json:
+            start = self._spaced_position(lowered)
+            # Most JSON starts like this, and parsing it would take longer than the search.
+            return start if start >= 0 and (data.startswith(b'{"') or _is_container(data)) else -1
+        return start
+
+    def _position(self, data: bytes, lowered: bytes) -> int:
+        """Finds the text with its white space as typed. Returns -1 if it is missing."""
+        if not self._is_plain and self._sign in data:
+            match = self._pattern.search(lowered)
+            return match.start() if match else -1
         if self._is_ascii:
-            return self._lowered in lowered
-        return self._folded in data.decode(errors="replace").casefold()
+            return lowered.find(self._lowered)
+        # This data has no \u escape, so the exact position does not matter.
+        return 0 if self._folded in data.decode(errors="replace").casefold() else -1
+
+    def _spaced_position(self, lowered: bytes) -> int:
+        """Finds the text in JSON whose white space differs only outside of strings. Returns -1 if it is missing."""
+        unescaped = lowered.replace(b"\\\\", b"..").replace(b'\\"', b"..") if b"\\" in lowered else lowered
+        for pattern, separators in self._spaced_patterns:
+            start, quotes, match = 0, 0, pattern.search(lowered)
+            while match:
+                start, quotes = match.start(), quotes + unescaped.count(b'"', start, match.start())
+                for group, typed in enumerate(separators, 1):
+                    if match[group] != typed and (quotes + unescaped.count(b'"', start, match.start(group))) % 2:
+                        break
+                else:
+                    return start
+                match = pattern.search(lowered, start + 1)
+        return -1
 
     @cached_property
     def _pattern(self) -> re.Pattern[bytes]:
-        return re.compile(b"|".join(map(self._source, {self._text, self._unescaped})))
+        return re.compile(b"|".join(b"".join(map(_spellings, text)) for text in self._texts))
 
-    def _source(self, text: str) -> bytes:
-        return _SPACE.join(b"".join(map(_spellings, piece)) for piece in self._pieces(text) if piece)
+    @cached_property
+    def _spaced_patterns(self) -> list[tuple[re.Pattern[bytes], list[bytes]]]:
+        return list(map(_spaced_pattern, self._texts)) if self._seems_json else []
 
-    def _pieces(self, text: str) -> list[str]:
-        return _PUNCTUATION.split(text) if self._seems_json else [text]
+
+def _spaced_pattern(text: str) -> tuple[re.Pattern[bytes], list[bytes]]:
+    """Returns a pattern with a group for each punctuation mark and any white space around it, and these as typed."""
+    pieces = _PUNCTUATION.split(text)
+    sources = [b"".join(map(_spellings, piece)) for piece in pieces]
+    for index in range(1, len(pieces), 2):
+        mark = pieces[index].strip()
+        before = b"" if index == 1 and text.startswith(mark) else _SPACE
+        after = b"" if index == len(pieces) - 2 and text.endswith(mark) else _SPACE
+        sources[index] = b"(%b%b%b)" % (before, re.escape(mark.encode()), after)
+    return re.compile(b"".join(sources)), [piece.encode() for piece in pieces[1::2]]
+
+
+def _is_container(data: bytes) -> bool:
+    """Returns whether the data is a JSON object or array, which the page lays out and shows without most escapes."""
+    return data.lstrip().startswith((b"{", b"[")) and _is_json(data)
+
+
+def _is_json(data: bytes) -> bool:
+    try:
+        json_text.loads(data)
+    except (ValueError, RecursionError):
+        return False
+    return b"\0" not in data
 
 
 def _spellings(char: str) -> bytes:

@@ -92,13 +92,13 @@ def test_cluster_and_settings_follow_brokers_that_are_down(page):
         expect(rows(page, "Unhealthy partitions")).to_contain_text(["ordersofflinebroker 30"])
 
 
-def test_start_warns_of_a_disk_that_is_still_full(page):
+def test_start_is_rejected_while_the_disk_is_full(page):
     with served("--brokers", "2") as cluster:
         cluster.call("cluster/broker", broker=2, action="stop")
         cluster.call("faults/on", kind="full_disk", broker=2)
         page.goto(f"{cluster.url}/#cluster")
         press(page, "Start broker 2")
-        expect(page.get_by_role("dialog")).to_contain_text("Its disk is still full")
+        expect(page.get_by_text("was not started. Its disk is still full")).to_be_visible()
         cluster.call("faults/off")
 
 

@@ -146,16 +146,21 @@ async def filtered_step(cluster: Cluster, search: Search, where: str, given: Giv
     """Runs one search step, which also finds the text in decoded keys and values. `where` is a field filter."""
     field_filter = FieldFilter(where) if where.strip() else None
     given = given._replace(types=await topic_types(cluster, search.topic))
-    text_filter = RecordFilter(None, search.text)
+    text = search.text
+    text_filter = RecordFilter(None, text)
     typed_key = None if search.shown_key is None else TypedKey(search.shown_key)
     if search.shown_key is not None:  # The brokers select the records that contain the key as a text.
         search = search._replace(text=search.shown_key.decode(errors="replace"))
     if search.text and (typed_key is None or search.has_key_schemas):
         search = await _with_schema_signs(cluster, search, given)
 
+    def needs_decoding(parts: _Parts) -> bool:
+        # Stored numbers can spell a text by chance: the double 1.2 has the bytes "333333". A clue is a real word.
+        return bool(text and not search.clue) and (given != Given() or has_schema(*parts))
+
     def is_certain(record: FoundRecord) -> bool:
         parts = _parts(record)
-        if typed_key and (record.is_cut or not typed_key.is_stored_as(parts[0])):
+        if needs_decoding(parts) or (typed_key and (record.is_cut or not typed_key.is_stored_as(parts[0]))):
             return False
         return text_filter.finds_text(*parts) and not (field_filter and field_filter.reads_schema(*parts))
 
@@ -182,9 +187,9 @@ async def filtered_step(cluster: Cluster, search: Search, where: str, given: Giv
             or typed_key.is_decoded_as(_json_of(parts, known, given, doubts, is_key=True))
         ):
             return False
-        if not text_filter.finds_text(*parts):
+        if needs_decoding(parts) or not text_filter.finds_text(*parts):
             key, value = (_json_of(parts, known, given, doubts, is_key=is_key) for is_key in (True, False))
-            if not text_filter.finds_text(key, value, ()):
+            if not text_filter.finds_text(key or parts[0], value or parts[1], parts[2]):
                 return False
         return field_filter is None or field_filter.accepts(
             *parts, lambda is_key: _decode(parts, known, given, is_key=is_key, is_typed=True)

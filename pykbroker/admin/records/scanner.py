@@ -13,7 +13,7 @@ from pykbroker.record.reader import BatchRecord, iterate_batch, iterate_payload,
 from pykbroker.record.varints import read_varint
 from pykbroker.serde.framing import Headers
 from pykbroker.serde.record import name_bytes
-from pykbroker.serde.shown import TypedText
+from pykbroker.serde.shown import TypedText, header_value
 
 if TYPE_CHECKING:
     from pykbroker.serde.field_filter import FieldFilter
@@ -55,13 +55,14 @@ class RecordFilter:
         self._keys = [each for each in (key, other_key) if each is not None]
         self._stored_keys = list(map(_with_length, self._keys))
         self._text = text
-        self._has_text = TypedText(text).is_in
+        typed = TypedText(text)
+        self._has_text, self._may_have_text = typed.is_in, typed.may_be_in
 
     def may_match(self, data: bytes) -> bool:
         """Returns False if no record that is encoded in `data` can match."""
         if self._keys and not any(map(data.__contains__, self._stored_keys)):
             return False
-        return not self._text or self._may_show_text([data]) or self._has_text(data)
+        return not self._text or self._may_show_text([data]) or self._may_have_text(data)
 
     def matches(self, record: BatchRecord) -> bool:
         if self._keys and record.key not in self._keys:
@@ -94,7 +95,7 @@ def _with_length(key: bytes) -> bytes:
 def _parts(key: bytes | None, value: bytes | None, headers: Headers) -> list[bytes]:
     parts = [key, value]
     for name, content in headers:
-        parts += name_bytes(name), content
+        parts += name_bytes(name), header_value(name, content)
     return [part for part in parts if part is not None]
 
 

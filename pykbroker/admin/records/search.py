@@ -22,6 +22,10 @@ if TYPE_CHECKING:
 
 MAX_STEP_WORK = 64 << 20  # the time limit of a step, as the number of bytes that can be searched in that time
 _MAX_STEP_BYTES = 1 << 20  # bytes of records per step; the last record may exceed it
+_UNSORTED = (
+    "Some records are older than the start time, because the timestamps are not in order. "
+    "As in Kafka, each partition is read from its first record at or after that time."
+)
 
 
 class NoSuchTopic(LookupError):
@@ -135,7 +139,9 @@ async def step(cluster: Cluster, search: Search, field_filter: "FieldFilter | No
     searched = sum(high.values()) - sum(low.values())
     notices: list[Notice] = []
     if search.at:
-        parse(*search.at, warn=lambda text: notices.append(Notice(text)))
+        position = parse(*search.at, warn=lambda text: notices.append(Notice(text)))
+        if position.kind == "time" and _has_late_record(records, position.number, search):
+            notices.append(Notice(_UNSORTED))
     return Step(
         results[0].topic_id,
         records,
@@ -150,6 +156,18 @@ async def step(cluster: Cluster, search: Search, field_filter: "FieldFilter | No
         notices=notices,
         resolved=[],
     )
+
+
+def _has_late_record(records: list[FoundRecord], start_time: int, search: Search) -> bool:
+    """Returns whether a record is older than `start_time`, although it follows a newer one in its partition."""
+    # An age such as 5m means a later time in each step, so only the first step is known to start at `start_time`.
+    newest: dict[int, int] = {}
+    for record in records if search.oldest_first else reversed(records):
+        before = newest.get(record.partition, record.timestamp if search.low else start_time)
+        if record.timestamp < min(before, start_time):
+            return True
+        newest[record.partition] = max(before, record.timestamp)
+    return False
 
 
 def _merged(results: list[BrokerResult], search: Search) -> Iterator[Mark]:

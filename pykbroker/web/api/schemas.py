@@ -199,8 +199,18 @@ async def delete_versions(cluster: Cluster, name: str, version: int | None = Non
 
     `permanent` removes versions that are softly deleted already, so that their ids may no longer decode records.
     """
+    from pykbroker.registry.errors import Code, RegistryError
+
     registry, path = await registry_of(cluster), _subject_path(name)
-    await _call(registry, "DELETE", path if version is None else f"{path}/versions/{version}", permanent=permanent)
+    try:
+        await _call(registry, "DELETE", path if version is None else f"{path}/versions/{version}", permanent=permanent)
+    except RegistryError as error:  # the registry's advice names a parameter of its REST API
+        what = name if version is None else f"Version {version} of {name}"
+        if error.code in (Code.SUBJECT_SOFT_DELETED, Code.VERSION_SOFT_DELETED):
+            raise RegistryError(error.code, f"{what} is already soft-deleted.") from None
+        if error.code in (Code.SUBJECT_NOT_SOFT_DELETED, Code.VERSION_NOT_SOFT_DELETED):
+            raise RegistryError(error.code, f"{what} is not soft-deleted, so it was not deleted permanently.") from None
+        raise
 
 
 async def _call(registry: "Registry", method: str, path: str, body: Any = None, **query: object) -> Any:

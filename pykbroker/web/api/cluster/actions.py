@@ -24,17 +24,15 @@ class Election(NamedTuple):
 
 
 @endpoint("POST", "/api/cluster/broker")
-async def change_broker(cluster: Cluster, broker: int, action: str) -> list[str]:
-    """Runs the operation `action` (stop, kill or start) on a broker, without starting to record requests.
-
-    Returns warnings.
-    """
+async def change_broker(cluster: Cluster, broker: int, action: str) -> None:
+    """Runs the operation `action` (stop, kill or start) on a broker, without starting to record requests."""
     if action not in _ACTIONS:
         raise ValueError(f"action must be stop, kill or start, not {action!r}")
-    await _ACTIONS[action](cluster, broker)
     if action == "start" and has_full_disk(cluster, broker):
-        return ["Its disk is still full, so its first write takes it down again. Switch that fault off under Faults."]
-    return []
+        raise ValueError(
+            f"Broker {broker} was not started. Its disk is still full: switch that fault off under Faults."
+        )
+    await _ACTIONS[action](cluster, broker)
 
 
 @broker_call

@@ -1,6 +1,6 @@
 """The endpoints that read records. Two are POST only because their arguments can be too long for a query.
 
-A text search matches the stored bytes and the decoded JSON. A value above 4 kB is decoded only when its record is
+A text search matches the records as they are shown. A value above 4 kB is decoded only when its record is
 opened. The page then shows 20 kB, or more on request, but it downloads and copies the whole value.
 """
 

@@ -15,7 +15,7 @@ from pykbroker.admin.records.search import Search, step
 from pykbroker.admin.records.types import topic_types
 from pykbroker.admin.schemas import has_registry, registry_of
 from pykbroker.pending import in_thread
-from pykbroker.schemas.base import PROTOBUF, SchemaError
+from pykbroker.schemas.base import PROTOBUF, DataError, SchemaError
 from pykbroker.schemas.example import example_of
 from pykbroker.serde.data_types import DataType
 from pykbroker.web.api.endpoint import endpoint
@@ -148,17 +148,27 @@ def _registered(state: "State", schema_id: int, subject: str) -> "tuple[Register
 
 def _choices(schemas: "list[tuple[Registered, bool]]", used: list[str | None]) -> list[SchemaChoice]:
     return [
-        SchemaChoice(
-            found.id, found.subject, found.version, found.schema.TYPE, name, example_of(found.schema, name), is_deleted
-        )
+        SchemaChoice(found.id, found.subject, found.version, found.schema.TYPE, name, _example(found, name), is_deleted)
         for found, is_deleted in schemas
         for name in _messages(found, used)[: _MAX_CHOICES // len(schemas)]
     ]
 
 
+def _example(found: "Registered", message: str | None) -> str | None:
+    return None if found.schema.TYPE == PROTOBUF and message is None else example_of(found.schema, message)
+
+
 def _messages(found: "Registered", used: list[str | None]) -> list[str | None]:
-    """Returns a Protobuf schema's messages, those of the newest records first. Other formats have only None."""
+    """Returns a Protobuf schema's messages, those of the newest records first. Other formats have only None.
+
+    The list starts with None if the user has to choose, because no record shows which of several messages is meant.
+    """
     if found.schema.TYPE != PROTOBUF:
         return [None]
     names = dict.fromkeys(found.schema.names())
-    return list(dict.fromkeys([*(name for name in used if name in names), *names]))
+    likeliest = [name for name in used if name in names]
+    try:
+        found.schema.require_message(likeliest[0] if likeliest else None, "message")
+    except DataError:
+        return [None, *names]
+    return list(dict.fromkeys([*likeliest, *names]))

@@ -2,7 +2,7 @@
 
 import { parseJson } from "./long.js";
 
-const MAX_FILE_BYTES = 10e6;
+export const MAX_FILE_BYTES = 10e6;
 
 export const uncheckedBrokers = (about) => [...about.absent_brokers, ...about.other_brokers];
 export const keepToken = (token) => sessionStorage.setItem("token", token);
@@ -35,6 +35,15 @@ export async function post(path, body = {}, signal) {
   return resultOf(await request(path, { method: "POST", body: JSON.stringify(body), signal }));
 }
 
+// Posts a request that writes records. Repeating it after a lost response would write them twice.
+export async function write(path, body) {
+  return post(path, body).catch((error) => {
+    // No status means that the body was cut off. A proxy responds with 502 or 504 if it has lost the response.
+    if (error.status && ![502, 504].includes(error.status)) throw error;
+    throw failure(`The write may have happened. Check the topic before you try again. ${error.message}`, error.status);
+  });
+}
+
 // Files are sent as bytes, because the broker supports more encodings than File.text().
 export function upload(file) {
   if (file.size > MAX_FILE_BYTES) {
@@ -43,7 +52,7 @@ export function upload(file) {
   return new Promise((resolve, reject) => {
     const reader = new FileReader();
     reader.onload = () => resolve({ base64: reader.result.split(",")[1] ?? "" });
-    reader.onerror = () => reject(reader.error);
+    reader.onerror = () => reject(new Error(`${file.name} cannot be read. If it has changed or moved, choose it again.`));
     reader.readAsDataURL(file);
   });
 }

@@ -10,7 +10,8 @@ const STATES = { error: "Error", warning: "Warning", info: "Info" };
 const INCOMPLETE = "This list is incomplete";
 const REPORT_LIFETIME = 30_000;
 let report = { expires: 0 };
-let hadEvents = false;
+let knownKeys = [];
+const keyOf = (event) => `${event.broker} ${event.id}`;
 const rank = (event) => (event.ended ? LEVELS.length : LEVELS.indexOf(event.level));
 
 // Requesting fresh events would make the broker run all its rules at every poll.
@@ -18,13 +19,15 @@ export const getEvents = (view) => view.get("events", { fresh: false });
 export const isProblem = (event) => !event.ended && event.level !== "info";
 
 // Returns the events, a `gap` that says why some may be missing, and the text to show if there are `none`.
-// That text claims only what the brokers have checked.
+// That text claims only what the brokers have checked. A list with events has a `note` after a restart.
 export async function getProblems(view) {
   const [events, about] = await Promise.all([getEvents(view), view.get("about")]);
-  if (hadEvents && !events.length) report.expires = 0; // a broker has probably restarted
-  hadEvents = events.length > 0;
+  const keys = new Set(events.map(keyOf));
+  if (knownKeys.some((key) => !keys.has(key))) report.expires = 0; // a broker has probably restarted
+  knownKeys = [...keys];
   const gap = await whyIncomplete(view, about);
-  if (events.length) return { events, gap };
+  const started = report.recent?.restarted_at && `A broker started ${ago(report.recent.restarted_at * 1000)}.`;
+  if (events.length) return { events, gap, note: started && `${started} Only its log has its earlier problems.` };
   const none = (text) => [text, h("a", { href: href("wire") }, "Wire"), " shows each client's requests."];
   if (gap) return { events, gap, none: none() };
   if (report.recent?.restarted_at) {
@@ -40,7 +43,10 @@ export async function getProblems(view) {
 
 async function whyIncomplete(view, about) {
   const unchecked = uncheckedBrokers(about);
-  if (unchecked.length) return `${INCOMPLETE}, because the page cannot check ${named("broker", unchecked)}.`;
+  if (unchecked.length) {
+    report.expires = 0; // the broker may be restarting
+    return `${INCOMPLETE}, because the page cannot check ${named("broker", unchecked)}.`;
+  }
   // The report of `pykbroker why` runs all rules, so the page rarely requests it.
   if (performance.now() >= report.expires) {
     report = { ...(await view.get("why")), expires: performance.now() + REPORT_LIFETIME };
@@ -58,7 +64,7 @@ function sentence(event) {
   const [, first, rest] = event.text.match(/^(.*?\.) (.*)$/s) ?? [null, event.text];
   const [state, time] = [event.ended ? "over" : event.level, event.time * 1000];
   const label = STATES[state] ?? (event.resolved ? "Resolved" : "No longer seen");
-  return h("li", { key: `${event.broker} ${event.id}`, class: state },
+  return h("li", { key: keyOf(event), class: state },
     h("p", prose(first)),
     rest && h("p.dim", prose(rest)),
     facts(

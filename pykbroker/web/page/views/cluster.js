@@ -3,7 +3,7 @@
 import { post } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, count, named, number } from "../lib/format.js";
-import { actionButton, button, dialog, facts, report, table, toast, topicLink } from "../lib/parts.js";
+import { actionButton, button, dialog, facts, table, toast, topicLink } from "../lib/parts.js";
 
 const COLOURS = { serving: "green", down: "red", fenced: "red" };
 const ACTIONS = {
@@ -19,8 +19,8 @@ export default function (view) {
     underWay.set(broker, ACTIONS[action].meanwhile);
     view.refresh();
     try {
-      const warnings = await post("cluster/broker", { broker, action: action.toLowerCase() });
-      report(`Broker ${broker} ${ACTIONS[action].done}`, warnings);
+      await post("cluster/broker", { broker, action: action.toLowerCase() });
+      toast(`Broker ${broker} ${ACTIONS[action].done}.`);
     } finally {
       underWay.delete(broker);
       view.refresh();
@@ -67,7 +67,10 @@ export default function (view) {
 
   view.show(h("h1", "Cluster"), h("p.dim", "Waiting for the brokers to respond."));
   view.every(2, async () => {
-    const cluster = await view.get("cluster");
+    const cluster = await view.get("cluster").catch((error) => {
+      if (error.status === 0) view.show(h("h1", "Cluster"), h("p.dim", "The state of the brokers is unknown."));
+      throw error;
+    });
     const { partitions } = cluster;
     view.show(
       h("h1", "Cluster"),

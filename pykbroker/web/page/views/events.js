@@ -6,7 +6,7 @@ import { getProblems, sentences } from "../lib/sentences.js";
 
 export default function (view) {
   view.every(2, async () => {
-    const { events: all, gap, none } = await getProblems(view).catch((error) => {
+    const { events: all, gap, note, none } = await getProblems(view).catch((error) => {
       view.element.querySelector(".empty")?.remove(); // its text may no longer be true
       throw error;
     });
@@ -21,6 +21,7 @@ export default function (view) {
         filter(view, "match", "Filter problems"),
         choice(view, "state", "State", [["", "Ongoing and earlier"], ["open", "Ongoing only"]])),
       gap && h("p.amber", gap),
+      note && h("p.dim", note),
       events.length ? sentences(events) : empty(none ?? "No problem matches the filter."));
   });
 }

@@ -24,6 +24,11 @@ export class Finder {
     return { topic, key, text, where: where?.trim(), ...start, partition: numberOf(partition) };
   }
 
+  get isFiltered() {
+    const { key, text, where } = this.question;
+    return Boolean(key || text || where);
+  }
+
   get schemas() {
     return JSON.parse(localStorage.getItem(`avro ${this.#view.query.name}`)) ?? {};
   }
@@ -162,14 +167,22 @@ export class Finder {
   }
 
   // Searches one quick step back from the end, so the cost is independent of the rate. Slow steps repeat less often.
+  // With a filter, it continues until it has searched all new records or found enough for a page.
   async #tail(page) {
     const began = performance.now();
     if (began < page.restsUntil) return;
-    const step = await this.#ask({ ...this.question, low: page.high, limit: ROWS, quick: true });
+    const question = { ...this.question, low: page.high };
+    let step = await this.#ask({ ...question, limit: ROWS, quick: true });
+    while (this.isFiltered && step.left && step.records.length < ROWS) {
+      if (this.isHeld || !this.isLive || JSON.stringify(this.question) !== this.#signature) return;
+      const next = await this.#ask({ ...question, high: step.low, limit: ROWS - step.records.length });
+      const records = [...step.records, ...next.records];
+      step = { ...next, records, high: { ...next.high, ...step.high }, searched: step.searched + next.searched };
+    }
     page.restsUntil = began + Math.min(5000, 20 * (performance.now() - began));
     if (this.isHeld || !this.isLive) return;
     Object.assign(page.high, step.high);
-    Object.assign(page, { absent: step.absent, skipped: page.skipped + step.left });
+    Object.assign(page, { absent: step.absent, skipped: page.skipped + step.left, searched: page.searched + step.searched });
     page.rows = [...step.records, ...page.rows.filter((row) => !(row.offset < step.start[row.partition]))];
     for (const { partition, offset } of page.rows.splice(ROWS)) {
       page.low[partition] = Math.max(page.low[partition] ?? 0, offset + 1);

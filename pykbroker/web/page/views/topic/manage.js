@@ -1,6 +1,6 @@
 // The dialogs that create, alter, empty and delete a topic, take its Avro schemas and download its records.
 
-import { post, upload } from "../../lib/api.js";
+import { MAX_FILE_BYTES, post, upload } from "../../lib/api.js";
 import { h, show } from "../../lib/dom.js";
 import { count, number, topicCount } from "../../lib/format.js";
 import { area, commas, dialog, download, field, href, input, report, toast, warning } from "../../lib/parts.js";
@@ -137,6 +137,7 @@ export function downloadRecords(question) {
       show(progress, `${number((saved += step.records))} found, ${number(step.left)} still to search`);
     }
     download(`${question.topic}.jsonl`, file);
-    report(`Downloaded ${count(saved, "record")}`, notices.texts);
+    const tooLarge = "The page uploads at most 10 MB. To restore this file, run `pykbroker load`.";
+    report(`Downloaded ${count(saved, "record")}`, [...notices.texts, ...(file.size > MAX_FILE_BYTES ? [tooLarge] : [])]);
   }, { canStop: true });
 }

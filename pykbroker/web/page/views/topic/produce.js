@@ -1,6 +1,6 @@
 // The dialogs that write a record or a file. Both offer the topic's schemas.
 
-import { get, post, upload } from "../../lib/api.js";
+import { get, upload, write } from "../../lib/api.js";
 import { h, show } from "../../lib/dom.js";
 import { count, number, schemaFormat } from "../../lib/format.js";
 import { area, dialog, field, input, report, toast, warning } from "../../lib/parts.js";
@@ -34,11 +34,14 @@ async function schemasOf(view) {
   return view.signal.aborted || document.querySelector("dialog") ? null : schemas;
 }
 
+const lacksMessage = (choice) => choice?.format === "PROTOBUF" && !choice.type && !choice.message;
+
 // Selects the schema of the keys or the values, and calls `onchoice` with it, or with undefined for no schema.
 function chooser(role, choices, onchoice) {
   const label = ({ type, subject, version, format, id, message, is_deleted }) => type ? `${type} (project file, no schema id)` :
     `${subject}, version ${version}${is_deleted ? ", soft-deleted" : ""} ` +
-    `(${schemaFormat(format)}, id ${id}${message ? `, message ${message}` : ""})`;
+    `(${schemaFormat(format)}, id ${id}${message ? `, message ${message}` : ""})` +
+    (lacksMessage({ format, message }) ? ": choose a message" : "");
   const status = h("div", { role: "status" });
   const select = h("select", { name: `${role}_schema`, onchange },
     choices.map((choice) => h("option", label(choice))), h("option", "No schema"));
@@ -52,9 +55,14 @@ function chooser(role, choices, onchoice) {
   const prefix = role === "key" ? "key_" : "";
   return {
     element: choices.length > 0 && [field(`Schema of the ${role}`, select), status],
-    parameters: () => chosen()
-      ? { [`${prefix}schema`]: chosen().id, [`${prefix}message`]: chosen().message }
-      : choices.length > 0 && { [`${prefix}raw`]: true },
+    parameters(needsMessage) {
+      if (!chosen()) return choices.length > 0 && { [`${prefix}raw`]: true };
+      if (needsMessage && lacksMessage(chosen())) {
+        select.focus();
+        throw new Error(`The schema has several messages. Choose one under “Schema of the ${role}”.`);
+      }
+      return { [`${prefix}schema`]: chosen().id, [`${prefix}message`]: chosen().message };
+    },
   };
 }
 
@@ -66,7 +74,8 @@ function editor(role, choices, title, control, layOut, plainHint) {
     if (control.value === example) control.value = example = choice?.example ? layOut(choice.example) : "";
     const encoded = choice && (choice.type ? `JSON, which is encoded as ${choice.type}.`
       : `JSON, which is encoded with the schema (${schemaFormat(choice.format)}).`);
-    show(hint, encoded ?? plainHint, choice && !choice.example && " No example could be made for it.");
+    const noExample = lacksMessage(choice) ? " Choose a message above." : " No example could be made for it.";
+    show(hint, encoded ?? plainHint, choice && !choice.example && noExample);
   });
   return { element: [element, field(title, control, hint)], parameters };
 }
@@ -88,8 +97,8 @@ export async function produce(view, { name, partitions, loss_warning }) {
       input("partition", { type: "number", min: 0, max: partitions - 1, placeholder: "Chosen by the key" })),
   ], "Produce", async ({ key, value = null, headers, partition }) => {
     const record = { key: key || null, value, headers: headersOf(headers), partition: numberOf(partition) };
-    const schema = { ...keys.parameters(), ...values.parameters() };
-    const place = await post("records/produce", { topic: name, ...record, ...schema });
+    const schema = { ...keys.parameters(Boolean(key)), ...values.parameters(value !== null) };
+    const place = await write("records/produce", { topic: name, ...record, ...schema });
     toast(`Produced to partition ${place.partition} at offset ${number(place.offset)}.`);
     view.refresh();
   });
@@ -144,7 +153,7 @@ export async function produceFile(view, { name, loss_warning }) {
       partitioner: form.partitioner || null, timestamp_field: form.timestamp_field.trim() || null,
       delimiter: delimiter || null, header_row: numberOf(header_row), encoding: encoding.trim() || null,
       last_row: numberOf(form.last_row), no_header: Boolean(no_header), column_names: column_names.trim() || null,
-      ...values.parameters(), ...((key.trim() || form.input === "records") && keys.parameters()),
+      ...values.parameters(), ...((key.trim() || form.input === "records") && keys.parameters(Boolean(key.trim()))),
       ...(!cells.hidden && cellOptions(form)),
     };
     const { records, warnings } = await postFile(body, progress);
@@ -168,7 +177,7 @@ async function postFile(body, place) {
   show(place, "Sending the file.");
   place.scrollIntoView({ block: "nearest" });
   try {
-    return await post("records/produce_file", body);
+    return await write("records/produce_file", body);
   } finally {
     ended.abort();
     clearTimeout(timer);

@@ -69,17 +69,17 @@ function state(finder) {
     skipped > 0 && ` This view skipped ${count(skipped, "record")} to keep up.`);
 }
 
-function nothing(topic, { page, question, isLive }) {
+function nothing(topic, { page, isFiltered, isLive }) {
   if (!topic.records && topic.deleted) {
     const cause = topic.is_cut_by_retention ? " by retention" : "";
     return `This topic is empty. ${count(topic.deleted, "record was", "records were")} deleted${cause}.`;
   }
   if (page.isStopped) return "Nothing found so far.";
   if (page.isTurned) {
-    const which = question.key || question.text || question.where ? "records match" : "records";
+    const which = isFiltered ? "records match" : "records";
     return `No ${page.isForward ? "newer" : "older"} ${which}.`;
   }
-  if (question.key || question.text || question.where) return `Nothing found in ${count(page.searched, "record")}.`;
+  if (isFiltered) return `Nothing found in ${count(page.searched, "record")}.`;
   if (page.absent?.length) return "No records in the partitions that could be read.";
   return isLive ? "No records yet. New records appear here as they arrive." : "No records from this position on.";
 }
@@ -148,7 +148,6 @@ function detail(view, { name: topic, loss_warning }, finder, { transaction }) {
       transaction && `transaction ${transaction}`,
       readers("groups past this offset: ", true),
       readers("groups not yet past it: ", false)),
-    h("dl", part("Key", key), part("Value", value, format), headers.map(([name, one]) => part(`Header ${name}`, one))),
     h("div.tools",
       button("Edit and send again", edit, { key: "resend" }),
       record.is_cut && h("span.amber", "The record is shown truncated."),
@@ -158,5 +157,6 @@ function detail(view, { name: topic, loss_warning }, finder, { transaction }) {
       problem && [button("Set Avro schema", () => askForSchemas(finder)), h("span.dim", prose(problem))]),
     value?.warning && h("p.amber", prose(value.warning)),
     key?.warning && h("p.amber", "Key: ", prose(key.warning)),
-    key?.problem && h("p.dim", "Key: ", prose(key.problem))];
+    key?.problem && h("p.dim", "Key: ", prose(key.problem)),
+    h("dl", part("Key", key), part("Value", value, format), headers.map(([name, one]) => part(`Header ${name}`, one)))];
 }

@@ -108,7 +108,8 @@ export class Saved {
 }
 
 // Downloads the newest matching requests, one per line, and returns a status message.
-export async function save(source, wanted) {
+// Calls `onProgress` with the number of requests so far.
+export async function save(source, wanted, onProgress) {
   const [lines, errors] = [[], new Map()];
   let [found, size] = [{ older: wanted.before }, 0];
   do {
@@ -119,6 +120,7 @@ export async function save(source, wanted) {
       size += lines.at(-1).length;
       errors.set(row.client, (errors.get(row.client) ?? 0) + (row.error ? 1 : 0));
     }
+    onProgress(lines.length);
   } while (found.older != null && lines.length < MAX_SAVED && size < MAX_FILE_BYTES / 4);
   if (!lines.length) return "There are no requests to download.";
   const clients = (await source.clients(wanted.client, 1000)).clients

@@ -1,0 +1,86 @@
+"""The topic's view finds and writes what it says, and says when it cannot know the outcome."""
+
+import uuid
+
+import pytest
+from playwright.sync_api import expect
+
+from compat_tests.web.schemas import register
+from compat_tests.web.test_schemas import PROTO, create, open_editor, stored
+from compat_tests.web.test_topics import press, submit, values
+from tests.support.http_broker import served
+from tests.web.test_topics import binary
+
+pytestmark = pytest.mark.own_broker
+
+
+@pytest.fixture(scope="module")
+def broker():
+    with served() as broker:
+        yield broker
+
+
+def test_an_open_search_covers_a_burst(page, broker):
+    create(broker, "burst")
+    page.goto(f"{broker.url}/#topic?name=burst&text=needle")
+    expect(page.get_by_text("Nothing found in 0 records")).to_be_visible()
+    held = []
+    with page.expect_request("**/api/records/find"):
+        page.route("**/api/records/find", lambda route: held.append(route))
+    broker.call("records/produce", topic="burst", value="needle")
+    for _ in range(12):  # more than a quick step searches
+        broker.call("records/produce", topic="burst", value="x" * 900_000)
+    page.unroute("**/api/records/find")
+    expect(values(page)).to_have_text(["needle"])
+    expect(page.get_by_text("to keep up")).to_have_count(0)
+
+
+def test_a_start_time_explains_older_records(page, broker):
+    create(broker, "unsorted")
+    broker.call("records/produce", topic="unsorted", value="new")
+    assert broker.call("records/find", topic="unsorted", at="5h")["notices"] == []
+    broker.call("produce", topic="unsorted", value="old", timestamp=1_000_000_000_000)
+    page.goto(f"{broker.url}/#topic?name=unsorted&at=5h")
+    expect(page.get_by_text("the timestamps are not in order")).to_be_visible()
+
+
+def test_produce_asks_for_the_protobuf_message(page, broker):
+    create(broker, "parts")
+    register(broker, "parts-value", PROTO, schemaType="PROTOBUF")
+    page.goto(f"{broker.url}/#topic?name=parts")
+    press(page, "Produce")
+    submit(page, "Produce", value="{}")
+    expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("several messages")
+    page.locator("[name=value_schema]").select_option(index=2)
+    submit(page, "Produce", value='{"count": 3}')
+    expect(values(page)).to_have_text(['{"count": 3}'])
+    assert broker.get("topics/schemas", topic="parts")["value"][0]["message"] == "shop.Item"
+
+
+def test_a_schema_in_a_header_links_to_the_subject_of_its_topic(broker):
+    create(broker, "second")
+    for subject in "first-value", "second-value":
+        guid = uuid.UUID(register(broker, subject, {"type": "object"}, schemaType="JSON")["guid"])
+    broker.call(
+        "records/produce", topic="second", value="{}", headers=[["__value_schema_id", binary(b"\1" + guid.bytes)]]
+    )
+    assert stored(broker, "second")[0][1]["subject"] == "second-value"
+
+
+def test_a_lost_response_says_that_the_write_may_have_happened(page, broker):
+    create(broker, "lost")
+    page.goto(f"{broker.url}/#topic?name=lost")
+    page.route("**/api/records/produce", lambda route: route.abort())
+    press(page, "Produce")
+    submit(page, "Produce", value="once")
+    expect(page.get_by_role("dialog")).to_contain_text("The write may have happened")
+
+
+def test_an_edited_value_keeps_its_crlf(page, broker):
+    create(broker, "letters")
+    broker.call("records/produce", topic="letters", value="a\r\nb")
+    page.goto(f"{broker.url}/#topic?name=letters")
+    open_editor(page, 0)
+    submit(page, "Send", value="a\nc")
+    expect(page.get_by_text("Produced to letters")).to_be_visible()
+    assert stored(broker, "letters")[1][1]["data"] == "a\r\nc"

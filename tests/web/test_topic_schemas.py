@@ -51,7 +51,7 @@ def test_a_topic_and_its_subjects_name_each_other(api):
 def test_the_offered_examples_can_be_produced(api, topic, schema, value):
     create(api, topic, key='"long"', value=schema)
     choices = api.get("topics/schemas", topic=topic)
-    [key], first = choices["key"], choices["value"][0]
+    [key], first = choices["key"], next(choice for choice in choices["value"] if choice["example"])
     assert (key["subject"], first["subject"]) == (f"{topic}-key", f"{topic}-value")
     parts = {"key": key["example"], "key_schema": key["id"], "value": first["example"], "schema": first["id"]}
     api.call("records/produce", topic=topic, message=first["message"], **parts)

@@ -1,5 +1,7 @@
 """A dialog changes only what its preview has shown."""
 
+import re
+
 import pytest
 from playwright.sync_api import expect
 
@@ -46,6 +48,43 @@ def test_a_deletion_by_pattern_sees_stopped_members_and_new_names(page, broker):
     expect(problem(page)).to_contain_text("other groups match now")
     submit(page, "Delete")
     expect(page.get_by_text("Deleted 2 groups.")).to_be_visible()
+
+
+@pytest.mark.parametrize(("view", "label"), [("topics?match", "Delete by pattern"), ("topic?name", "Delete topic")])
+def test_a_topic_that_was_shown_as_empty_is_kept_once_it_has_records(page, broker, view, label):
+    name = label.replace(" ", "-")
+    broker.call("topics/create", name=name)
+    page.goto(f"{broker.url}/#{view}={name}")
+    press(page, label)
+    expect(page.get_by_role("dialog")).to_contain_text(re.compile("matches 1 topic|its 0 records"))
+    broker.call("records/produce", topic=name, value="v")
+    submit(page, "Delete")
+    expect(problem(page)).to_contain_text("was shown as empty, and now has 1 record")
+    submit(page, "Delete")
+    expect(page.get_by_text(re.compile(f"Deleted (1 topic|{name})"))).to_be_visible()
+
+
+def test_a_deletion_by_pattern_reports_a_failed_connection(page, broker):
+    stopped_group(broker, "unreached", 2)
+    page.goto(f"{broker.url}/#groups?match=unreached")
+    press(page, "Delete by pattern")
+    expect(page.get_by_role("dialog")).to_contain_text("matches 1 group")
+    page.route("**/api/groups/matching*", lambda route: route.abort(), times=1)
+    submit(page, "Delete")
+    expect(problem(page)).to_contain_text("Nothing was changed. Cannot reach pykbroker")
+    submit(page, "Delete")
+    expect(problem(page)).to_contain_text("Check the preview")
+    submit(page, "Delete")
+    expect(page.get_by_text("Deleted 1 group.")).to_be_visible()
+
+
+def test_a_shift_explains_a_number_that_is_too_large(page, broker):
+    stopped_group(broker, "far", 2)
+    eventually(lambda: fresh(broker, "far"))
+    page.goto(f"{broker.url}/#group?name=far")
+    press(page, "Shift offsets")
+    page.get_by_label("Shift by").fill("9" * 20)
+    expect(page.get_by_role("dialog")).to_contain_text("has too many digits")
 
 
 def test_allowing_a_deletion_does_not_cover_a_later_edit(page, broker):

@@ -4,6 +4,7 @@ model     Topic, Partition, Offsets, Count, Group and Member. The commands fill 
 counting  the definition of a record count, which leaves out the offsets that hold no record for a consumer
 lag       the definition of lag, and kafka_exporter's for /metrics
 shift     moves a group's offset by a number of records
+previews  whether the facts behind a preview still apply when the user confirms it
 deleting  what a glob matches, and the side effects of a purge
 replicas  the advice for a new topic with more replicas than brokers
 topics    reads topics, offsets and record counts from a broker

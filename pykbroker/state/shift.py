@@ -7,11 +7,13 @@ So the result is Kafka's in a partition without gaps.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.ids import TopicPartition
-from pykbroker.state.model import Group
 from pykbroker.text import words
+
+if TYPE_CHECKING:
+    from pykbroker.serde.position import Position
 
 MAX_COUNTED = 100_000  # a larger shift counts offsets, because counting records means reading them
 
@@ -92,31 +94,45 @@ def shift_warnings(
     return warnings
 
 
+def reset_warnings(
+    to: "Position", targets: Mapping[TopicPartition, int], ends: Mapping[TopicPartition, int]
+) -> list[str]:
+    """Returns a warning for the partitions in which a reset cannot reach the offset or the time `to`."""
+    if to.kind == "time":
+        late = [partition for partition, target in targets.items() if target == ends[partition] > 0]
+        text = f"There is no record from that time on in {_names(late)}, so the reset stops at the end."
+        return [text] if late else []
+    if to.kind != "offset":
+        return []
+    clamped = {
+        "start": [partition for partition, target in targets.items() if target > to.number],
+        "end": [partition for partition, target in targets.items() if target < to.number],
+    }
+    return [
+        f"The offset {to.number:,} is outside of {_names(partitions)}, so the reset stops at the {limit}."
+        for limit, partitions in clamped.items()
+        if partitions
+    ]
+
+
 def _names(partitions: list[TopicPartition]) -> str:
     return words.names(map(str, partitions))
 
 
-def moved_offset(group: Group, shown: Mapping[TopicPartition, int | None]) -> str | None:
-    """Returns which committed offset is no longer the one that a preview has shown, if there is one."""
-    for (topic, number), old in shown.items():
-        if (new := group.offset(topic, number)) != old:
-            before, after = ("none" if offset is None else f"{offset:,}" for offset in (old, new))
-            place = f"{words.name(group.name)} in {topic}-{number}"
-            return f"the offset of {place} has changed from {before} to {after} since the preview"
-    return None
-
-
 def overwrite_problem(
-    group: str, assigned: Iterable[tuple[str, str, int]], partitions: Collection[TopicPartition]
+    group: str, assigned: Iterable[tuple[str, str, int]], partitions: Collection[TopicPartition] | None = None
 ) -> str | None:
     """Returns which consumers would undo a change of these partitions' offsets, if there are any.
 
+    `partitions` is None for the whole group.
     `assigned` has a client, a topic and a partition for each partition that is read with assign() for the group.
     """
-    clients = sorted({client for client, topic, number in assigned if (topic, number) in partitions})
+    clients = sorted(
+        {client for client, topic, number in assigned if partitions is None or (topic, number) in partitions}
+    )
     if not clients:
         return None
     return (
-        f"a consumer of {words.name(group)} reads with assign(), and its next commit would overwrite the offsets. "
+        f"a consumer of {words.name(group)} reads with assign(), and its next commit would undo the change. "
         f"Stop {words.names(clients)} first."
     )

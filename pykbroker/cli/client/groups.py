@@ -19,7 +19,7 @@ from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.state.lag import Lag, positions, uncounted
 from pykbroker.state.model import Count, Group, Member, Topic
-from pykbroker.state.shift import moved_offset, shift_warnings
+from pykbroker.state.shift import reset_warnings, shift_warnings
 from pykbroker.text import words
 from pykbroker.text.advice import command
 
@@ -221,9 +221,20 @@ def _confirm_change(options: Namespace, question: str, groups: Iterable[Group]) 
     confirm(options, f"{question}, after removing {clients}?" if options.force and clients else f"{question}?")
 
 
+def _new_members(shown: Group, now: Group) -> str | None:
+    """Returns which clients --force would remove although the question has not named them, if there are any."""
+    clients = {member.client for member in now.members} - {member.client for member in shown.members}
+    return f"{words.names(sorted(clients))} joined {words.name(now.name)} after the preview" if clients else None
+
+
 def _reset(kafka: Kafka, options: Namespace) -> None:
+    from pykbroker.cli.client.changing.matching import require_unchanged
+    from pykbroker.cli.client.changing.offsets import move_bases
+    from pykbroker.state.previews import outdated_move
+
     group, partitions = _to_reset(kafka, options)
     name = words.name(group.name)
+    shown = {} if options.yes or options.dry_run else move_bases(kafka, group, partitions)
     plan = _plan_move if options.shift_by is None else _plan_shift
     moves, fields = plan(kafka, options, group, partitions)
     fields |= {"partitions": [move.report() for move in moves]}
@@ -242,8 +253,10 @@ def _reset(kafka: Kafka, options: Namespace) -> None:
     if not options.yes:
         current = group_facts.find(kafka, [group.name]).get(group.name) or group._replace(offsets={})
         _require_stopped(kafka, options, current, targets)
-        if moved := moved_offset(current, {move.partition: move.old for move in moves}):
-            raise Failure(f"{moved}: run the command again. Nothing was changed.")
+        require_unchanged(_new_members(group, current) if options.force else None)
+        now = move_bases(kafka, current, partitions)
+        for key, _, new, *_ in moves:
+            require_unchanged(outdated_move(group.name, key, new, shown[key], now[key]))
     _force(kafka, options, group)
     _commit(kafka, group.name, targets, is_shift=options.shift_by is not None)
     result(options, f"Moved the offsets of {name}.", name=group.name, changed=True, **fields)
@@ -292,7 +305,10 @@ def _to_reset(kafka: Kafka, options: Namespace) -> tuple[Group, list[TopicPartit
 def _plan_move(
     kafka: Kafka, options: Namespace, group: Group, partitions: list[TopicPartition]
 ) -> tuple[list[_Move], Report]:
-    targets = topic_facts.offsets_at(kafka, options.to, list_offsets(kafka, partitions, END))
+    ends = list_offsets(kafka, partitions, END)
+    targets = topic_facts.offsets_at(kafka, options.to, ends)
+    for warning in reset_warnings(options.to, targets, ends):
+        warn(warning)
     ranges = {key: (old, new) for key, new in targets.items() if (old := group.offset(*key)) is not None and old != new}
     between = {} if options.json else topic_facts.counts_between(kafka, ranges)
     return [_Move(key, group.offset(*key), new, between=between.get(key)) for key, new in targets.items()], {}
@@ -335,8 +351,8 @@ def _require_stopped(kafka: Kafka, options: Namespace, group: Group, partitions:
     from pykbroker.cli.client.changing.offsets import why_overwritten
 
     problem = None if options.force else _why_active(group)
-    if problem := problem or why_overwritten(kafka, options, group.name, partitions):
-        raise Failure(f"{words.ended(problem)} Nothing was changed.")
+    if problems := [problem] if problem else why_overwritten(kafka, options, {group.name: partitions}):
+        raise Failure(f"{words.ended(problems[0])} Nothing was changed.")
 
 
 def _why_active(group: Group, topic: str | None = None) -> str | None:
@@ -357,18 +373,47 @@ def _why_active(group: Group, topic: str | None = None) -> str | None:
     )
 
 
-def _check_deletion(options: Namespace, problems: Iterable[str | None]) -> None:
-    """Raises Failure for the first problem. A dry run warns of all of them instead."""
-    if options.force:
-        return
-    for problem in filter(None, problems):
+def _check_deletion(kafka: Kafka, options: Namespace, groups: list[Group]) -> None:
+    """Raises Failure if a consumer is in the way of the deletion. A dry run warns of all such consumers instead."""
+    from pykbroker.cli.client.changing.offsets import why_overwritten
+
+    changed: dict[str, list[TopicPartition] | None] = {}
+    if options.topic:
+        chosen = [
+            (group, topic) for group in groups for topic in dict.fromkeys(options.topic) if topic in group.offsets
+        ]
+        active = [_why_active(group, topic) for group, topic in chosen]
+        for group, topic in chosen:
+            partitions = (TopicPartition(topic, number) for number in group.offsets[topic])
+            changed[group.name] = [*(changed.get(group.name) or ()), *partitions]
+    else:
+        active, changed = [_why_active(group) for group in groups], {group.name: None for group in groups}
+    for problem in filter(None, [*(() if options.force else active), *why_overwritten(kafka, options, changed)]):
         if not options.dry_run:
-            raise Failure(f"{problem}. Nothing was changed.")
+            raise Failure(f"{words.ended(problem)} Nothing was changed.")
         warn(problem)
 
 
+def _recheck_deletion(kafka: Kafka, options: Namespace, shown: list[Group]) -> None:
+    """Raises Failure if the groups have changed while the question was open."""
+    from pykbroker.cli.client.changing.matching import require_same_groups, require_unchanged
+    from pykbroker.state.previews import outdated_offsets
+
+    if options.yes:
+        return
+    names = [group.name for group in shown]
+    require_same_groups(kafka, options, names)
+    current = group_facts.require(kafka, names)
+    _check_deletion(kafka, options, current)  # a group that has become active would stop the deletion halfway
+    for before, now in zip(shown, current, strict=True):
+        if options.force:
+            require_unchanged(_new_members(before, now))
+        if not (options.force and before.members):  # the members that the question has named may still commit
+            require_unchanged(outdated_offsets(before, now, options.topic or [*before.offsets, *now.offsets]))
+
+
 def _delete(kafka: Kafka, options: Namespace) -> None:
-    from pykbroker.cli.client.changing.matching import group_names, require_same_groups
+    from pykbroker.cli.client.changing.matching import group_names
     from pykbroker.client import admin
 
     names = group_names(kafka, options)
@@ -376,7 +421,7 @@ def _delete(kafka: Kafka, options: Namespace) -> None:
     if options.topic:
         _delete_offsets(kafka, options, groups)
         return
-    _check_deletion(options, map(_why_active, groups))
+    _check_deletion(kafka, options, groups)
     if options.dry_run:
         for group in groups:
             _force(kafka, options, group)
@@ -385,9 +430,7 @@ def _delete(kafka: Kafka, options: Namespace) -> None:
     if not (options.yes or options.json):
         _print_summaries(_reports(kafka, groups))
     _confirm_change(options, f"Delete {words.names(names)} with all committed offsets", groups)
-    require_same_groups(kafka, options, names)
-    if not options.yes:  # a group that has become active would stop the deletion halfway
-        _check_deletion(options, map(_why_active, group_facts.require(kafka, names)))
+    _recheck_deletion(kafka, options, groups)
     for group in groups:
         _force(kafka, options, group)
         entry = admin.delete_group(kafka, group.name)
@@ -397,7 +440,6 @@ def _delete(kafka: Kafka, options: Namespace) -> None:
 
 def _delete_offsets(kafka: Kafka, options: Namespace, groups: list[Group]) -> None:
     """Deletes the offsets for --topic. Of the groups that a glob matches, only one needs to have some."""
-    from pykbroker.cli.client.changing.matching import require_same_groups
     from pykbroker.cli.client.changing.offsets import delete_topic_offsets
 
     topics = list(dict.fromkeys(options.topic))
@@ -410,12 +452,12 @@ def _delete_offsets(kafka: Kafka, options: Namespace, groups: list[Group]) -> No
                 f"{others and f', only for {others}'}. Nothing was changed."
             )
     chosen = [(group, topic) for group in groups for topic in topics if topic in group.offsets]
-    _check_deletion(options, (_why_active(group, topic) for group, topic in chosen))
+    _check_deletion(kafka, options, groups)
     changed = {group.name: group for group, _ in chosen}.values()
     if not options.dry_run:
         names = words.names(group.name for group in changed)
         _confirm_change(options, f"Delete the offsets of {names} for {words.names(topics)}", changed)
-        require_same_groups(kafka, options, [group.name for group in groups])
+        _recheck_deletion(kafka, options, groups)
     for group in changed:
         _force(kafka, options, group)
     for group, topic in chosen:

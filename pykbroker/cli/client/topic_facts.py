@@ -50,7 +50,7 @@ def topic_of(entry: "MetadataResponseTopic") -> Topic:
         partition.partition_index: Partition(partition.leader_id, partition.replica_nodes, partition.isr_nodes)
         for partition in entry.partitions
     }
-    return Topic(entry.name or "", entry.is_internal, dict(sorted(partitions.items())))
+    return Topic(entry.name or "", entry.is_internal, dict(sorted(partitions.items())), str(entry.topic_id))
 
 
 def is_hidden(topic: Topic) -> bool:
@@ -147,6 +147,11 @@ def with_counts(kafka: Client, topics: list[Topic], known_sizes: Mapping[tuple[s
     }
     add_counts(kafka, counted, starts, known_sizes)
     return list(counted.values())
+
+
+def counted(kafka: Client, topics: list[Topic]) -> list[Topic]:
+    """Works like with_counts(), for a caller that does not need the sizes."""
+    return with_counts(kafka, topics, sizes(kafka, topics))
 
 
 def add_counts(

@@ -47,6 +47,10 @@ def _list(kafka: Kafka, options: Namespace) -> None:
 
 def _reports(kafka: Kafka, topics: list[Topic]) -> list[Report]:
     sizes = topic_facts.sizes(kafka, topics)
+    return _counted_reports(kafka, topic_facts.with_counts(kafka, topics, sizes), sizes)
+
+
+def _counted_reports(kafka: Kafka, topics: list[Topic], sizes: dict[tuple[str, int], int]) -> list[Report]:
     readers = defaultdict(list)
     groups = topic_facts.if_available(kafka, lambda: group_facts.find_once(kafka), "groups")
     for group in (groups or {}).values():
@@ -63,7 +67,7 @@ def _reports(kafka: Kafka, topics: list[Topic]) -> list[Report]:
                 for number, partition in topic.partitions.items()
             ],
         }
-        for topic in topic_facts.with_counts(kafka, topics, sizes)
+        for topic in topics
     ]
 
 
@@ -211,18 +215,19 @@ def deletable(kafka: Kafka, names: list[str]) -> list[Topic]:
 
 def _delete(kafka: Kafka, options: Namespace) -> None:
     from pykbroker.cli.client import topic_changes
-    from pykbroker.cli.client.changing.matching import require_same_topics
+    from pykbroker.cli.client.changing.matching import unchanged_topics
 
     names = list(topic_facts.find(kafka, options.names)) if options.if_exists else options.names
     if not names:
         return
-    reports = _reports(kafka, deletable(kafka, names))
+    chosen = deletable(kafka, names)
+    sizes = topic_facts.sizes(kafka, chosen)
+    chosen = topic_facts.with_counts(kafka, chosen, sizes)
     if not (options.yes or options.json):
-        _print_summaries(reports)
-    counts = {report["name"]: Count(**report["readable"]) for report in reports}
+        _print_summaries(_counted_reports(kafka, chosen, sizes))
+    counts = {topic.name: topic.readable for topic in chosen}
     confirm(options, f"Delete {words.names(counts)} with {Count.total(counts.values())}?")
-    require_same_topics(kafka, options, names)
-    for report in reports:
-        name, fields = report["name"], {key: report[key] for key in ("records", "readable")}
-        topic_changes.delete(kafka, name)
-        result(options, f"Deleted {name} with {counts[name]}.", name=name, deleted=True, **fields)
+    for topic in unchanged_topics(kafka, options, chosen):
+        topic_changes.delete(kafka, topic.name)
+        text = f"Deleted {topic.name} with {topic.readable}."
+        result(options, text, name=topic.name, deleted=True, **count_fields(topic))

@@ -78,7 +78,7 @@ def test_an_interrupted_shift_says_that_it_may_have_happened(api, command, monke
     assert committed(api, "interrupted") == 3
 
 
-def test_a_reset_is_rejected_while_a_consumer_with_assign_would_overwrite_it(api, command):
+def test_a_change_is_rejected_while_a_consumer_with_assign_would_undo_it(api, command):
     stopped_group(api, "assigned", 2, 2)
     with closing(Consumer(settings(api, "assigned", enable_auto_commit=False))) as consumer:
         consumer.assign([TopicPartition("assigned", 0)])
@@ -88,6 +88,11 @@ def test_a_reset_is_rejected_while_a_consumer_with_assign_would_overwrite_it(api
         assert "Stop assigned-1 first" in command("groups reset assigned --to start -y", 1)
         status, response = api.ask("/api/groups/offsets", {"name": "assigned", "offsets": {"assigned": {0: 0}}})
         assert (status, "assign()" in response["message"], committed(api, "assigned")) == (409, True, 3)
+        for options in "", "--force", "--topic assigned":
+            assert "Stop assigned-1 first" in command(f"groups delete --match assigned {options} -y", 1)
+        assert "Stop assigned-1 first" in api.get("groups/matching", glob="assigned")[0]["obstacle"]
+        for path, more in ("delete", {}), ("delete_offsets", {"topic": "assigned"}):
+            assert "assign()" in api.ask(f"/api/groups/{path}", {"name": "assigned", **more})[1]["message"]
         command("groups reset assigned -p 1 --to start -y")
         consumer.unassign()
         eventually(lambda: main(["groups", "reset", "assigned", "--to", "1", "-y", "-b", api.bootstrap]) == 0)
@@ -109,6 +114,7 @@ def test_topics_are_kept_if_the_glob_matches_others_after_the_question(api, comm
     output = command(f"topics {verb} --match {verb}-*", 1, lambda: create(api, f"{verb}-2"))
     assert f"now also matches {verb}-2" in output
     assert "Deleted 10 records" in command(f"topics purge {verb}-1")
+    fill(api, f"{verb}-1", 1)
     assert command(f"topics {verb} --match {verb}-*", 0, lambda: fill(api, f"{verb}-1", 1)).count("Deleted") == 2
 
 

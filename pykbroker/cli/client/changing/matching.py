@@ -1,4 +1,4 @@
-"""Resolves --match to names. Repeated options add up."""
+"""Resolves --match to names, and checks after a question that the same is selected. Repeated options add up."""
 
 from argparse import Namespace
 from collections.abc import Callable, Collection
@@ -8,6 +8,7 @@ from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.client import Client
 from pykbroker.state.deleting import select_topics
 from pykbroker.state.model import Topic
+from pykbroker.state.previews import TopicBasis, outdated_topic
 from pykbroker.text import words
 from pykbroker.text.globs import Selection, select
 
@@ -38,14 +39,32 @@ def group_names(kafka: Client, options: Namespace) -> list[str]:
     return _announced(options.match, "group", names)
 
 
-def require_same_topics(kafka: Client, options: Namespace, shown: Collection[str]) -> None:
-    """Raises Failure if --match selects other topics after the question than before it."""
-    if options.match is not None and not options.yes:
-        _require_same(shown, _matching_topics(options, topic_facts.find(kafka)).names)
+def unchanged_topics(kafka: Client, options: Namespace, shown: list[Topic]) -> list[Topic]:
+    """Counts the topics' records again after a question. Raises Failure if its facts no longer apply."""
+    if options.yes:
+        return shown
+    names = [topic.name for topic in shown]
+    if options.match is not None:
+        _require_same(names, _matching_topics(options, topic_facts.find(kafka)).names)
+    current = topic_facts.counted(kafka, list(topic_facts.find(kafka, names).values()))
+    bases = {topic.name: _basis(topic) for topic in current}
+    for topic in shown:
+        require_unchanged(outdated_topic(topic.name, _basis(topic), bases.get(topic.name)))
+    return current
+
+
+def _basis(topic: Topic) -> TopicBasis:
+    starts = [partition.offsets.start if partition.offsets else None for partition in topic.partitions.values()]
+    return TopicBasis(topic.id, starts, topic.readable)
+
+
+def require_unchanged(change: str | None) -> None:
+    if change:
+        raise Failure(f"{change}: run the command again. Nothing was changed.")
 
 
 def require_same_groups(kafka: Client, options: Namespace, shown: Collection[str]) -> None:
-    """Works like require_same_topics(), for groups."""
+    """Raises Failure if --match selects other groups after the question than before it."""
     if options.match is not None and not options.yes:
         _require_same(shown, _matching(options, select, group_facts.listed(kafka)).names)
 
@@ -53,7 +72,7 @@ def require_same_groups(kafka: Client, options: Namespace, shown: Collection[str
 def _require_same(shown: Collection[str], current: Collection[str]) -> None:
     changes = {"now also matches": set(current) - set(shown), "no longer matches": set(shown) - set(current)}
     if parts := [f"{change} {words.names(sorted(names))}" for change, names in changes.items() if names]:
-        raise Failure(f"--match {' and '.join(parts)}: run the command again. Nothing was changed.")
+        require_unchanged(f"--match {' and '.join(parts)}")
 
 
 def _matching_topics(options: Namespace, topics: dict[str, Topic]) -> Selection:

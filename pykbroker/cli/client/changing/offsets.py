@@ -2,11 +2,12 @@
 
 from argparse import Namespace
 from collections import defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import closing
 from typing import Any
 from urllib.parse import urlencode
 
+from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.client_config import addresses
 from pykbroker.cli.client.connection import Kafka, check, describe
 from pykbroker.cli.client.screen import Failure
@@ -16,8 +17,21 @@ from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import offset_delete
 from pykbroker.state.model import Group
+from pykbroker.state.previews import MoveBasis
 from pykbroker.state.shift import Shift, Shifted, overwrite_problem
 from pykbroker.text import words
+
+
+def move_bases(kafka: Kafka, group: Group, partitions: list[TopicPartition]) -> dict[TopicPartition, MoveBasis]:
+    """Returns the facts from which a move of the group's offsets is planned."""
+    topics = {topic.name: topic for topic in topic_facts.require(kafka, sorted({key.topic for key in partitions}))}
+    # A topic that was created again may have fewer partitions.
+    existing = [key for key in partitions if key.partition in topics[key.topic].partitions]
+    starts, ends = list_offsets(kafka, existing, START), list_offsets(kafka, existing, END)
+    return {
+        key: MoveBasis(topics[key.topic].id, starts.get(key, 0), ends.get(key, 0), group.offset(*key))
+        for key in partitions
+    }
 
 
 def shifted(kafka: Kafka, committed: Offsets, count: int) -> dict[TopicPartition, Shifted]:
@@ -50,18 +64,23 @@ def _record_offsets(kafka: Kafka, windows: dict[TopicPartition, range]) -> dict[
     return offsets
 
 
-def why_overwritten(kafka: Kafka, options: Namespace, group: str, partitions: Collection[TopicPartition]) -> str | None:
-    """Returns which consumers with assign() would undo a reset, if the broker is a local pykbroker."""
+def why_overwritten(
+    kafka: Kafka, options: Namespace, changed: Mapping[str, Collection[TopicPartition] | None]
+) -> list[str]:
+    """Returns which consumers with assign() would undo a change, if the broker is a local pykbroker.
+
+    `changed` has the partitions of each group, or None for all of them.
+    """
     from pykbroker.cli import why
     from pykbroker.discovery import http_client
 
     try:
         broker = why.find_broker(why.parse_address(addresses(options.bootstrap, kafka.config)[0]))
         client = http_client.Client(broker.url, broker.token, kafka.stall_timeout)
-        assigned = client.ask(f"/assigned_partitions?{urlencode({'group': group})}")
+        assigned = {group: client.ask(f"/assigned_partitions?{urlencode({'group': group})}") for group in changed}
     except http_client.RequestFailed:  # Kafka's protocol does not show such consumers
-        return None
-    return overwrite_problem(group, assigned, partitions)
+        return []
+    return [problem for group, rows in assigned.items() if (problem := overwrite_problem(group, rows, changed[group]))]
 
 
 def delete_topic_offsets(kafka: Client, group: Group, topic: str) -> None:

@@ -3,7 +3,7 @@
 from argparse import Namespace
 
 from pykbroker.cli.client import topic_changes, topic_facts, topics
-from pykbroker.cli.client.changing.matching import require_same_topics, topic_names
+from pykbroker.cli.client.changing.matching import topic_names, unchanged_topics
 from pykbroker.cli.client.connection import Kafka, describe
 from pykbroker.cli.client.screen import Failure, confirm, result, table, warn
 from pykbroker.client.errors import BrokerError
@@ -22,9 +22,9 @@ def delete(kafka: Kafka, options: Namespace) -> None:
     if not options.dry_run:
         topics.run(kafka, Namespace(**vars(options) | {"names": names}))
         return
-    for name, topic in _counted(kafka, topics.deletable(kafka, names)).items():
-        text = f"Would delete {name} with {topic.readable}."
-        result(options, text, name=name, deleted=False, **topics.count_fields(topic))
+    for topic in topic_facts.counted(kafka, topics.deletable(kafka, names)):
+        text = f"Would delete {topic.name} with {topic.readable}."
+        result(options, text, name=topic.name, deleted=False, **topics.count_fields(topic))
 
 
 def purge(kafka: Kafka, options: Namespace) -> None:
@@ -34,23 +34,19 @@ def purge(kafka: Kafka, options: Namespace) -> None:
     # All topics are checked first, so that a rejection leaves all of them as they are.
     for warning in [warning for topic in chosen for warning in _check_purge(kafka, topic)]:
         warn(warning)
-    counted = _counted(kafka, chosen)
-    counts = {name: topic.readable for name, topic in counted.items()}
+    chosen = topic_facts.counted(kafka, chosen)
     if not (options.dry_run or options.yes):
+        counts = {topic.name: topic.readable for topic in chosen}
         if not options.json:
             table(([name, str(count)] for name, count in counts.items()), figures=(1,))
         confirm(options, f"Delete {Count.total(counts.values())} from {words.names(counts)}?")
-        require_same_topics(kafka, options, names)
+        chosen = unchanged_topics(kafka, options, chosen)
     for topic in chosen:
-        name, count = topic.name, counts[topic.name]
+        name, count = topic.name, topic.readable
         if not options.dry_run:
             _purge(kafka, topic)
         text = f"{'Would delete' if options.dry_run else 'Deleted'} {count} from {name}."
-        result(options, text, name=name, purged=not options.dry_run, **topics.count_fields(counted[name]))
-
-
-def _counted(kafka: Kafka, chosen: list[Topic]) -> dict[str, Topic]:
-    return {topic.name: topic for topic in topic_facts.with_counts(kafka, chosen, topic_facts.sizes(kafka, chosen))}
+        result(options, text, name=name, purged=not options.dry_run, **topics.count_fields(topic))
 
 
 def _check_purge(kafka: Kafka, topic: Topic) -> list[str]:

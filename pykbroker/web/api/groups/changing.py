@@ -1,12 +1,13 @@
 """Changes offsets and deletes groups. It sends ordinary Kafka requests, so the coordinator validates each change."""
 
 import time
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
-from pykbroker.admin.recent_clients import assigned_partitions
+from pykbroker.admin.recent_clients import assigned_by_group, assigned_partitions
 from pykbroker.admin.records.reader import ABORTED, PartitionReader
 from pykbroker.admin.records.scanner import Scanner
 from pykbroker.admin.topics import count_records
@@ -22,7 +23,8 @@ from pykbroker.protocol.messages.delete_groups import DeleteGroupsRequest
 from pykbroker.replica.list_offsets import CONSUMER, offset_for
 from pykbroker.serde import position as moments
 from pykbroker.state.model import Count
-from pykbroker.state.shift import MAX_COUNTED, Shift, Shifted, moved_offset, overwrite_problem, shift_warnings
+from pykbroker.state.previews import MoveBasis, outdated_move
+from pykbroker.state.shift import MAX_COUNTED, Shift, Shifted, overwrite_problem, reset_warnings, shift_warnings
 from pykbroker.text import words
 from pykbroker.text.globs import select
 from pykbroker.web.api.endpoint import endpoint
@@ -30,9 +32,11 @@ from pykbroker.web.api.flow.group import Group
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.flow.topic import Partition
 from pykbroker.web.api.groups.detail import find
+from pykbroker.web.api.groups.progress import progress_of
 
 Offsets = dict[str, dict[int, int]]  # by topic and partition
 Partitions = dict[tuple[str, int], Partition]
+Span = tuple[str, int, int, int]  # a topic, a partition, and the start and end of a range of offsets
 _COMMIT_BY_NAME = 9  # later versions of OffsetCommit take topic ids
 _MAX_PARTITIONS = 2000
 
@@ -48,7 +52,8 @@ class OffsetMove(NamedTuple):
     new: int
     again: int
     skipped: int
-    is_exact: bool = True
+    is_exact: bool
+    basis: MoveBasis
 
 
 class OffsetPlan(NamedTuple):
@@ -60,10 +65,11 @@ class OffsetPlan(NamedTuple):
 
 
 class MatchingGroup(NamedTuple):
-    """A group that a glob matches. It can be deleted only if it has no `members`."""
+    """A group that a glob matches. It can be deleted only if it has no `members`, and no other `obstacle`."""
 
     name: str
     members: int
+    obstacle: str | None
 
 
 @broker_call
@@ -167,7 +173,7 @@ async def _stopped(cluster: Cluster, name: str, deed: str) -> tuple[Group, int]:
     return group, coordinator
 
 
-async def _partitions(cluster: Cluster, wanted: dict[str, list[int] | None]) -> Partitions:
+async def _partitions(cluster: Cluster, wanted: Mapping[str, list[int] | None]) -> Partitions:
     """Looks up the wanted partitions, and checks that each has a leader. None means all partitions of a topic."""
     topics, found = (await cluster.part(Flow).picture()).topics, {}
     for name, numbers in wanted.items():
@@ -193,17 +199,49 @@ async def _chosen(cluster: Cluster, group: Group, topic: str, partition: int | N
     return await _partitions(cluster, dict.fromkeys(topics, None if partition is None else [partition]))
 
 
-async def _targets(cluster: Cluster, partitions: Partitions, to: moments.Position) -> dict[tuple[str, int], int]:
+class _Standing(NamedTuple):
+    """Where a group is in one partition. `finished` is as in Progress."""
+
+    leader: int
+    stable: int
+    basis: MoveBasis
+    finished: tuple[tuple[int, int], ...]
+
+
+async def _standings(cluster: Cluster, group: Group, partitions: Partitions) -> dict[TopicPartition, _Standing]:
+    """Copies what a plan needs from the sample, which changes while the plan is made."""
+    topics = (await cluster.part(Flow).picture()).topics
+    sampled = {key: (topics[key[0]].id, partition.leader, partition.last) for key, partition in partitions.items()}
+    progress = await progress_of(cluster, group.state, list(partitions))
+    standings = {}
+    for key, (topic_id, leader, last) in sampled.items():
+        offset, finished, is_known = progress[key]
+        if not is_known:
+            raise LookupError(
+                f"The page cannot reach the share coordinator for {TopicPartition(*key)}. Try again, or use "
+                "kafka-share-groups.sh if that broker was started separately."
+            )
+        assert leader is not None
+        basis = MoveBasis(topic_id, last.start, last.end, offset, sum(end - start for start, end in finished))
+        standings[TopicPartition(*key)] = _Standing(leader, last.end - last.readable.held_back, basis, finished)
+    return standings
+
+
+async def _targets(
+    cluster: Cluster, partitions: dict[TopicPartition, _Standing], to: moments.Position
+) -> dict[TopicPartition, int]:
     if to.kind != "time":
-        return {key: to.within(partition.last.start, partition.last.end) for key, partition in partitions.items()}
-    targets = {key: partition.last.end for key, partition in partitions.items()}
+        return {key: to.within(partition.basis.start, partition.basis.end) for key, partition in partitions.items()}
+    targets = {key: partition.basis.end for key, partition in partitions.items()}
     led = {
         number: [key for key, partition in partitions.items() if partition.leader == number]
         for number in cluster.brokers.ids
     }
     for leader, keys in led.items():
-        found = await cluster.brokers.call(leader, offsets_at, keys, to.number) if keys else []
-        targets |= {key: offset for key, offset in zip(keys, found, strict=True) if offset >= 0}
+        found = (
+            await cluster.brokers.call(leader, offsets_at, [(topic, n) for topic, n in keys], to.number) if keys else []
+        )
+        targets |= {key: offset for key, offset in zip(keys, found, strict=True) if 0 <= offset < targets[key]}
     return targets
 
 
@@ -214,6 +252,46 @@ def _between(low: Count | None, high: Count | None, offsets: int) -> Count:
     held_back = low.held_back - high.held_back
     records = min(offsets, low.records - (high.records if high.is_exact else 0) + held_back)
     return Count(records, not records or (low.is_exact and high.is_exact and not held_back))
+
+
+async def _count_spans(cluster: Cluster, spans: list[Span]) -> dict[Span, Count]:
+    counts = await count_records(cluster, [(topic, number, at) for topic, number, *span in spans for at in span])
+    return {
+        (topic, number, low, high): _between(
+            counts.get((topic, number, low)), counts.get((topic, number, high)), high - low
+        )
+        for topic, number, low, high in spans
+    }
+
+
+async def _add_finished(cluster: Cluster, plan: OffsetPlan, standings: dict[TopicPartition, _Standing]) -> None:
+    """Corrects a plan for the records that a share group has finished out of order.
+
+    Those before the new offset are not skipped. The others are read again, because setting an offset forgets them.
+    """
+    before: dict[Span, int] = {}  # each with the index of its move
+    after: dict[Span, int] = {}
+    for index, move in enumerate(plan.moves):
+        if move.partition in plan.offsets.get(move.topic, ()):
+            for start, end in standings[TopicPartition(move.topic, move.partition)].finished:
+                for spans, low, high in (before, start, min(end, move.new)), (after, max(start, move.new), end):
+                    if (low := max(low, move.basis.start)) < high:
+                        spans[move.topic, move.partition, low, high] = index
+    for span, (records, is_exact, _) in (await _count_spans(cluster, [*before, *after])).items():
+        index = before[span] if span in before else after[span]
+        move = plan.moves[index]._replace(is_exact=plan.moves[index].is_exact and is_exact)
+        if span in after:
+            move = move._replace(again=move.again + records)
+        elif is_exact:
+            move = move._replace(skipped=max(move.skipped - records, 0))
+        plan.moves[index] = move
+    if after:
+        plan.warnings.append("The group has finished some records after the new offset, and will read them again.")
+
+
+async def _require_no_assigned(cluster: Cluster, name: str, partitions: list[TopicPartition] | None = None) -> None:
+    if problem := overwrite_problem(name, await assigned_partitions(cluster, name), partitions):
+        raise LookupError(f"Nothing was changed, because {problem}")
 
 
 @endpoint("GET", "/api/groups/plan")
@@ -235,18 +313,19 @@ async def plan_offsets(
     plan = OffsetPlan([], {}, [])
     position = moments.parse(to, time.time(), utc_offset, utc_offset_changes, plan.warnings.append)
     group = await find(cluster, name, fresh=True)
-    partitions = await _chosen(cluster, group, topic, partition)
-    spans = {
-        key: (min(max(group.state.offset(*key) or 0, partitions[key].last.start), partitions[key].last.end), new)
-        for key, new in (await _targets(cluster, partitions, position)).items()
-    }
-    counts = await count_records(cluster, [(*key, offset) for key, span in spans.items() for offset in span])
-    for key, (begin, new) in spans.items():
-        low, high = sorted((begin, new))
-        records, is_exact, _ = _between(counts.get((*key, low)), counts.get((*key, high)), high - low)
-        again, skipped = (records, 0) if new < begin else (0, records)
-        plan.moves.append(OffsetMove(*key, group.state.offset(*key), new, again, skipped, is_exact))
-        plan.offsets.setdefault(key[0], {})[key[1]] = new
+    standings = await _standings(cluster, group, await _chosen(cluster, group, topic, partition))
+    targets = await _targets(cluster, standings, position)
+    bases = {key: standing.basis for key, standing in standings.items()}
+    begins = {key: min(max(basis.offset or 0, basis.start), basis.end) for key, basis in bases.items()}
+    spans = {key: (*key, min(begins[key], new), max(begins[key], new)) for key, new in targets.items()}
+    counts = await _count_spans(cluster, list(spans.values()))
+    for key, new in targets.items():
+        records, is_exact, _ = counts[spans[key]]
+        again, skipped = (records, 0) if new < begins[key] else (0, records)
+        plan.moves.append(OffsetMove(*key, bases[key].offset, new, again, skipped, is_exact, bases[key]))
+        plan.offsets.setdefault(key.topic, {})[key.partition] = new
+    plan.warnings.extend(reset_warnings(position, targets, {key: basis.end for key, basis in bases.items()}))
+    await _add_finished(cluster, plan, standings)
     return plan
 
 
@@ -260,19 +339,18 @@ async def plan_shift(cluster: Cluster, name: str, by: int, topic: str = "", part
         raise ValueError("`by` must not be 0: give 1 to skip a record, or -1 to read one again.")
     group, plan = await find(cluster, name, fresh=True), OffsetPlan([], {}, [])
     results, without_offset = {}, []
-    for (topic_name, number), known in (await _chosen(cluster, group, topic, partition)).items():
-        key, old = TopicPartition(topic_name, number), group.state.offset(topic_name, number)
-        if old is None:
+    standings = await _standings(cluster, group, await _chosen(cluster, group, topic, partition))
+    for key, (leader, stable, basis, _) in standings.items():
+        if (old := basis.offset) is None:
             without_offset.append(key)
             continue
-        assert known.leader is not None
-        new, records, _ = results[key] = await cluster.brokers.call(known.leader, shifted_offset, *key, old, by)
-        stable = known.last.end - known.last.readable.held_back
-        is_exact = not records or (abs(by) <= MAX_COUNTED and min(max(old, new), known.last.end) <= stable)
-        plan.moves.append(OffsetMove(*key, old, new, max(-records, 0), max(records, 0), is_exact))
+        new, records, _ = results[key] = await cluster.brokers.call(leader, shifted_offset, *key, old, by)
+        is_exact = not records or (abs(by) <= MAX_COUNTED and min(max(old, new), basis.end) <= stable)
+        plan.moves.append(OffsetMove(*key, old, new, max(-records, 0), max(records, 0), is_exact, basis))
         if new != old:
-            plan.offsets.setdefault(topic_name, {})[number] = new
+            plan.offsets.setdefault(key.topic, {})[key.partition] = new
     plan.warnings.extend(shift_warnings(by, results, without_offset))
+    await _add_finished(cluster, plan, standings)
     return plan
 
 
@@ -280,17 +358,23 @@ async def plan_shift(cluster: Cluster, name: str, by: int, topic: str = "", part
 async def set_offsets(cluster: Cluster, name: str, offsets: Offsets, shown: tuple[OffsetMove, ...] = ()) -> None:
     """Sets the offsets of a group without members, by topic and partition. GET /api/groups/plan computes them.
 
-    `shown` has the moves of that plan. Nothing is set if the group's offsets have changed since.
+    `shown` has the moves of that plan. Nothing is set if the facts behind them have changed since.
     """
     if any(offset < 0 for rows in offsets.values() for offset in rows.values()):
         raise ValueError("The offset must be 0 or more.")
     keys = [TopicPartition(topic, number) for topic, rows in offsets.items() for number in rows]
-    if problem := overwrite_problem(name, await assigned_partitions(cluster, name), keys):
-        raise LookupError(f"Nothing was changed, because {problem}")
+    await _require_no_assigned(cluster, name, keys)
     group, coordinator = await _stopped(cluster, name, "sets a group's offsets")
-    if moved := moved_offset(group.state, {TopicPartition(move.topic, move.partition): move.old for move in shown}):
-        raise LookupError(f"Nothing was changed, because {moved}. Check the new preview, then confirm.")
     await _partitions(cluster, {topic: list(rows) for topic, rows in offsets.items()})
+    if shown:
+        numbers: dict[str, list[int]] = {}
+        for move in shown:
+            numbers.setdefault(move.topic, []).append(move.partition)
+        standings = await _standings(cluster, group, await _partitions(cluster, numbers))
+        for move in shown:
+            key = TopicPartition(move.topic, move.partition)
+            if change := outdated_move(name, key, move.new, move.basis, standings[key].basis):
+                raise LookupError(f"Nothing was changed, because {change}. Check the new preview, then confirm.")
     await cluster.brokers.call(
         coordinator, alter_share_offsets if group.state.type == SHARE else commit_offsets, name, offsets
     )
@@ -301,6 +385,7 @@ async def set_offsets(cluster: Cluster, name: str, offsets: Offsets, shown: tupl
 @endpoint("POST", "/api/groups/delete")
 async def delete_group(cluster: Cluster, name: str) -> None:
     """Deletes a group without members, and its offsets."""
+    await _require_no_assigned(cluster, name)
     _, coordinator = await _stopped(cluster, name, "deletes a group")
     await cluster.brokers.call(coordinator, delete, name)
     await cluster.part(Flow).picture(fresh=True)
@@ -316,6 +401,7 @@ async def delete_topic_offsets(cluster: Cluster, name: str, topic: str) -> None:
         await _stopped(cluster, name, "deletes a share group's offsets")
         await cluster.brokers.call(coordinator, delete_share_offsets, name, topic)
     else:
+        await _require_no_assigned(cluster, name, [TopicPartition(topic, number) for number in numbers])
         await cluster.brokers.call(coordinator, delete_committed_offsets, name, topic, numbers)
     await cluster.part(Flow).picture(fresh=True)
 
@@ -326,6 +412,10 @@ async def matching_groups(cluster: Cluster, glob: str, kind: str = "") -> list[M
 
     `kind` is classic, consumer, share or streams.
     """
+    assigned = await assigned_by_group(cluster)
     groups = (await cluster.part(Flow).picture(fresh=True)).groups
     names = select(glob, (name for name, group in groups.items() if kind in ("", group.state.type))).names
-    return [MatchingGroup(name, len(groups[name].state.members)) for name in names]
+    return [
+        MatchingGroup(name, len(groups[name].state.members), overwrite_problem(name, assigned.get(name, ())))
+        for name in names
+    ]

@@ -13,6 +13,7 @@ from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.group import HISTORY, Group
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.groups.listing import GroupSummary, summary_of
+from pykbroker.web.api.groups.progress import progress_of
 from pykbroker.web.api.listing import page_of
 
 _MAX_LINES = 12
@@ -32,9 +33,9 @@ class Member(NamedTuple):
 
 
 class GroupPartition(NamedTuple):
-    """`offset`: the committed one, or a share group's start offset. `start` and `end` are null without a leader.
+    """`offset`: the committed one, or the first that a share group has not finished.
 
-    `unread`: the records among the `lag` offsets.
+    `start` and `end` are null without a leader. `unread`: the records among the `lag` offsets.
     """
 
     topic: str
@@ -92,11 +93,11 @@ def _member(member: model.Member) -> Member:
     return Member(member.id, member.client, member.host, listed, dict(member.tasks))
 
 
-def _row(group: Group, topic: str, number: int) -> GroupPartition:
+def _row(group: Group, topic: str, number: int, offset: int | None) -> GroupPartition:
     position, partition = group.positions[topic, number], TopicPartition(topic, number)
     start, end = (None, None) if (offsets := position.partition.offsets) is None else (offsets.start, offsets.end)
     clients = [member.client for member in group.state.members if partition in member.partitions]
-    return GroupPartition(topic, number, start, position.offset, end, position.lag, sorted(clients), position.unread)
+    return GroupPartition(topic, number, start, offset, end, position.lag, sorted(clients), position.unread)
 
 
 def _history(group: Group, keys: list[tuple[str, int]]) -> tuple[int, list[LagLine]]:
@@ -115,6 +116,8 @@ def _history(group: Group, keys: list[tuple[str, int]]) -> tuple[int, list[LagLi
 async def group_detail(cluster: Cluster, name: str, skip: int = 0, limit: int = 100) -> GroupDetail:
     """Returns a group's members, offsets and lag history. `skip` and `limit` page through its partitions."""
     group = await find(cluster, name)
+    progress = await progress_of(cluster, group.state, list(group.positions))
+    offsets = {key: at.offset for key, at in progress.items()}
     state, keys = group.state, list(group.positions)[page_of(skip, limit)]
     members = sorted(state.members, key=lambda member: (bool(member.partitions), member.client, member.id))[
         :_MAX_MEMBERS
@@ -128,8 +131,12 @@ async def group_detail(cluster: Cluster, name: str, skip: int = 0, limit: int = 
         [_member(member) for member in members],
         list(state.topology),
         group.missing,
-        sum(max(at.partition.last.start - at.offset, 0) for at in group.positions.values() if at.offset is not None),
+        sum(
+            max(at.partition.last.start - offset, 0)
+            for key, at in group.positions.items()
+            if (offset := offsets.get(key)) is not None
+        ),
         len(group.positions),
-        [_row(group, *key) for key in keys],
+        [_row(group, *key, offsets.get(key)) for key in keys],
         *_history(group, keys),
     )

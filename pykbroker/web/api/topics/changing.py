@@ -13,19 +13,22 @@ from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_internal
 from pykbroker.pending import give_way
 from pykbroker.state.deleting import purge_warnings, select_topics
 from pykbroker.state.model import Count
+from pykbroker.state.previews import TopicBasis, outdated_topic
 from pykbroker.state.replicas import too_many_replicas_advice
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.sampling import Flow
+from pykbroker.web.api.flow.topic import Topic
 from pykbroker.web.api.records.producing import existing_target
 from pykbroker.web.api.topics.checking import without_units
 
 
 class MatchingTopic(NamedTuple):
-    """A topic that a glob matches. `warnings` are the side effects of emptying it."""
+    """The preview of deleting or emptying a topic. `warnings` are the side effects of emptying it."""
 
     name: str
     readable: Count
     warnings: list[str]
+    basis: TopicBasis
 
 
 @broker_call
@@ -52,15 +55,36 @@ async def list_matching_topics(cluster: Cluster, glob: str) -> list[MatchingTopi
     Leaves out internal topics and `_schemas`.
     """
     topics = (await cluster.part(Flow).picture(fresh=True)).topics
-    counts = {name: topics[name].readable for name in select_topics(glob, topics).names}
-    warnings = await _purge_warnings(cluster, list(counts))
-    return [MatchingTopic(name, count, warnings[name]) for name, count in counts.items()]
+    return await _previews(cluster, [topics[name] for name in select_topics(glob, topics).names])
 
 
-@endpoint("GET", "/api/topics/check_empty")
-async def check_empty(cluster: Cluster, name: str) -> list[str]:
-    """Returns the side effects of emptying a topic. Changes nothing."""
-    return (await _purge_warnings(cluster, [name]))[name]
+@endpoint("GET", "/api/topics/preview")
+async def preview_topic(cluster: Cluster, name: str) -> MatchingTopic:
+    """Returns what deleting or emptying a topic would remove. Counts only the partitions with a reachable leader."""
+    if (topic := (await cluster.part(Flow).picture(fresh=True)).topics.get(name)) is None:
+        raise LookupError(f"There is no topic {name!r}.")
+    reachable = Count.total(partition.offsets.readable for partition in topic.partitions if partition.offsets)
+    return (await _previews(cluster, [topic]))[0]._replace(readable=reachable)
+
+
+@endpoint("POST", "/api/topics/check_preview")
+async def check_preview(cluster: Cluster, shown: dict[str, TopicBasis]) -> None:
+    """Fails if a topic is no longer as its preview has shown it. `shown` has the `basis` of each topic."""
+    topics = (await cluster.part(Flow).picture(fresh=True)).topics
+    for name, basis in shown.items():
+        if change := outdated_topic(name, basis, _basis(topics[name]) if name in topics else None):
+            raise LookupError(f"Nothing was changed, because {change}. Check the new preview, then confirm.")
+
+
+def _basis(topic: Topic) -> TopicBasis:
+    starts = [None if partition.leader is None else partition.last.start for partition in topic.partitions]
+    return TopicBasis(topic.id, starts, topic.readable)
+
+
+async def _previews(cluster: Cluster, topics: list[Topic]) -> list[MatchingTopic]:
+    bases = {topic.name: _basis(topic) for topic in topics}
+    warnings = await _purge_warnings(cluster, list(bases))
+    return [MatchingTopic(name, basis.readable, warnings[name], basis) for name, basis in bases.items()]
 
 
 async def _purge_warnings(cluster: Cluster, topics: list[str]) -> dict[str, list[str]]:

@@ -11,15 +11,16 @@ const HINT = "Must match the whole name, including case. * matches any text, and
 
 // `path` changes one topic or group. `obstacle(row)` returns why it cannot, and `warnings(row)` the side effects.
 // `uncounted` is a warning that applies while the page cannot reach a broker.
-// `listed` has the rows that the list shows.
+// `check(rows)` fails if the rows are outdated. `listed` has the rows that the list shows.
 export function changeMatching(view, change, listed) {
-  const { action, done, path, effect, columns, obstacle, warnings, uncounted } = change;
+  const { action, done, path, effect, columns, obstacle, warnings, uncounted, check } = change;
   const kind = change.noun === "group" ? view.query.kind : null;
   const noun = kind ? `${kind} group` : change.noun;
   const [outcome, list] = [h("p.say", { role: "status" }), h("div.offset-plan")];
   let rows, timer;
   let edits = 0;
 
+  // Returns the error, if the matches cannot be listed.
   async function preview() {
     const [edit, glob] = [edits, box.querySelector("input").value];
     const ask = () => Promise.all([view.get(`${change.noun}s/matching`, { glob, kind }), view.get("about")]);
@@ -33,6 +34,7 @@ export function changeMatching(view, change, listed) {
       uncounted && rows.length > 0 && uncheckedBrokers(about).length > 0 && warning(uncounted),
       rows.flatMap((row) => obstacle?.(row) || warnings?.(row) || []).map((text) => warning(text)),
       rows.length > 0 && table(`Matching ${noun}s`, [["Name", (row) => row.name, "wide"], ...columns], rows));
+    return answer.error;
   }
 
   function oninput() {
@@ -44,15 +46,20 @@ export function changeMatching(view, change, listed) {
 
   // Only what the preview has shown is changed, and only while the glob matches the same names.
   async function submit(_, signal) {
-    if (!rows?.length) throw new Error("Nothing was changed. Check the preview, then confirm.");
+    if (!rows?.length) {
+      if (rows) await preview(); // the last attempt may have failed
+      throw new Error("Nothing was changed. Check the preview, then confirm.");
+    }
     const names = () => JSON.stringify(rows?.map((row) => row.name));
-    const shown = names();
-    await preview();
+    const [shown, shownRows] = [names(), rows];
+    const failure = await preview();
+    if (failure) throw new Error(`Nothing was changed. ${failure.message}`);
     if (names() !== shown) {
       throw new Error(`Nothing was changed, because other ${noun}s match now. Check the new preview, then confirm.`);
     }
     const [chosen, problem] = [rows, obstacle && rows.map(obstacle).find(Boolean)];
     if (problem) throw new Error(`Nothing was changed. ${problem}`);
+    await check?.(shownRows);
     let changed = 0;
     try {
       for (const { name } of chosen) {

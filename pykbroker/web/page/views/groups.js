@@ -15,7 +15,7 @@ const COLUMNS = [
   ["Type", (group) => group.type, "dim hide"],
   ["State", (group) => group.state, "dim hide"],
   ["Consume rate", (group) => estimatedRate(group.rate), "n hide"],
-  ["Lag", ({ unread, unknown_partitions }) => (unread ? counted(unread) + (unknown_partitions ? "+" : "") : "unknown"), "n"],
+  ["Lag", lag, "n"],
 ];
 
 const DELETING = {
@@ -25,8 +25,16 @@ const DELETING = {
   path: "groups/delete",
   effect: "Committed offsets will be deleted. Topics and records are kept.",
   columns: [["Members", (group) => number(group.members), "n"]],
-  obstacle: ({ name, members }) => members > 0 && `${name} has ${count(members, "member")}. Stop its consumers first.`,
+  obstacle: ({ name, members, obstacle }) => (members > 0
+    ? `${name} has ${count(members, "member")}. Stop its consumers first.`
+    : obstacle && `${name} cannot be deleted, because ${obstacle}`),
 };
+
+function lag({ unread, unknown_partitions: unknown }) {
+  if (!unread) return "unknown";
+  if (!unknown) return counted(unread);
+  return unread.is_exact ? `at least ${counted(unread)}` : `${counted(unread)}, unknown in ${count(unknown, "partition")}`;
+}
 
 export function topicsOf({ topics, topic_count: all }) {
   return [commas(Object.keys(topics).slice(0, 3).map(topicLink)), all > 3 && ` and ${number(all - 3)} more`];

@@ -47,7 +47,7 @@ export default function (view) {
         button("Edit configs", () => editConfigs(view, topic)),
         button("Add partitions", () => addPartitions(view, topic)),
         !topic.loss_warning && actionButton("Empty topic", () => emptyTopic(view, topic, finder)),
-        !topic.loss_warning && button("Delete topic", () => deleteTopic(topic))]),
+        !topic.loss_warning && actionButton("Delete topic", () => deleteTopic(view, topic))]),
       summary(topic, subjects, finder.page?.rows ?? []),
       isPartial(topic) && h("p.amber", UNCOUNTED),
       told,

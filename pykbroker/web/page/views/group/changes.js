@@ -28,7 +28,7 @@ export function shiftOffsets(view, { summary }) {
   const hint = "In each selected partition, 1 skips one record, and -1 reads one record again.";
   const target = field("Shift by", input("by", { type: "number", value: 1, required: true }), hint);
   moveOffsets(view, summary, "Shift", target, (values) =>
-    view.get("groups/plan_shift", { ...values, by: values.by || 0 }));
+    view.get("groups/plan_shift", { ...values, by: Number(values.by) }));
 }
 
 // `getPlan` gets the group's name and the values of the form, which begins with the field `target`.
@@ -39,9 +39,9 @@ function moveOffsets(view, { name, topics, members }, verb, target, getPlan) {
 
   async function preview() {
     const [edit, values] = [edits, Object.fromEntries(new FormData(box.querySelector("form")))];
-    const fraction = [...box.querySelectorAll("input")].find((control) => control.validity.stepMismatch);
-    const answer = fraction ? { error: new Error(`${fraction.value} is not a whole number.`) }
-      : await getPlan({ name, ...values }).catch((error) => ({ error }));
+    const problem = [...box.querySelectorAll("input[type=number]")].map(numberProblem).find(Boolean);
+    const answer = problem ? { error: new Error(problem) }
+      : await getPlan({ name, ...values, partition: values.partition && Number(values.partition) }).catch((error) => ({ error }));
     if (edit !== edits) return;
     plan = answer.error ? null : answer;
     show(outcome, plan ? effect(plan.moves) : h("span.red", prose(answer.error.message)));
@@ -57,7 +57,7 @@ function moveOffsets(view, { name, topics, members }, verb, target, getPlan) {
     timer = setTimeout(preview, TYPING_PAUSE);
   }
 
-  // Only offsets that the preview has shown are set, and only while the group is where the preview saw it.
+  // Only offsets that the preview has shown are set, and only while its facts still apply.
   async function submit() {
     if (!plan) throw new Error("Nothing was changed. Check the preview, then confirm.");
     if (!Object.keys(plan.offsets).length) throw new Error("No offset would change.");
@@ -81,6 +81,12 @@ function moveOffsets(view, { name, topics, members }, verb, target, getPlan) {
     outcome, moves), `${verb} offsets`, submit);
   box.querySelector("input").select();
   preview();
+}
+
+function numberProblem({ value, validity }) {
+  if (validity.badInput) return "Enter a whole number.";
+  if (!Number.isInteger(Number(value))) return `${value} is not a whole number.`;
+  return !Number.isSafeInteger(Number(value)) && `${value} has too many digits.`;
 }
 
 const records = (moves, kind) => ({

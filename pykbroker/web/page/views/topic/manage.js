@@ -14,7 +14,6 @@ export const some = (names, link, most = 5) =>
 
 export const isPartial = ({ listed }) => listed.some((partition) => partition.end == null);
 export const UNCOUNTED = "Partitions without a reachable leader are not counted.";
-const lostRecords = (topic) => (isPartial(topic) ? "" : "its ") + topicCount(topic.readable, isPartial(topic));
 
 export function createTopic(view) {
   const figure = { type: "number", min: 1, placeholder: "The broker's default" };
@@ -34,26 +33,44 @@ export function createTopic(view) {
   });
 }
 
-export function deleteTopic(topic) {
-  const { name } = topic;
-  dialog(`Delete the topic ${name}?`, [
-    h("p", `This permanently deletes the topic, ${lostRecords(topic)} and its committed offsets.`),
-    isPartial(topic) && warning(UNCOUNTED),
-  ], "Delete", async () => {
+export const checkPreview = (previews) =>
+  post("topics/check_preview", { shown: Object.fromEntries(previews.map(({ name, basis }) => [name, basis])) });
+
+// Runs `act` only if the topic is still as the dialog shows it. `describe` gets the lost records and the side effects.
+async function confirmLoss(view, name, action, describe, act) {
+  const content = h("div");
+  let shown;
+  async function preview() {
+    shown = await view.get("topics/preview", { name });
+    const isIncomplete = shown.basis.starts.includes(null);
+    const lost = (isIncomplete ? "" : "its ") + topicCount(shown.readable, isIncomplete);
+    show(content, describe(lost, shown.warnings), isIncomplete && warning(UNCOUNTED));
+  }
+  await preview();
+  dialog(`${action} the topic ${name}?`, content, action, async () => {
+    await checkPreview([shown]).catch(async (error) => {
+      await preview();
+      throw error;
+    });
+    await act();
+  });
+}
+
+export function deleteTopic(view, { name }) {
+  const describe = (lost) => h("p", `This permanently deletes the topic, ${lost} and its committed offsets.`);
+  return confirmLoss(view, name, "Delete", describe, async () => {
     await post("topics/delete", { name });
     toast(`Deleted ${name}.`);
     location.hash = href("topics");
   });
 }
 
-export async function emptyTopic(view, topic, finder) {
-  const { name } = topic;
-  const warnings = await view.get("topics/check_empty", { name });
-  dialog(`Empty the topic ${name}?`, [
-    h("p", `This permanently deletes ${lostRecords(topic)}. The topic's configs and committed offsets are kept.`),
-    isPartial(topic) && warning(UNCOUNTED),
+export function emptyTopic(view, { name }, finder) {
+  const describe = (lost, warnings) => [
+    h("p", `This permanently deletes ${lost}. The topic's configs and committed offsets are kept.`),
     warnings.map((text) => warning(text)),
-  ], "Empty", async () => {
+  ];
+  return confirmLoss(view, name, "Empty", describe, async () => {
     await post("topics/empty", { name });
     toast(`Emptied ${name}.`);
     finder.restart();

@@ -179,7 +179,7 @@ MOVERS = [("page", kind) for kind in ("share", "classic", "share", "consumer", "
 MOVERS += [("command", kind) for kind in ("classic", "consumer", "streams")]  # it rejects a share group
 
 
-@pytest.mark.parametrize("seed", seeds(18))
+@pytest.mark.parametrize("seed", seeds(27))
 def test_a_group_reads_what_the_preview_of_a_move_has_shown(kit, history, command, seed):
     random, name, (front, kind) = Random(seed), history.name, MOVERS[seed % len(MOVERS)]
     history.write(random.randint(8, 12))
@@ -196,7 +196,7 @@ def test_a_group_reads_what_the_preview_of_a_move_has_shown(kit, history, comman
         target = {"start": history.start, "4": 4, "-2": end - 2}.get(to, end)
     else:
         target = min(max(first + by, history.start), end)
-    change = random.choice(["none", "write", "write", "trim", "trim", "read", "recreate"])
+    change = ("none", "write", "read", "trim", "trim", "write", "recreate")[seed % 7]
     is_outdated = change in ("read", "recreate") or (change == "trim" and min(first, target) == history.start)
 
     def meanwhile():
@@ -226,7 +226,8 @@ def test_a_group_reads_what_the_preview_of_a_move_has_shown(kit, history, comman
         assert shown == (len(received & history.finished), len(unread - received))
         assert received >= set(range(end, end + 2 * (change == "write")))
     elif change != "recreate":
-        assert history.read() == history.unread
+        expected = history.unread  # read() may add a record
+        assert history.read() == expected
 
 
 @pytest.mark.parametrize("seed", seeds(9))

@@ -35,10 +35,9 @@ export async function post(path, body = {}, signal) {
   return resultOf(await request(path, { method: "POST", body: JSON.stringify(body), signal }));
 }
 
-// Posts a request that writes records. Repeating it after a lost response would write them twice.
-export async function write(path, body) {
+// Posts records. A retry after a lost response, also a proxy's, would double them.
+export function write(path, body) {
   return post(path, body).catch((error) => {
-    // No status means that the body was cut off. A proxy responds with 502 or 504 if it has lost the response.
     if (error.status && ![502, 504].includes(error.status)) throw error;
     throw failure(`The write may have happened. Check the topic before you try again. ${error.message}`, error.status);
   });

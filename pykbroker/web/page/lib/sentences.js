@@ -19,21 +19,19 @@ export const getEvents = (view) => view.get("events", { fresh: false });
 export const isProblem = (event) => !event.ended && event.level !== "info";
 
 // Returns the events, a `gap` that says why some may be missing, and the text to show if there are `none`.
-// That text claims only what the brokers have checked. A list with events has a `note` after a restart.
+// That text claims only what the brokers have checked.
 export async function getProblems(view) {
   const [events, about] = await Promise.all([getEvents(view), view.get("about")]);
   const keys = new Set(events.map(keyOf));
   if (knownKeys.some((key) => !keys.has(key))) report.expires = 0; // a broker has probably restarted
   knownKeys = [...keys];
   const gap = await whyIncomplete(view, about);
-  const started = report.recent?.restarted_at && `A broker started ${ago(report.recent.restarted_at * 1000)}.`;
-  if (events.length) return { events, gap, note: started && `${started} Only its log has its earlier problems.` };
+  const restart = report.recent?.restarted_at;
+  const since = restart && `since a broker started ${ago(restart * 1000)}. Only its log has the earlier ones. `;
+  if (events.length) return { events, gap, note: since && `Some problems are listed only ${since}` };
   const none = (text) => [text, h("a", { href: href("wire") }, "Wire"), " shows each client's requests."];
   if (gap) return { events, gap, none: none() };
-  if (report.recent?.restarted_at) {
-    const since = `since a broker started ${ago(report.recent.restarted_at * 1000)}`;
-    return { events, none: none(`No problem detected ${since}. Only its log has the earlier ones. `) };
-  }
+  if (since) return { events, none: none(`No problem detected ${since}`) };
   if (!(await view.get("users/connections", { limit: 1 })).total) {
     return { events, none: none("No client is connected. Problems appear here when pykbroker detects them. ") };
   }

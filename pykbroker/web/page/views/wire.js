@@ -146,10 +146,9 @@ class Wire {
   async save() {
     if (this.isSaving) return;
     this.isSaving = true;
-    const showProgress = (requests) => toast(`Downloading: ${count(requests, "request")} so far`);
     this.draw();
     try {
-      toast(await save(this.source, { ...this.wanted, before: this.pages[0] }, showProgress));
+      toast(await save(this.source, { ...this.wanted, before: this.pages[0] }));
     } finally {
       this.isSaving = false;
       this.draw();

@@ -167,7 +167,7 @@ export class Finder {
   }
 
   // Searches one quick step back from the end, so the cost is independent of the rate. Slow steps repeat less often.
-  // With a filter, it continues until it has searched all new records or found enough for a page.
+  // A filtered view skips nothing until its page is full.
   async #tail(page) {
     const began = performance.now();
     if (began < page.restsUntil) return;

@@ -40,8 +40,7 @@ const lacksMessage = (choice) => choice?.format === "PROTOBUF" && !choice.type &
 function chooser(role, choices, onchoice) {
   const label = ({ type, subject, version, format, id, message, is_deleted }) => type ? `${type} (project file, no schema id)` :
     `${subject}, version ${version}${is_deleted ? ", soft-deleted" : ""} ` +
-    `(${schemaFormat(format)}, id ${id}${message ? `, message ${message}` : ""})` +
-    (lacksMessage({ format, message }) ? ": choose a message" : "");
+    `(${schemaFormat(format)}, id ${id}${message ? `, message ${message}` : format === "PROTOBUF" ? ", no message chosen" : ""})`;
   const status = h("div", { role: "status" });
   const select = h("select", { name: `${role}_schema`, onchange },
     choices.map((choice) => h("option", label(choice))), h("option", "No schema"));
@@ -58,7 +57,6 @@ function chooser(role, choices, onchoice) {
     parameters(needsMessage) {
       if (!chosen()) return choices.length > 0 && { [`${prefix}raw`]: true };
       if (needsMessage && lacksMessage(chosen())) {
-        select.focus();
         throw new Error(`The schema has several messages. Choose one under “Schema of the ${role}”.`);
       }
       return { [`${prefix}schema`]: chosen().id, [`${prefix}message`]: chosen().message };
@@ -74,8 +72,7 @@ function editor(role, choices, title, control, layOut, plainHint) {
     if (control.value === example) control.value = example = choice?.example ? layOut(choice.example) : "";
     const encoded = choice && (choice.type ? `JSON, which is encoded as ${choice.type}.`
       : `JSON, which is encoded with the schema (${schemaFormat(choice.format)}).`);
-    const noExample = lacksMessage(choice) ? " Choose a message above." : " No example could be made for it.";
-    show(hint, encoded ?? plainHint, choice && !choice.example && noExample);
+    show(hint, encoded ?? plainHint, choice && !choice.example && !lacksMessage(choice) && " No example could be made for it.");
   });
   return { element: [element, field(title, control, hint)], parameters };
 }

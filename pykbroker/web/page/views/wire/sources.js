@@ -2,7 +2,7 @@
 
 import { post } from "../../lib/api.js";
 import { bytes, count } from "../../lib/format.js";
-import { download } from "../../lib/parts.js";
+import { download, toast } from "../../lib/parts.js";
 
 const FORMAT = "pykbroker wire";
 const VERSION = 1;
@@ -108,8 +108,7 @@ export class Saved {
 }
 
 // Downloads the newest matching requests, one per line, and returns a status message.
-// Calls `onProgress` with the number of requests so far.
-export async function save(source, wanted, onProgress) {
+export async function save(source, wanted) {
   const [lines, errors] = [[], new Map()];
   let [found, size] = [{ older: wanted.before }, 0];
   do {
@@ -120,7 +119,7 @@ export async function save(source, wanted, onProgress) {
       size += lines.at(-1).length;
       errors.set(row.client, (errors.get(row.client) ?? 0) + (row.error ? 1 : 0));
     }
-    onProgress(lines.length);
+    toast(`Downloading: ${count(lines.length, "request")}`);
   } while (found.older != null && lines.length < MAX_SAVED && size < MAX_FILE_BYTES / 4);
   if (!lines.length) return "There are no requests to download.";
   const clients = (await source.clients(wanted.client, 1000)).clients

@@ -7,7 +7,8 @@ An older connection is the member's only if the consumer that has joined can hav
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from functools import cached_property
 from math import inf
 from operator import itemgetter
 from typing import Any, NamedTuple
@@ -24,10 +25,11 @@ from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.state.groups import parse_classic
-from pykbroker.state.model import Group, Member
+from pykbroker.state.model import Group, Member, Offsets
 
 _NOTED_AT_START = (ApiKey.FETCH, ApiKey.SHARE_FETCH, ApiKey.LIST_OFFSETS, ApiKey.FIND_COORDINATOR)
 _NOTED_AT_END = (ApiKey.SHARE_FETCH, ApiKey.JOIN_GROUP, ApiKey.SYNC_GROUP, ApiKey.CONSUMER_GROUP_HEARTBEAT)
+_OUT_OF_RANGE = -1
 _MAX_MEMBERS = 1_000  # members that are remembered per client id
 _MAX_CONNECTIONS = 100  # connections that are remembered per client id and partition
 FIRST_FETCH_SECONDS = 2.0  # how long a member usually needs to fetch from a partition that it has got
@@ -63,7 +65,8 @@ class Activity(NamedTuple):
     `polled`: the last fetch, by API. `fetched`: the first and the last fetch, by partition name and connection.
     `offsets`: the last fetch offset, by partition name. `listed`: the last ListOffsets, by partition name and
     connection. `looked_up` and `first_looked_up`: the last and the first FindCoordinator, by group.
-    `tenures`, and `sharing`: the last finished ShareFetch, are by member id.
+    `tenures`, and `sharing`: the last finished ShareFetch, are by member id. `reached`: the offset at which the last
+    fetch has left the consumer, by partition name and connection, as far as it is known.
     """
 
     polled: dict[str, float]
@@ -74,10 +77,11 @@ class Activity(NamedTuple):
     listed: dict[str, dict[str, float]]
     looked_up: dict[str, float]
     first_looked_up: dict[str, float]
+    reached: dict[str, dict[str, int]]
 
     @classmethod
     def empty(cls) -> "Activity":
-        return cls({}, {}, {}, {}, {}, {}, {}, {})
+        return cls({}, {}, {}, {}, {}, {}, {}, {}, {})
 
     def add(self, other: "Activity") -> None:
         """Adds what another broker has seen."""
@@ -91,6 +95,8 @@ class Activity(NamedTuple):
             self.first_looked_up[group] = min(time, self.first_looked_up.get(group, inf))
         for partition, lookups in other.listed.items():
             self.listed.setdefault(partition, {}).update(lookups)
+        for partition, offsets in other.reached.items():
+            self.reached.setdefault(partition, {}).update(offsets)
         for member_id, tenure in other.tenures.items():
             self.tenures[member_id] = self.tenures.get(member_id, tenure).merged(tenure)
         for partition, spans in other.fetched.items():
@@ -105,8 +111,22 @@ class Activity(NamedTuple):
 
     def of_open(self, connections: Container[str]) -> "Activity":
         """Returns a copy in which any other connection still accounts for a rival, but never counts as a member's."""
+        return self._counting(lambda _, connection: connection in connections)
+
+    def in_range(self, logs: Mapping[str, Offsets]) -> "Activity":
+        """Works like of_open(), for the connections whose offset is in the partition's log."""
+
+        def is_in_range(partition: str, connection: str) -> bool:
+            offset, log = self.reached.get(partition, {}).get(connection), logs.get(partition)
+            return offset is None or log is None or log.start <= offset <= max(log.end, log.log_end)
+
+        return self._counting(is_in_range)
+
+    def _counting(self, counts: Callable[[str, str], bool]) -> "Activity":
         fetched = {
-            partition: {name: (first, last if name in connections else -inf) for name, (first, last) in spans.items()}
+            partition: {
+                name: (first, last if counts(partition, name) else -inf) for name, (first, last) in spans.items()
+            }
             for partition, spans in self.fetched.items()
         }
         return self._replace(fetched=fetched)
@@ -114,6 +134,30 @@ class Activity(NamedTuple):
 
 def _last(spans: Mapping[str, tuple[float, float]]) -> float:
     return max((last for _, last in spans.values()), default=-inf)
+
+
+class _Fetch:
+    """A Fetch request. Its response may be large, so it is decoded only when a wait needs it."""
+
+    def __init__(self, exchange: LoggedExchange) -> None:
+        self._exchange = exchange
+
+    def reached(self, partition: str, offset: int | None) -> int | None:
+        """Returns the highest offset that the consumer can have afterwards, or _OUT_OF_RANGE."""
+        return offset if self._exchange.ended is None else self._moved.get(partition, offset)
+
+    @cached_property
+    def _moved(self) -> dict[str, int]:
+        moved: dict[str, int] = {}
+        response, name_of = self._exchange.response, self._exchange.rows("Response").topic_name
+        for topic in response.responses if response else ():
+            for row in topic.partitions:
+                name = f"{topic.topic or name_of(topic.topic_id)}-{row.partition_index}"
+                if row.error_code == ErrorCode.OFFSET_OUT_OF_RANGE:
+                    moved[name] = _OUT_OF_RANGE
+                elif row.records:
+                    moved[name] = row.high_watermark
+        return moved
 
 
 class Fetches(Part):
@@ -125,11 +169,20 @@ class Fetches(Part):
         self.sessions: set[Session] = set()  # the connections that have fetched, until the broker closes them
         self.heard: dict[str, Session] = {}  # the connection of the latest heartbeat, by member id
         self._connected: dict[Session, float] = {}  # the first request of each open connection
+        # The last fetch and its offset, by client id, partition name and connection.
+        self._last: dict[str, dict[str, dict[str, tuple[_Fetch, int | None]]]] = defaultdict(dict)
         requests = kit.part(Requests)
         for exchange in (*requests.kept, *requests.unanswered.values()):
             self._note_connection(exchange)
             self._note(exchange)
         requests.observers.append(self._observe)
+
+    def activity(self, client: str) -> Activity:
+        reached: dict[str, dict[str, int]] = {}
+        for partition, fetches in self._last[client].items():
+            offsets = {name: fetch.reached(partition, offset) for name, (fetch, offset) in fetches.items()}
+            reached[partition] = {name: offset for name, offset in offsets.items() if offset is not None}
+        return self.by_client[client]._replace(reached=reached)
 
     def _note_connection(self, exchange: LoggedExchange) -> None:
         if (session := exchange.session) not in self._connected and not session.has_hung_up:
@@ -157,13 +210,15 @@ class Fetches(Part):
         activity = self.by_client[exchange.client_id or ""]
         if exchange.key == ApiKey.FETCH:
             activity.polled[exchange.api] = exchange.began
-            _note_partitions(exchange, activity)
             if exchange.session in self._connected:
                 self.sessions.add(exchange.session)
             name_of = exchange.rows("Request").topic_name
+            offsets: dict[str, int] = {}
             for topic in request.topics:
                 name = topic.topic or name_of(topic.topic_id) or ""
-                activity.offsets.update({f"{name}-{row.partition}": row.fetch_offset for row in topic.partitions})
+                offsets.update({f"{name}-{row.partition}": row.fetch_offset for row in topic.partitions})
+            activity.offsets.update(offsets)
+            self._note_partitions(exchange, activity, offsets)
         elif exchange.key == ApiKey.SHARE_FETCH:
             activity.polled[exchange.api] = exchange.began
             # Count only finished fetches, because a share group's first fetch sets its start offset.
@@ -179,6 +234,18 @@ class Fetches(Part):
         elif exchange.ended is not None and (response := exchange.response) is not None:
             connected = self._connected.get(exchange.session, exchange.began)
             _note_tenure(exchange, request, response, activity.tenures, connected)
+
+    def _note_partitions(self, exchange: LoggedExchange, activity: Activity, offsets: Mapping[str, int]) -> None:
+        fetch, connection, now = _Fetch(exchange), exchange.session.name, exchange.began
+        for name in _partition_names(exchange):
+            spans = activity.fetched.setdefault(name, {})
+            spans[connection] = spans.pop(connection, (now, now))[0], now
+            fetches = self._last[exchange.client_id or ""].setdefault(name, {})
+            # An incremental fetch leaves out the offsets that have not changed.
+            fetches[connection] = fetch, offsets.get(name, fetches.get(connection, (None, None))[1])
+            if len(spans) > _MAX_CONNECTIONS:
+                oldest = next(iter(spans))
+                del spans[oldest], fetches[oldest]
 
 
 def _note_latest(times: dict[str, float], key: str, time: float) -> None:
@@ -221,18 +288,10 @@ def _note_tenure(
         del tenures[next(iter(tenures))]
 
 
-def _note_partitions(exchange: LoggedExchange, activity: Activity) -> None:
-    for name in _partition_names(exchange):
-        spans, now = activity.fetched.setdefault(name, {}), exchange.began
-        spans[exchange.session.name] = spans.pop(exchange.session.name, (now, now))[0], now
-        if len(spans) > _MAX_CONNECTIONS:
-            del spans[next(iter(spans))]
-
-
 @broker_call
 async def read_activity(local: LocalBroker, clients: list[str]) -> dict[str, Activity]:
-    activities = LocalCluster.of(local).part(Fetches).by_client
-    return {client: activities[client] for client in clients if client in activities}
+    fetches = LocalCluster.of(local).part(Fetches)
+    return {client: fetches.activity(client) for client in clients if client in fetches.by_client}
 
 
 @broker_call

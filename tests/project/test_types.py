@@ -56,12 +56,10 @@ def test_the_kit_writes_and_reads_the_types(project, process):
     assert pickle.loads(pickle.dumps(order)).decoded == ORDER
 
 
-def test_a_subject_can_be_registered_later(kit):
+def test_a_subject_that_is_registered_after_clear_replaces_the_declared_one(kit):
     kit.clear()
-    with pytest.raises(ValueError, match="subject:user cannot be used"):
-        kit.produce("users", {"name": "Al", "age": 3})
-    kit.register_schema("user", USER)
-    assert kit.produce("users", {"name": "Al", "age": 3}).value == b"\4Al\6"
+    kit.register_schema("user", USER | {"fields": USER["fields"][::-1]})
+    assert kit.produce("users", {"name": "Al", "age": 3}).value == b"\6\4Al"
 
 
 def test_a_kit_sees_a_change_of_an_imported_file(tmp_path):

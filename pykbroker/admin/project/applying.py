@@ -3,6 +3,7 @@
 import os
 from contextlib import ExitStack
 from functools import cache
+from importlib import import_module
 from math import inf
 from typing import Final
 
@@ -13,7 +14,7 @@ from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.project import dormant
 from pykbroker.admin.project.served import LEVELS, ServedProject
-from pykbroker.admin.project.state import Conflict, StartState, Warn
+from pykbroker.admin.project.state import Conflict, SchemaFolder, StartState, Warn
 from pykbroker.admin.project.topics import check_missing, create_missing
 from pykbroker.admin.reachability import absence_note
 from pykbroker.config.errors import ConfigError
@@ -21,6 +22,7 @@ from pykbroker.discovery.running import Publication, publish_again
 from pykbroker.discovery.waiting_brokers import WaitingBroker, published_as_waiting
 from pykbroker.errors import KafkaError
 from pykbroker.isolation.kit import get_logger
+from pykbroker.pending import in_thread
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.text import words
 from pykbroker.text.advice import directed
@@ -43,6 +45,8 @@ async def apply(cluster: Cluster, state: StartState, *, is_shared: bool = False)
             LOG.warning("%s", message)
 
     try:
+        if state.schemas is not None:
+            declare_subjects(cluster, state.schemas)
         if state.types or state.rules or state.compatibility:
             from pykbroker.admin.project.types import declare
 
@@ -59,6 +63,19 @@ async def apply(cluster: Cluster, state: StartState, *, is_shared: bool = False)
         if absence := await _absence(cluster, is_exiting=True):
             problem = f"{words.ended(problem)} {absence}"
         raise ConfigError(problem) from error
+
+
+def declare_subjects(cluster: Cluster, folder: SchemaFolder) -> None:
+    """Lets the operations register the folder's subjects again after clear()."""
+    from pykbroker.admin.schemas import DeclaredSubjects
+
+    async def register(subject: str) -> None:
+        await in_thread(lambda: import_module("pykbroker.admin.project.schemas"))
+        from pykbroker.admin.project import schemas
+
+        await schemas.register_subject(cluster, folder, subject)
+
+    cluster.part(DeclaredSubjects).declare(folder.subjects, register)
 
 
 async def _fill_new(cluster: Cluster, state: StartState, warn: Warn) -> None:

@@ -117,6 +117,39 @@ async def register(cluster: Cluster, folder: SchemaFolder, warn: Warn, *, is_see
     folder.report(len(outcomes), sum(is_seeded or outcome.is_new for outcome in outcomes))
 
 
+async def register_subject(cluster: Cluster, folder: SchemaFolder, subject: str) -> None:
+    """Registers the folder's versions of one subject, after those that they import. Raises ValueError."""
+
+    def add(schemas: Schemas) -> None:
+        entries = list(folder.entries)
+        needed = _with_imports(entries, subject)
+        try:
+            # The start has reported the warnings.
+            list(
+                registration.register(
+                    schemas.call, [each for each in entries if each.subject in needed], lambda _: None
+                )
+            )
+        except files.FileError as error:
+            raise ValueError(one_line(f"cannot register the project's schema again after clear(): {error}")) from None
+
+    await with_schemas(cluster, add)
+
+
+def _with_imports(entries: list[files.Entry], subject: str) -> set[str]:
+    """Returns the subject, and the subjects that it imports directly or indirectly."""
+    imports: dict[str, list[str]] = {}
+    for entry in entries:
+        listed = (*entry.content.references, *(entry.saved.references if entry.saved else ()))
+        imports.setdefault(entry.subject, []).extend([*entry.references.values(), *(to for _, to, _ in listed)])
+    needed: set[str] = set()
+    pending = [subject]
+    while pending:
+        needed.add(name := pending.pop())
+        pending += imports.pop(name, ())
+    return needed
+
+
 async def with_schemas(cluster: Cluster, function: Callable[[Schemas], T]) -> T:
     """Runs a blocking function. Raises BrokerUnavailable if the registry fails while other nodes may be starting."""
     registry, has_peers = await registry_of(cluster), bool(cluster.other_brokers)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.project import loading, schemas, types
+from pykbroker.admin.project.applying import declare_subjects
 from pykbroker.admin.project.comparing import compare
 from pykbroker.admin.project.state import StartState, Warn
 from pykbroker.admin.project.topics import create_missing
@@ -31,6 +32,8 @@ async def update(cluster: Cluster, project: Project, state: StartState, warn: Wa
     for name, changes in configs.items():
         await alter_configs(cluster, name, changes)
     await types.declare(cluster, state, warn)
+    if state.schemas:
+        declare_subjects(cluster, state.schemas)
     if files := {each.name: state.files[each.name] for each in _planned(plan, Kind.RECORDS)}:
         await loading.load_once(cluster, files, warn)
     return await compare(cluster, project, state)

@@ -30,6 +30,9 @@ class RoundRobin:
     def of(self, topic: str) -> Iterator[int]:
         return self._counters.setdefault(topic, count())
 
+    async def clear(self) -> None:
+        self._counters.clear()
+
 
 async def send_all(
     cluster: Cluster, target: Target, records: list[NewRecord], batches: list[Batch], progress: Callable[[int], object]

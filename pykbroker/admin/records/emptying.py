@@ -10,7 +10,9 @@ from pykbroker.admin.operation import broker_call
 from pykbroker.admin.records.sending import Target
 from pykbroker.admin.rpc.other_nodes import OtherNodes
 from pykbroker.admin.settling import settle
+from pykbroker.admin.timing.markers import wait_for_own_markers
 from pykbroker.admin.topics import TIMEOUT
+from pykbroker.coordinator.transaction.transaction_metadata import ENDING, ONGOING
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.log.housekeeping_loop import save_start_offsets, wake_in_turns
@@ -20,8 +22,10 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.delete_records import DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic
 from pykbroker.replica.delayed_delete_records import DelayedDeleteRecords
 from pykbroker.replica.partition import TO_HIGH_WATERMARK, Partition
+from pykbroker.text import words
 
 _POLL_INTERVAL = 0.002
+_WHILE_BUSY = (ErrorCode.CONCURRENT_TRANSACTIONS, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
 
 
 async def empty_topic(cluster: Cluster, target: Target) -> None:
@@ -42,9 +46,12 @@ async def empty_topic(cluster: Cluster, target: Target) -> None:
 
 
 async def empty_all(cluster: Cluster) -> None:
-    """Empties the users' topics on this cluster's own brokers, durably. Raises BrokerUnavailable, KafkaError."""
+    """Aborts open transactions, and durably empties the users' topics, on this cluster's own brokers.
+
+    Raises BrokerUnavailable, KafkaError.
+    """
     await settle(cluster)
-    for step in (check_leaders, empty_all_led, save_starts):
+    for step in (check_leaders, abort_transactions, empty_all_led, save_starts):
         if missing := set(cluster.brokers.ids) - (await cluster.brokers.call_all(step)).keys():
             raise BrokerUnavailable(f"broker {min(missing)} has stopped, and may keep its records: call start() first")
 
@@ -59,6 +66,27 @@ async def check_leaders(local: LocalBroker) -> None:
         for number, state in topic.partitions.items() if _is_users(topic.name) else ():
             if state.leader < 0 and local.broker.node_id in state.replicas:
                 raise LookupError(f"partition {number} of {topic.name} has no leader: restart its brokers first")
+
+
+@broker_call(timeout=4 * TIMEOUT)
+async def abort_transactions(local: LocalBroker) -> None:
+    """Aborts the open transactions of this coordinator, which would hide all later records, and awaits the markers."""
+    transactions = local.broker.transactions
+    unfinished = [each for each in transactions.all() if each.state == ONGOING or each.state in ENDING]
+    deadline = trio.current_time() + TIMEOUT
+    for transaction in unfinished:
+        while transaction.state == ONGOING:
+            try:
+                await transactions.abort(transaction.transactional_id)
+                break
+            except KafkaError as error:
+                if error.code not in _WHILE_BUSY or trio.current_time() > deadline:
+                    problem = f"Cannot abort the transaction {transaction.transactional_id!r}: {error.code.name}"
+                    raise KafkaError(error.code, f"{problem}. Try again") from error
+            await trio.sleep(_POLL_INTERVAL)
+    topics = {partition.topic for transaction in unfinished for partition in transaction.partitions}
+    if topics and (late := await wait_for_own_markers(local, list(topics))):
+        raise BrokerUnavailable(f"an ended transaction has no marker in {words.names(late)} yet: try again")
 
 
 @broker_call(timeout=4 * TIMEOUT)

@@ -10,7 +10,7 @@ from pykbroker.admin.records.appending import RoundRobin, target_or_create
 from pykbroker.admin.records.destination import OwnTopic, log_warning
 from pykbroker.admin.records.sending import Batch, send
 from pykbroker.admin.records.types import encoded_as, rules_of, topic_types
-from pykbroker.admin.schemas import encode_with, registry_of
+from pykbroker.admin.schemas import encode_with, registry_with
 from pykbroker.admin.topics import PartitionChoices
 from pykbroker.loading.content import Rows
 from pykbroker.pending import in_thread
@@ -103,7 +103,7 @@ async def fill(
     if not raw and any(types := _unless_named(await topic_types(cluster, topic), schema)):
         records = await in_thread(partial(_encoded, records, partial(_with_types, types=types)))
     if schema is not None:
-        found = await (await registry_of(cluster)).by_subject(schema)
+        found = await (await registry_with(cluster, schema)).by_subject(schema)
         found.schema.require_message(message, "`message`")
         records = await in_thread(partial(_encoded, records, partial(_with_schema, found=found, message=message)))
     return await write_rows(cluster, topic, records)

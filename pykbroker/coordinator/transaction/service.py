@@ -270,6 +270,10 @@ class TransactionCoordinatorService:
             raise RuntimeError("EndTxn without response")
         return identity
 
+    async def abort(self, transactional_id: str) -> None:
+        """Aborts the transaction without its producer, if it is open. Raises KafkaError."""
+        await self._write(transactional_id, lambda shard: shard.abort(transactional_id))
+
     def describe(self, transactional_id: str) -> TransactionMetadata:
         if not transactional_id:
             raise KafkaError(ErrorCode.INVALID_REQUEST)

@@ -197,7 +197,7 @@ class TransactionShard:
         if metadata is None or self._is_pending(transactional_id) or not metadata.is_timed_out(self._age_ms(metadata)):
             return Outcome()
         note(TransactionTimedOut(transactional_id, metadata.identity, metadata.timeout_ms))
-        return self._write(fence(metadata, self._callbacks.transaction_version(), self._clock.wall_ms()), None)
+        return self.abort(transactional_id)
 
     def expire(self) -> Outcome[None]:
         """Returns tombstones for transactional ids that were unused for transactional.id.expiration.ms."""
@@ -285,6 +285,14 @@ class TransactionShard:
         if decided is None:
             return Outcome(current.identity)
         return self._write(decided, decided.next_identity)
+
+    def abort(self, transactional_id: str) -> Outcome[None]:
+        """Aborts the transaction as a timeout does, if it is open. Raises KafkaError."""
+        self._check_not_pending(transactional_id)
+        metadata = self.table.get(transactional_id)
+        if metadata is None or metadata.state != ONGOING:
+            return Outcome()
+        return self._write(fence(metadata, self._callbacks.transaction_version(), self._clock.wall_ms()), None)
 
     def complete(self, ended: TransactionMetadata) -> Outcome[None]:
         """Completes a transaction whose markers are all written, unless its state has changed meanwhile."""

@@ -13,6 +13,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from pykbroker.errors import KafkaError
 from pykbroker.testing import KafkaBroker
 from tests.support.http_broker import HttpPort, served
+from tests.support.kit_notices import captured_notices
 from tests.support.seeds import seeds
 
 pytestmark = pytest.mark.slow
@@ -111,10 +112,11 @@ def earlier_test(kafka, random, folder):
         lambda: kafka.fail("Produce", "NOT_ENOUGH_REPLICAS"),
         lambda: kafka.hold("Fetch"),
         lambda: kafka.slow_disk(0.001),
+        lambda: kafka.below_min_isr("plain"),
         kafka.clear,
     ]
     for leave in random.sample(leftovers, random.randrange(4)):
-        leave()
+        outcome(lambda _, leave=leave: leave(), kafka)
 
 
 def compare(folder, seed, **options):
@@ -124,7 +126,7 @@ def compare(folder, seed, **options):
     with KafkaBroker(**options) as fresh:
         expected = [(name, outcome(call, fresh)) for name, call in calls]
     assert {result for _, result in expected if isinstance(result, type)} <= {TimeoutError}
-    with KafkaBroker(**options) as used:
+    with captured_notices(), KafkaBroker(**options) as used:
         earlier_test(used, random, folder)
         used.clear()
         assert used.requests("Produce") == []

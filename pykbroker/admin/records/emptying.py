@@ -51,7 +51,7 @@ async def empty_all(cluster: Cluster) -> None:
     Raises BrokerUnavailable, KafkaError.
     """
     await settle(cluster)
-    for step in (check_leaders, abort_transactions, empty_all_led, save_starts):
+    for step in (prepare_emptying, empty_all_led, save_starts):
         if missing := set(cluster.brokers.ids) - (await cluster.brokers.call_all(step)).keys():
             raise BrokerUnavailable(f"broker {min(missing)} has stopped, and may keep its records: call start() first")
 
@@ -60,16 +60,20 @@ def _is_users(topic: str) -> bool:
     return not is_hidden(topic) and topic != SCHEMAS_TOPIC
 
 
-@broker_call
-async def check_leaders(local: LocalBroker) -> None:
+@broker_call(timeout=4 * TIMEOUT)
+async def prepare_emptying(local: LocalBroker) -> None:
+    _check_leaders(local)
+    await _abort_transactions(local)
+
+
+def _check_leaders(local: LocalBroker) -> None:
     for topic in local.broker.image.topics:
         for number, state in topic.partitions.items() if _is_users(topic.name) else ():
             if state.leader < 0 and local.broker.node_id in state.replicas:
                 raise LookupError(f"partition {number} of {topic.name} has no leader: restart its brokers first")
 
 
-@broker_call(timeout=4 * TIMEOUT)
-async def abort_transactions(local: LocalBroker) -> None:
+async def _abort_transactions(local: LocalBroker) -> None:
     """Aborts the open transactions of this coordinator, which would hide all later records, and awaits the markers."""
     transactions = local.broker.transactions
     unfinished = [each for each in transactions.all() if each.state == ONGOING or each.state in ENDING]
@@ -81,7 +85,9 @@ async def abort_transactions(local: LocalBroker) -> None:
                 break
             except KafkaError as error:
                 if error.code not in _WHILE_BUSY or trio.current_time() > deadline:
-                    problem = f"Cannot abort the transaction {transaction.transactional_id!r}: {error.code.name}"
+                    problem = (
+                        f"Cannot abort the transaction {transaction.transactional_id!r}: {ErrorCode(error.code).name}"
+                    )
                     raise KafkaError(error.code, f"{problem}. Try again") from error
             await trio.sleep(_POLL_INTERVAL)
     topics = {partition.topic for transaction in unfinished for partition in transaction.partitions}

@@ -60,6 +60,13 @@ def content(random, schema_id):
     return stored.encode(), json.dumps(value, ensure_ascii=False)
 
 
+def shows(part, text):
+    """Binary data is shown as hex, in which the manual promises to find only two or more whole bytes."""
+    if isinstance(part, bytes):
+        return text in {part[start:end].hex(" ") for end in range(len(part) + 1) for start in range(end - 1)}
+    return text.lower() in part.lower()
+
+
 def binary(data):
     return {"base64": base64.b64encode(data).decode()}
 
@@ -80,17 +87,17 @@ def test_a_search_finds_exactly_the_records_that_show_the_text(api, seed):
         if random.random() < 0.2:
             trace = bytes([0xFF, *random.choices([0xAA, 0xBB, 0xCC], k=3)])
             headers.append(["trace", binary(trace)])
-            parts += ["trace", trace.hex(" ")]
+            parts += ["trace", trace]
             texts.append(trace[1:].hex(" "))
         place = api.call("records/produce", topic=topic, key=binary(key), value=binary(value), headers=headers)
-        shown[place["partition"], place["offset"]] = [part.lower() for part in parts]
+        shown[place["partition"], place["offset"]] = parts
         words = shown_value.split(" ")
         first = random.randrange(len(words))
         texts.append(" ".join(words[first : first + random.randint(1, 4)]).strip('",:'))
     wrong = []
     for text in random.sample(texts, SEARCHES - len(WORDS)) + WORDS:
         typed = random.choice([text, text.upper()])
-        expected = {place for place, parts in shown.items() if any(text.lower() in part for part in parts)}
+        expected = {place for place, parts in shown.items() if any(shows(part, text) for part in parts)}
         found, step = set(), {"left": 1, "low": None}
         while step["left"]:
             step = api.call("records/find", topic=topic, text=typed, high=step["low"], limit=25)

@@ -23,6 +23,7 @@ MAX_GROUPS: Final = 5
 MAX_ID_LENGTH: Final = 500
 MAX_RANGES: Final = 4  # ranges of one partition that a consumer has left by a seek
 MAX_LOOKUPS: Final = 30
+MAX_LISTED_ENDS: Final = 100
 MAX_ADDRESSES: Final = 10
 MAX_MEMBERS: Final = 10  # for which one producer sends offsets
 MAX_ERRORS: Final = 10
@@ -44,6 +45,7 @@ class PartitionRead:
 
     The records from `first` to the end of `latest` were sent without a gap. `earlier` has the same for the ranges
     before each seek. The offset at which a response ends is found only for a report, because that needs a read.
+    `leader_epoch` is from the first fetch or the latest jump.
     """
 
     __slots__ = (
@@ -53,6 +55,7 @@ class PartitionRead:
         "end",
         "first",
         "latest",
+        "leader_epoch",
         "log_start",
         "seek_offset",
         "seeks_back",
@@ -71,6 +74,7 @@ class PartitionRead:
         self.earlier: dict[int, Response] | None = None
         # The fetch offset of the latest response that reached its size limit, and the file and position of its end.
         self.cut: tuple[int, str, int] | None = None
+        self.leader_epoch = -1
         self.seeks_back = self.seeks_forward = 0
         self.skipped_to: tuple[int, ...] = ()  # the offsets of the latest seeks forward
 
@@ -155,6 +159,7 @@ class ConnectionHistory:
         "host",
         "introduction",
         "is_read_committed",
+        "listed_ends",
         "lookups",
         "max_fetched",
         "min_bytes",
@@ -188,6 +193,8 @@ class ConnectionHistory:
         self._entries, self.has_gaps = 0, False
         self.written: dict[PartitionName, int] = {}
         self.reads: dict[PartitionName, PartitionRead] = {}
+        # The latest end offset that ListOffsets has returned before this connection's first fetch of the partition.
+        self.listed_ends: dict[PartitionName, int] = {}
         self.acquired: dict[PartitionName, int] = {}  # the offsets that a share consumer has acquired
         self.max_fetched, self.is_read_committed = 0, False
         self.min_bytes = 1
@@ -214,7 +221,7 @@ class ConnectionHistory:
     def size(self) -> int:
         """The memory that this history takes, in entries."""
         parts = (part for each in self.groups.values() for part in (each.subscription, each.assignment))
-        return self._entries + sum(map(_size_of, parts))
+        return self._entries + len(self.listed_ends) + sum(map(_size_of, parts))
 
     @property
     def has_only_looked(self) -> bool:
@@ -247,6 +254,11 @@ class ConnectionHistory:
     def on_transaction(self, transactional_id: str) -> None:
         self.transactional_id = transactional_id[:MAX_ID_LENGTH]
 
+    def on_listed_end(self, partition: PartitionName, offset: int) -> None:
+        # These are only evidence of a reset, so a tool that lists all partitions must not use up the room.
+        if partition not in self.reads and (partition in self.listed_ends or len(self.listed_ends) < MAX_LISTED_ENDS):
+            self.listed_ends[partition] = offset
+
     def on_error(self, api_key: int, code: int, topic: str | None = None) -> None:
         key = int(api_key), int(code), (topic or "")[:MAX_ID_LENGTH]
         self.errors.pop(key, None)
@@ -254,8 +266,11 @@ class ConnectionHistory:
         if len(self.errors) > MAX_ERRORS:
             del self.errors[next(iter(self.errors))]
 
-    def on_seek(self, read: PartitionRead, offset: int) -> None:
-        """Begins a new range, because the records from `offset` on do not follow those of the latest response."""
+    def on_seek(self, read: PartitionRead, offset: int, leader_epoch: int) -> None:
+        """Begins a new range, because the records from `offset` on do not follow those of the latest response.
+
+        After a change of leader, a jump ahead is no seek, because another broker may have sent the records in between.
+        """
         if read.latest is not None:
             read.earlier = read.earlier or {}
             if read.first in read.earlier or len(read.earlier) < MAX_RANGES:
@@ -264,10 +279,11 @@ class ConnectionHistory:
                 self.has_gaps = True
         if offset <= (read.first - 1 if read.latest is None else read.latest[0]):
             read.seeks_back += 1
-        else:
+        elif leader_epoch == read.leader_epoch:
             read.seeks_forward += 1
             read.skipped_to = (*read.skipped_to, offset)[-MAX_RANGES:]
         read.first = read.seek_offset = offset
+        read.leader_epoch = leader_epoch
 
 
 def _size_of(part: Any) -> int:

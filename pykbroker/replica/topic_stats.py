@@ -4,7 +4,7 @@ from collections import OrderedDict
 
 from pykbroker.events.connections import MAX_NAME_LENGTH
 from pykbroker.protocol.apis import API_TABLE, ApiKey
-from pykbroker.request import NODE, RequestContext
+from pykbroker.request import NODE, RequestContext, is_node
 
 MAX_FLOWS = 5000  # Limit on the (client id, topic) pairs that are tracked, separately for producers and for consumers.
 
@@ -59,9 +59,10 @@ class Flows(OrderedDict[tuple[str, str], Flow]):
     """
 
     def count(self, ctx: RequestContext, topic: str, records: int, size: int, partitions: int = 1) -> None:
-        if ctx.principal == NODE:
-            return
-        flow = self.get((ctx.client_id or "", topic)) or self._open(ctx.client_id or "", topic)
+        if (flow := self.get((ctx.client_id or "", topic))) is None or ctx.principal == NODE:
+            if is_node(ctx.principal, ctx.client_id):
+                return
+            flow = self._open(ctx.client_id or "", topic)
         flow.records += records
         flow.bytes += size
         flow.requests += partitions

@@ -15,6 +15,7 @@ from pykbroker.protocol.messages.describe_topic_partitions import DescribeTopicP
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.leave_group import LeaveGroupRequest
+from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from pykbroker.protocol.messages.offset_commit import (
     OffsetCommitRequest,
@@ -30,6 +31,8 @@ from tests.support.kit_client import Wire, produce
 from tests.support.raw_client import RawClient
 from tests.support.waiting import eventually
 
+END = -1
+
 
 @pytest.fixture
 def kafka():
@@ -43,6 +46,9 @@ def write(kafka, count, topic="t"):
 
 
 def fetch(wire, offset, topic="t", max_bytes=1 << 20):
+    if offset == END:
+        request = ListOffsetsRequest(-1, 0, [ListOffsetsTopic(topic, [ListOffsetsPartition(0, timestamp=END)])])
+        offset = wire.ask(request, 5).topics[0].partitions[0].offset
     partitions = [FetchPartition(0, fetch_offset=offset, partition_max_bytes=max_bytes)]
     return wire.ask(FetchRequest(topics=[FetchTopic(topic, partitions=partitions)]), 12).responses[0].partitions[0]
 
@@ -104,7 +110,8 @@ def test_an_injected_error_is_one_that_the_client_got(kafka):
     ("records", "offsets", "expected"),
     [
         (0, [0], "read t, which was empty, and received nothing"),
-        (3, [3], "started at the end of t, after 3 records, and received nothing"),
+        (3, [3], "read t from offset 3, which was the end, and received no later records"),
+        (3, [END], "started at the end of t, after 3 records, and received nothing"),
         (3, [0, 3], "read t from the beginning, and was sent 3 records"),
         (3, [1], "read t from offset 1, and was sent 2 records"),
         (
@@ -115,7 +122,7 @@ def test_an_injected_error_is_one_that_the_client_got(kafka):
         ),
         (
             3,
-            [3, 1],
+            [END, 1],
             "started at the end of t, after 3 records, and was sent 2 records; its fetches went back to offset 1",
         ),
         (3, [9, 0], "read t from the beginning, and was sent 3 records; got OFFSET_OUT_OF_RANGE for Fetch of t"),
@@ -190,7 +197,7 @@ def test_clients_with_one_id_are_separate_if_they_start_one_after_the_other(kafk
         fetch(first_leader, 0)
         kafka.clock.advance(seconds=1)
         look_up_offset(second, "b")
-        fetch(second_leader, 2)
+        fetch(second_leader, END)
         assert texts(kafka) == [
             "group b, without joining it: started at the end of t, after 2 records, and received nothing",
             "group a, without joining it: read t from the beginning, and was sent 2 records; committed nothing",
@@ -338,12 +345,22 @@ def test_an_idle_connection_may_be_the_early_bootstrap_of_a_producer(kafka):
     assert writer == "wrote 1 record to t"
 
 
+def test_a_client_is_not_said_to_have_sent_the_requests_of_another_with_its_id(kafka):
+    with Wire(kafka) as waiting, Wire(kafka) as admin:
+        look_up(waiting, "late")
+        admin.ask(CreateTopicsRequest([CreatableTopic("late", 1, 1)], 60_000), 5)
+        assert sorted(texts(kafka)) == [
+            "looked up late (created only after its last lookup), and sent no records",
+            "sent CreateTopics for late",
+        ]
+
+
 def test_too_many_connections_with_one_id_are_one_entry(kafka, monkeypatch):
     monkeypatch.setattr(identity, "MAX_COMPARED", 1)
     with Wire(kafka) as first, Wire(kafka) as second, Wire(kafka) as reader:
         for wire in (first, second):
             wire.ask(produce("t"), 9)
-        fetch(reader, 2)
+        fetch(reader, END)
         assert texts(kafka) == [
             "no group: started at the end of t, after 2 records, and received nothing",
             "2 or more clients that cannot be told apart, wrote 2 records to t",

@@ -215,7 +215,7 @@ def test_the_account_allows_for_earlier_reads_from_a_stopped_broker():
         kafka.stop(2)
         with RawClient(kafka.bootstrap_servers.split(",")[0], "app") as client:
             fetch(client, 1)
-            assert "(unless it had read them from an earlier leader)" in why(kafka)["recent"]["lines"][0]
+            assert "from offset 1, which was the end, and received no later" in why(kafka)["recent"]["lines"][0]
 
 
 def test_an_unknown_name_is_reported_as_possibly_known_to_a_stopped_broker():

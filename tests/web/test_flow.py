@@ -157,3 +157,24 @@ async def test_the_steps_yield_to_other_tasks_only_after_a_time_slice(monkeypatc
     with expected():
         await steps.run(done.append(number) for number in range(2))
     assert done == [0, 1]
+
+
+def test_a_stale_high_watermark_puts_no_offset_past_the_end():
+    picture, topics = Picture(), {"t": ("a", 1, {0: Offsets(0, 40, 40, log_end=50)}, {})}
+    assert [sample(picture, second, 0, 50, topics=topics).health for second in range(3)] == ["keeps_up"] * 3
+
+
+@pytest.mark.parametrize("every", [1, 3, 5, 7, 30])
+def test_the_rate_of_a_slow_group_does_not_depend_on_when_it_commits(every):
+    picture = Picture()
+    rates = [sample(picture, second, steady(second), 70 * (second - second % every)).rates for second in range(150)]
+    assert rates[90:] == [{"t": 70}] * 60
+
+
+def test_the_rate_of_a_group_leaves_out_aborted_records():
+    picture = Picture()
+    for second in range(30):  # each second, 5 records are committed and 5 aborted, with a marker each
+        end = 12 * second
+        topics = {"t": ("a", 1, {0: Offsets(0, end, end, end, counts={0: Count(5 * second)})}, {0: 2 * second})}
+        group = sample(picture, second, 0, end, topics=topics)
+    assert (picture.topics["t"].rate, group.rates) == (10, {"t": 5})

@@ -17,6 +17,8 @@ class Fellows:
         self._uses: dict[str, list[tuple[Connection, MembershipFacts]]] = defaultdict(list)
         self._reads: dict[_Key, list[tuple[Client, Connection, PartitionFacts]]] = defaultdict(list)
         self._commits: dict[_Key, list[tuple[Client, Connection, int]]] = defaultdict(list)
+        # When each of a client's connections that fetched a partition closed, and where its last response ended.
+        self._own_ends: dict[tuple[Client, str, int], list[tuple[float, int]]] = defaultdict(list)
         for client in clients:
             for connection in client.working:
                 self._add(client, connection)
@@ -28,6 +30,7 @@ class Fellows:
                 for topic, number, offset in use.committed:
                     self._commits[use.group, topic, number].append((client, connection, offset))
         for read in connection.reads:
+            self._own_ends[client, read.topic, read.partition].append((closing_time(connection), read.sent_end))
             for key in self._keys(client, read):
                 self._reads[key].append((client, connection, read))
 
@@ -58,9 +61,11 @@ class Fellows:
         return read.seeks_forward if own == len(read.skipped_to) else own
 
     def unsent(self, client: Client, read: PartitionFacts, left_at: float) -> Figure:
-        """Returns the records after a read, without those that other members have taken over."""
+        """Returns the records after a read, without those that other members or other leaders have taken over."""
         successors = (other.sent_end for other in self._other_reads(client, read, left_at) if other.has_responses)
-        passed = max((self._committed(client, read), *successors))
+        own = self._own_ends[client, read.topic, read.partition]
+        elsewhere = (end for closed_at, end in own if closed_at > read.time)
+        passed = max((self._committed(client, read), *successors, *elsewhere))
         if passed <= read.sent_end:
             return read.unsent
         return Figure(max(read.unsent.least - (passed - read.sent_end), 0), max(read.readable_end - passed, 0))

@@ -7,7 +7,8 @@ from urllib.parse import quote
 
 from pykbroker.events.history import ConnectionHistory
 
-# A share consumer has no position of its own, so its origin is `shared`.
+# A share consumer has no position of its own, so its origin is `shared`. `end` means that a broker has seen the reset.
+# With `offset`, the consumer has chosen the offset, or has continued after a restart or a change of leader.
 Origin = Literal["committed", "beginning", "end", "offset", "shared"]
 # `assign` is a consumer that uses a group without joining it. `gone` is a member that the group has removed.
 # `unknown`: the client has looked for the group's coordinator, and no more is known.
@@ -139,6 +140,7 @@ class Connection(NamedTuple):
     `has_gaps`: the broker has forgotten a part of what this client did.
     `user` is the name that has authenticated or tried to, if there is one.
     `addresses` has the advertised addresses that differ from the one that the client had connected to.
+    `listed_ends` has the topic, partition and end offset that ListOffsets has returned before a first fetch.
     """
 
     broker: int
@@ -165,6 +167,7 @@ class Connection(NamedTuple):
     time_lookups: tuple[TimeLookup, ...] = ()
     addresses: tuple[Address, ...] = ()
     throttle: Throttle | None = None
+    listed_ends: tuple[tuple[str, int, int], ...] = ()
 
 
 def closing_time(connection: Connection | ConnectionHistory) -> float:
@@ -193,6 +196,7 @@ class TopicRead(NamedTuple):
     `unsent` and `seeks_forward` leave out the records that other members of its group have taken over.
     `has_aborted`: this read_uncommitted consumer was sent records of an aborted transaction.
     `is_replaced`: the topic has been deleted since, and may have been created again.
+    `may_have_continued`: it may have been sent the records before its start, by a broker that does not report them.
     """
 
     topic: str
@@ -213,6 +217,7 @@ class TopicRead(NamedTuple):
     is_created: bool = False
     is_replaced: bool = False
     has_aborted: bool = False
+    may_have_continued: bool = False
 
 
 class GroupUse(NamedTuple):

@@ -14,7 +14,7 @@ from pykbroker.protocol.messages.list_offsets import (
     ListOffsetsTopicResponse,
 )
 from pykbroker.protocol.sentinels import READ_COMMITTED
-from pykbroker.replica.list_offsets import is_supported, offset_for, segment_offsets
+from pykbroker.replica.list_offsets import LATEST, is_supported, offset_for, segment_offsets
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
@@ -57,6 +57,8 @@ async def handle(broker: Services, ctx: RequestContext, request: ListOffsetsRequ
                 entry = failed(index, ErrorCode.INVALID_REQUEST)
             else:
                 entry = list_offset(broker, ctx, request, name, partition)
+            if ctx.history is not None and partition.timestamp == LATEST and not entry.error_code:
+                ctx.history.on_listed_end((name, index), next(iter(entry.old_style_offsets), entry.offset))
             topic_entry.partitions.append(entry)
             count += 1
             await pause_after(count)

@@ -32,6 +32,7 @@ def _start(history: ConnectionHistory, partition: Partition, offset: int) -> Par
     log = partition.log
     now = history.fetched_at or 0.0
     read = PartitionRead(partition.topic_id, offset, log.log_start_offset, log.high_watermark, log.compactions, now)
+    read.leader_epoch = partition.leader_epoch
     return read if history.put(history.reads, partition.topic_partition, read) else None
 
 
@@ -69,5 +70,5 @@ def _continue(
             file, position, _ = sent.regions[0]
             follows = position <= (read.cut[2] if file.path == read.cut[1] else 0)
     if not follows:
-        history.on_seek(read, offset)
+        history.on_seek(read, offset, partition.leader_epoch)
     return read

@@ -57,6 +57,7 @@ class PartitionHistory:
     lag: int | None = None
     is_past_end: bool = False
     lags: Series = field(default_factory=lambda: Series(HISTORY))
+    read: Series = field(default_factory=lambda: Series(2 * _MAX_COMMIT_PAUSE))  # a running total of records
     counted: tuple[int, model.Offsets, model.Count] | None = (
         None  # the leader's count, for this offset and these offsets
     )
@@ -86,9 +87,18 @@ class PartitionHistory:
         if offset is None or offsets is None:
             return 0
         # An offset counts as past the end only if it has not changed since the last sample. A new commit may simply be
-        # more recent than the end offset, which comes from another broker.
-        self.is_past_end = offset == before and offset > offsets.end
+        # more recent than the end offset, which comes from another broker. A new leader's high watermark may be stale,
+        # so the end of its log decides.
+        self.is_past_end = offset == before and offset > max(offsets.end, offsets.log_end)
         return 0 if before is None else max(min(offset, offsets.end) - max(before, offsets.start), 0)
+
+    def count_read(self, records: int, stopped_at: float, now: float) -> None:
+        """Adds a commit's records. They were read since the previous commit, or since the group has resumed."""
+        began = max(stopped_at, now - _MAX_COMMIT_PAUSE)
+        if self.read.latest_time < began:
+            self.read = Series(2 * _MAX_COMMIT_PAUSE)
+            self.read.add(min(began, now - 1.0), 0)
+        self.read.add(now, self.read.latest + records)
 
     def is_late(self, now: float) -> bool:
         due = self.partition.ends.at(max(self.moved_after - _LATE, now - _MAX_COMMIT_PAUSE))
@@ -116,7 +126,6 @@ class Group:
         self._commit_pause = 0.0
         self._lone_commits = 0  # commits since the group last had members
         self._lags = Series(2 * _MAX_COMMIT_PAUSE)
-        self._read: dict[str, Series] = {}
 
     @property
     def is_troubled(self) -> bool:
@@ -137,29 +146,29 @@ class Group:
         state, positions, has_read = self.state, {}, False
         self.missing = [name for name in state.subscribed if name not in topics]
         names = [name for name in state.topics if name in topics]
-        self._read = {name: self._read.get(name) or Series() for name in names}
-        for name, read in self._read.items():
-            offsets, lags, records = state.offsets.get(name, {}), state.share_lags.get(name, {}), 0.0
+        rates = dict.fromkeys(names, 0.0)
+        for name in names:
+            offsets, lags = state.offsets.get(name, {}), state.share_lags.get(name, {})
             for number, partition in enumerate(topics[name].partitions):
                 position = self.positions.get((name, number))
                 if position is None or position.partition is not partition:
                     position = PartitionHistory(partition, self.seen)
                 if moved := position.move(offsets.get(number), lags.get(number), self.seen):
-                    records, has_read = records + moved * partition.records_per_offset, True
+                    has_read = True
+                    position.count_read(round(moved * partition.records_per_offset), self._was_stopped, now)
+                rates[name] += position.read.stepped_rate(since, now)
                 positions[name, number] = position
-            read.add(now, read.latest + round(records))
             yield
         self._note_activity(has_read, now)
         self.positions = positions
         self._sum_up()
         yield
         self.health = self._judge()
-        self.rates = {name: read.rate(since, now) if self._is_active() else 0.0 for name, read in self._read.items()}
-        # Use the topic's write rate. A group that keeps up reads at that rate, and it does not jump at each commit.
+        self.rates = rates if self._is_active() else dict.fromkeys(rates, 0.0)
+        # A group that keeps up reads the records as they become readable, and that rate does not wait for a commit.
         if self.health is Health.KEEPS_UP:
-            self.rates |= {
-                topic.name: topic.rate for topic in map(topics.get, state.subscribed) if topic and topic.records
-            }
+            subscribed = (topic for topic in map(topics.get, state.subscribed) if topic and topic.records)
+            self.rates |= {topic.name: topic.delivered_records.rate(since, now) for topic in subscribed}
 
     def record(self) -> int:
         """Adds each partition's lag to its history (-1 if unknown). Returns how many lags have changed."""

@@ -2,6 +2,7 @@
 
 from array import array
 from bisect import bisect_right
+from math import inf
 
 
 class Series:
@@ -17,6 +18,10 @@ class Series:
     @property
     def latest(self) -> int:
         return self._values[-1] if self._values else 0
+
+    @property
+    def latest_time(self) -> float:
+        return self._times[-1] if self._times else -inf
 
     def add(self, time: float, value: int) -> bool:
         """Adds a value, unless it equals the latest one. Returns whether it was added."""
@@ -40,6 +45,17 @@ class Series:
         if not self._times or (seconds := now - max(since, self._times[0])) <= 0:
             return 0.0
         return max(self.latest - self._values[self._index(since)], 0) / seconds
+
+    def stepped_rate(self, since: float, now: float) -> float:
+        """Returns the increase per second of a total that grows in steps, or 0 if the next step is overdue.
+
+        It measures from one step to another, because a fixed period contains sometimes more steps and sometimes fewer.
+        """
+        times, last = self._times, len(self._times) - 1
+        if last < 1 or now - times[last] > max(now - since, 1.5 * (times[last] - times[last - 1])):
+            return 0.0
+        first = min(max(self._index(since), 1), last - 1)  # the first value is no step
+        return (self.latest - self._values[first]) / (times[last] - times[first])
 
     def _index(self, time: float) -> int:
         return max(bisect_right(self._times, time) - 1, 0)

@@ -9,6 +9,7 @@ reads       counts the records that a consumer was sent
 rebalances  finds the rebalances that wait for a member
 identity    decides whose connection it is, also for the rules and the page
 namesakes   passes one broker's histories to identity, for the rules
+origins     finds out why a consumer started at its offset
 combining   turns the connections of a client into its entry
 throttles   finds the clients that a quota makes wait
 model       the plain values, of a connection and of a client

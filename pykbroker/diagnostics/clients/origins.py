@@ -11,7 +11,7 @@ from pykbroker.diagnostics.clients.identity import Client
 from pykbroker.diagnostics.clients.model import BrokerClients, Origin, PartitionFacts
 
 
-class Starts:
+class Origins:
     """`has_unseen_reads`: a broker has restarted or is not in the account, so some fetches may be unknown."""
 
     def __init__(self, parts: list[BrokerClients], *, is_complete: bool) -> None:
@@ -21,7 +21,7 @@ class Starts:
         connections = (connection for part in parts for connection in part.connections if is_complete)
         self._listed = {(each.client, each.host, *end) for each in connections for end in each.listed_ends}
 
-    def origins_of(self, client: Client) -> Callable[[PartitionFacts], Origin]:
+    def of(self, client: Client) -> Callable[[PartitionFacts], Origin]:
         """Returns a function that gives the origin of each of the client's reads."""
         stored = {row[:3] for each in client.memberships for row in each.stored}
         looked_up_at = {row[:2]: row[3] for each in reversed(list(client.memberships)) for row in each.stored}

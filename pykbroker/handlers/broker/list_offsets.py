@@ -13,8 +13,8 @@ from pykbroker.protocol.messages.list_offsets import (
     ListOffsetsResponse,
     ListOffsetsTopicResponse,
 )
-from pykbroker.protocol.sentinels import READ_COMMITTED
-from pykbroker.replica.list_offsets import LATEST, is_supported, offset_for, segment_offsets
+from pykbroker.protocol.sentinels import LATEST, READ_COMMITTED
+from pykbroker.replica.list_offsets import is_supported, offset_for, segment_offsets
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 

@@ -120,6 +120,8 @@ class History:
         producer.abort_transaction(60)
 
     def write_and_check(self):
+        if self.random.random() < 0.6:  # the consumers then come back while there is nothing to read
+            self.catch_up()
         if self.random.random() < 0.6:
             self.write()
         self.catch_up()

@@ -11,6 +11,7 @@ from confluent_kafka import Producer
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.operation import operation
 from pykbroker.cli.main import main
+from pykbroker.diagnostics.why_loop import Why
 from pykbroker.protocol.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsTopic
 from pykbroker.testing import KafkaBroker
 from pykbroker.web.api.flow.sampling import Flow
@@ -159,7 +160,9 @@ class History:
 
 
 def run(seed, brokers, consumer_type, length, capsys):
-    with KafkaBroker(brokers=brokers) as kafka, ExitStack() as stack:
+    with pytest.MonkeyPatch.context() as patch, KafkaBroker(brokers=brokers) as kafka, ExitStack() as stack:
+        if seed % 3:  # a broker forgets its clients at a restart, as it does in a process of its own
+            patch.setattr(Why, "continue_account", lambda *_: None)
         history = History(kafka, brokers, consumer_type, Random(seed), stack, capsys)
         history.run(length)
         history.check_that_a_real_skip_is_reported()

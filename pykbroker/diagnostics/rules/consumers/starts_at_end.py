@@ -48,6 +48,8 @@ class StartsAtEnd(PositionRule):
     def started(self, start: Start, view: View) -> None:
         name, number = start.partition
         key, topic = (start.group, name), view.broker.image.topics.get(name)
+        if start.committed > start.offset:  # the group has been sent records since, and may have listed the end for lag
+            start = start._replace(reset=None)
         if (waiting := self._waiting.get(key)) and waiting.is_reported:
             if start.reset != LATEST:
                 _continue(waiting, start, start.offset)

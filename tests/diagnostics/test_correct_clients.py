@@ -107,7 +107,7 @@ class History:
     def add_partition(self):
         self.partitions += 1
         request = CreatePartitionsRequest([CreatePartitionsTopic("t", self.partitions, None)], 60_000)
-        with RawClient(self.kafka.bootstrap_servers.split(",")[0], "app") as admin:
+        with RawClient(self.kafka.bootstrap_servers.split(",")[0], "g-app") as admin:
             assert admin.ask(request, 2).results[0].error_code == 0
         eventually(lambda: self.kafka.describe_topic("t").partitions == self.partitions)
 
@@ -156,7 +156,12 @@ class History:
 
     def check_that_a_real_skip_is_reported(self):
         late = self.consumer("late", set(), reset=LATEST)
-        eventually(lambda: (late.poll(), " ".join(self.why("late")))[1], lambda text: "began at the end of t" in text)
+
+        def is_reported():
+            late.poll()
+            return "began at the end of t" in " ".join(self.why("late"))
+
+        eventually(is_reported, describe=self.kafka.report)
 
 
 def run(seed, brokers, consumer_type, length, capsys):

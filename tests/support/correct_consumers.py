@@ -27,7 +27,7 @@ class SimulatedConsumer:
 
     def __init__(self, kafka, group, name, read, *, reset=EARLIEST, lists_ends=False):
         self._kafka, self._group, self._name, self._read = kafka, group, name, read
-        self._reset, self._lists_ends = reset, lists_ends
+        self._client_id, self._reset, self._lists_ends = f"{group}-app", reset, lists_ends
         self._connections, self._epoch, self._assigned, self._positions = {}, 0, [], {}
 
     def poll(self):
@@ -54,7 +54,9 @@ class SimulatedConsumer:
             raise Unavailable
         try:
             if (key := (broker, purpose)) not in self._connections:
-                self._connections[key] = RawClient(self._kafka.bootstrap_servers.split(",")[broker - 1], "app")
+                self._connections[key] = RawClient(
+                    self._kafka.bootstrap_servers.split(",")[broker - 1], self._client_id
+                )
             return self._connections[key].ask(request, version)
         except (ConnectionClosed, ConnectionError) as error:
             if connection := self._connections.pop(key, None):
@@ -115,7 +117,7 @@ class RealConsumer:
     """The same with confluent-kafka, which keeps fetching and sending heartbeats between the polls."""
 
     def __init__(self, kafka, group, name, read, *, reset=EARLIEST, lists_ends=False):
-        settings = {"group.id": group, "client.id": "app", "log_level": 0, "auto.commit.interval.ms": 100}
+        settings = {"group.id": group, "client.id": f"{group}-app", "log_level": 0, "auto.commit.interval.ms": 100}
         settings |= {"auto.offset.reset": "earliest" if reset == EARLIEST else "latest"}
         settings |= {"topic.metadata.refresh.interval.ms": 500, "reconnect.backoff.max.ms": 200}
         self._consumer, self._read = Consumer(kafka.client_config() | settings), read

@@ -151,7 +151,11 @@ async def about_members(cluster: Cluster, name: str) -> list[str]:
     activities, lines = await activity_of(cluster, group), []
     for member in group.members:
         polled = activities[member.client].polled.values()
-        when = f"last polled {MACHINE.monotonic() - max(polled):.1f} s ago" if polled else "has not polled"
+        when = (
+            f"last polled {MACHINE.monotonic() - max(polled):.1f} s ago"
+            if polled
+            else "has sent no fetch since the start or clear()"
+        )
         lines.append(f"member {_name(member.client)} {when}")
     return shortened(lines) or ["no members"]
 

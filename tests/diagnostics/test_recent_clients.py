@@ -257,7 +257,7 @@ def test_a_rebalance_that_waits_names_its_member_and_its_times(kafka):
         new.send(JOIN, 3)
         sentence = (
             r"\nGroup g is rebalancing, and has waited \d+ s for its member old to rejoin, which a consumer does only "
-            r"when it polls\. It waits for at most (30|29) min more\.\n"
+            r"when it polls\.\n"
         )
         eventually(lambda: re.search(sentence, kafka.report()))
         by_name = {name: text for name, _, text in account(kafka)}

@@ -19,7 +19,7 @@ from pykbroker.admin.records.destination import OwnTopic, in_waiting_thread
 from pykbroker.admin.records.search import NoSuchTopic
 from pykbroker.admin.records.sending import Batch, Target
 from pykbroker.admin.records.types import rules_of, topic_types
-from pykbroker.admin.schemas import registry_of
+from pykbroker.admin.schemas import registry_with
 from pykbroker.errors import KafkaError
 from pykbroker.loading.content import Content, Rows, SavedRecords
 from pykbroker.loading.limits import RecordRejected
@@ -122,7 +122,7 @@ class _Schemas(NamedTuple):
 
     async def _find(self, schema: str | int) -> "Registered":
         if isinstance(schema, str):
-            return await (await registry_of(self.cluster)).by_subject(schema)
+            return await (await registry_with(self.cluster, schema)).by_subject(schema)
         known = await registered_schemas(self.cluster, self.topic, [schema])
         if schema not in known.registered:
             raise ValueError(known.problems.get(schema, f"Schema {schema} not found"))

@@ -134,6 +134,6 @@ function readerCard({ name, rate: flows, topics, rules }) {
 
 function askerCard({ name, topics }) {
   return card(`askers ${name}`, true,
-    row(clientLink(name), h("span.red", "receives nothing")),
+    row(clientLink(name), h("span.red", "requests a missing topic")),
     spoken("requests", topics));
 }

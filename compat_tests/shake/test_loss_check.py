@@ -103,6 +103,19 @@ def test_a_service_holds_only_with_evidence_or_a_declaration(project: Path) -> N
     assert 'add this line to [service]:  after_failure = "waits"\n' in output
 
 
+def test_a_dropped_rest_of_a_batch_and_a_restart_at_the_end_do_not_hold(project: Path) -> None:
+    output = run(project, *CHECK, "test_batches_and_restarts.py", "-k", "not_proven", expect=1)
+    assert "2 tests, 0 lost, 2 not proven, 0 held" in output
+    assert 'mishap="loss-check topic=bills pace=batch"' in output
+    assert "Set auto.offset.reset=earliest" in output
+
+
+@pytest.mark.full
+def test_correct_services_with_batches_or_restarts_hold(project: Path) -> None:
+    output = run(project, *CHECK, PARALLEL, "test_batches_and_restarts.py", "-k", "held", expect=0)
+    assert "4 tests, 0 lost, 0 not proven, 4 held" in output
+
+
 @pytest.mark.full
 def test_a_slow_service_gets_the_result_of_a_fast_one(project: Path) -> None:
     output = check_as_named(project, "test_slow.py")

@@ -7,11 +7,12 @@ from pykbroker.project.service import Service
 from pykbroker.record.builder import build_batch
 from pykbroker.serde.record import Record
 from pykbroker.shake.loss_check.judge import judge_loss
-from pykbroker.shake.loss_check.keeping import Ending, Kind, keeping_of
+from pykbroker.shake.loss_check.keeping import Ending, Kind, keeping_of, keeping_of_batch
 from pykbroker.shake.loss_check.proof import find_proof
 from pykbroker.shake.loss_check.report import conclude
+from pykbroker.shake.observation.baseline import Baseline
 from pykbroker.shake.observation.evidence import Evidence, Stored
-from pykbroker.shake.observation.history import Commit, Delivery, History, Write
+from pykbroker.shake.observation.history import Commit, Delivery, History, Lookup, Write
 from pykbroker.shake.runs.operations import MishapState
 from pykbroker.shake.runs.plan import NO_CLIENT, MishapPlan
 from pykbroker.shake.runs.steps import drive
@@ -25,13 +26,18 @@ HEALED, STOPPED = Ending(False, False, True), Ending(False, True, True)
 
 
 def run_of(script, inputs):
-    """`>` delivers the next record, `c` commits all, and `out:a` writes the value a to out, which `!` rejects."""
-    history, position, offsets, written = History(declared=SERVICE), 0, {}, {}
+    """`>` delivers the next record, `c` commits all, and `out:a` writes the value a to out, which `!` rejects.
+
+    `first=0` and `end=0` look up that offset. With a leading `+`, the client uses another connection for it.
+    """
+    history, position, offsets, written = History(declared=SERVICE, client_ids={0: "c", 2: "c"}), 0, {}, {}
     for step in script.split():
         tick = history.next_tick()
         if step == ">":
             position += 1
             history.deliveries.append(Delivery(tick, INPUT, 0, position - 1, position, True, frozenset("g")))
+        elif "=" in step:
+            history.lookups.append(Lookup(tick, INPUT, 2 if "+" in step else 0, int(step[-1]), "end" in step))
         elif step == "c":
             history.moves.append(Commit(tick, "g", {INPUT: position}, True, False, None))
             offsets["g"] = {INPUT: position}
@@ -82,6 +88,43 @@ def test_a_test_is_too_weak_without_a_next_record_or_without_a_commit():
     assert result_of("> out:a!", IDLE, uncommitted=[("g", "in")]).kind is Kind.WEAK_TEST
 
 
+@pytest.mark.parametrize(("ending", "after_failure"), [(STOPPED, "unknown"), (HEALED, "waits")])
+@pytest.mark.parametrize(
+    ("start", "kind"),
+    [
+        pytest.param("first=0", Kind.HELD, id="earliest"),
+        pytest.param("end=0", Kind.SUSPECT, id="latest"),
+        pytest.param("+end=0", Kind.SUSPECT, id="latest, on another connection"),
+        pytest.param("+end=0 first=0", Kind.HELD, id="only the test looks up the end"),
+        pytest.param("end=0 c", Kind.HELD, id="commits its position"),
+        pytest.param("first=0 end=3", Kind.HELD, id="looks up both ends, and begins at the first"),
+        pytest.param("first=0 end=0", Kind.WEAK_TEST, id="looks up both ends of an empty partition"),
+    ],
+)
+def test_a_service_that_does_not_commit_holds_only_if_a_restart_repeats_the_record(start, kind, ending, after_failure):
+    assert result_of(f"{start} > out:a! >", ending, after_failure=after_failure).kind is kind
+
+
+@pytest.mark.parametrize(
+    ("script", "usual", "kind"),
+    [
+        pytest.param("> > > out:a! dead:a c", 3, Kind.SUSPECT, id="drops the rest"),
+        pytest.param("> > out:a! dead:a c", 3, Kind.SUSPECT, id="drops the rest, and stops"),
+        pytest.param("> out:a! dead:a c > > out:b! dead:b c", 3, Kind.SUSPECT, id="drops the rest of a later batch"),
+        pytest.param("> > > out:a! dead:a dead:b dead:c c", 3, Kind.HELD, id="diverts the rest"),
+        pytest.param("> > > out:a! dead:a out:b out:c c", 3, Kind.HELD, id="writes the rest after the outage"),
+        pytest.param("> > > out:a! dead:a", 3, Kind.HELD, id="does not commit"),
+        pytest.param("> > > out:a! dead:a out:c! dead:c c", 2, Kind.HELD, id="filters"),
+        pytest.param("> > > out:a! dead:a dead:b dead:c c", 6, Kind.HELD, id="has two outputs for each record"),
+    ],
+)
+def test_each_record_of_a_batch_must_be_kept(script, usual, kind):
+    run = run_of(script, 3)
+    run.baseline = Baseline({"out": [0] * usual}, {}, [])
+    run.history.topics.append("out")
+    assert keeping_of_batch(run, SERVICE, "out").kind is kind
+
+
 def tally(*facts, topics=("out",), service=None):
     """Judges a test whose runs have these facts. A run with None was not reached."""
     texts = [f"loss-check topic={topic}" for topic in topics]
@@ -109,6 +152,8 @@ NO_CLIENTS = tally_of(Verdict(not_shaken=NO_CLIENT, is_exempt=True, service=Serv
         pytest.param(
             [tally([*WEAK, SLOWER], None), tally(["held", "held=other"])], 1, id="the pause outlasts the test"
         ),
+        pytest.param([tally([*HELD, "needs-batch"], ["suspect"])], 1, id="drops a part of a batch"),
+        pytest.param([tally([*HELD, "needs-batch"], None)], 0, id="the test does not wait for a batch"),
         pytest.param([tally(WEAK)], 1, id="the only test is weak"),
         pytest.param([tally(WEAK), tally(HELD)], 0, id="another test holds for the topic"),
         pytest.param([tally(WEAK), tally(["held", "held=other"])], 1, id="only another topic holds"),

@@ -13,6 +13,7 @@ from pykbroker.shake.mishaps.spec import Spec
 from pykbroker.shake.observation.evidence import Content
 
 FIRST_PAUSE = 1 / 3  # of `wait_seconds`
+_BATCH_SECONDS = 1.0  # With `pace=batch`, the input gathers for this long after a fetch has first found any.
 _DELIVERY_SECONDS = 0.5  # the time for a waiting fetch to get the input that was held back
 # After a run has ended, the test gets this long to close the service. Then the service gets the rest of its input,
 # because it may be unable to stop without it.
@@ -86,6 +87,11 @@ class Outage:
 
     def holds_input(self, now: float) -> bool:
         return now < self._held_until
+
+    def on_input(self, now: float) -> None:
+        """Takes a fetch that has found input."""
+        if self._spec.pace == "batch":
+            self._held_until = min(self._held_until, now + _BATCH_SECONDS)
 
     def on_write(self, now: float, contents: Collection[Content]) -> bool:
         """Returns whether to reject this write to the checked topic."""

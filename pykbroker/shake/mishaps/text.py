@@ -104,8 +104,8 @@ def _value(option: str, value: str) -> str | float:
         return float(value)
     if option == "order" and value != "kept":
         raise ValueError(f"order can only be kept, not {value!r}")
-    if option == "pace" and value != "off":
-        raise ValueError(f"pace can only be off, not {value!r}")
+    if option == "pace" and value not in ("off", "batch"):
+        raise ValueError(f"pace can only be off or batch, not {value!r}")
     if value.startswith("#") and position_in(value) is None:
         raise ValueError(f"{option}={value} is not a position: write #1 for the first one that is used")
     return value

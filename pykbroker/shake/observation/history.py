@@ -80,6 +80,16 @@ class Start(NamedTuple):
     since_tick: int
 
 
+class Lookup(NamedTuple):
+    """One partition of a ListOffsets request for the beginning or the end. It has followed the event with `tick`."""
+
+    tick: int
+    partition: TopicPartition
+    connection: int
+    offset: int
+    is_end: bool
+
+
 @dataclass
 class Attendance:
     """Whether a group has a consumer. The times are MACHINE.monotonic().
@@ -120,6 +130,8 @@ class History:
     moves: list[Commit] = field(default_factory=list)  # the accepted commits that changed an offset in any way
     aborted: set[int] = field(default_factory=set)  # the ticks of the writes whose producer has aborted them
     starts: list[Start] = field(default_factory=list)
+    lookups: list[Lookup] = field(default_factory=list)
+    client_ids: dict[int, str | None] = field(default_factory=dict)  # by connection
     attendance: dict[str, Attendance] = field(default_factory=dict)  # by group, in the order of their first request
     kept_positions: set[str] = field(default_factory=set)  # groups whose client library ignored its removal
     absent_in_waits: set[str] = field(default_factory=set)  # groups without a consumer when a wait of the kit returned

@@ -1,5 +1,6 @@
 """Reads the groups that one broker coordinates. The modules of the group types are imported on first use."""
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
     from pykbroker.services import Services
 
 Tasks = Mapping[str, Iterable[int]]  # partition numbers by subtopology id
+_STREAMS_METADATA = re.compile(r"A[Qfgv][A-Za-z0-9+/]{10}")  # Base64 of a version and a time
 
 
 def coordinated_groups(broker: "Services", *, with_members: bool = False) -> Iterator["GroupView"]:
@@ -65,6 +67,14 @@ class GroupView:
     def committed(self) -> dict[TopicPartition, int]:
         offsets = self.shard.offsets.offsets.of_group(self.name)
         return {} if offsets is None else {partition: commit.offset for partition, commit in offsets.items()}
+
+    @property
+    def is_streams(self) -> bool:
+        """Returns whether the group belongs to Kafka Streams. Without members, only its commits show that."""
+        if self.group.group_type == "streams" or self._without_offsets.assignor == "stream":
+            return True
+        offsets = self.shard.offsets.offsets.of_group(self.name)
+        return offsets is not None and any(_STREAMS_METADATA.match(each.metadata) for _, each in offsets.items())
 
     def describe(self) -> Group:
         """Returns the whole group, except the offsets of a share group, which the share coordinators store."""

@@ -57,9 +57,16 @@ def test_the_advised_reset_moves_only_the_unnoticed_partitions():
         assert kafka.committed("g", "t") == {1: 0, 2: 0}
 
 
-@pytest.mark.parametrize(("internal", "is_noted"), [("g-counts-changelog", True), ("other-counts-changelog", False)])
-def test_streams_gets_a_note_after_partitions_are_added_to_its_input(internal, is_noted):
-    protocols = [JoinGroupRequestProtocol("stream", subscription("t"))]
+@pytest.mark.parametrize(
+    ("internal", "assignor", "is_noted"),
+    [
+        ("g-counts-changelog", "stream", True),
+        ("other-counts-changelog", "stream", False),
+        ("g-counts-changelog", "own", False),
+    ],
+)
+def test_streams_gets_a_note_after_partitions_are_added_to_its_input(internal, assignor, is_noted):
+    protocols = [JoinGroupRequestProtocol(assignor, subscription("t"))]
     join = JoinGroupRequest("g", 1_800_000, 1_800_000, "", None, "consumer", protocols)
     with (
         KafkaBroker(topics=["t", "unread", internal], settings={DELAY: 0}) as kafka,

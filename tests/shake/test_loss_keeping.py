@@ -125,6 +125,13 @@ def test_each_record_of_a_batch_must_be_kept(script, usual, kind):
     assert keeping_of_batch(run, SERVICE, "out").kind is kind
 
 
+def test_a_filter_holds_if_its_batch_is_only_the_first_part_of_the_input():
+    run = run_of("> > out:a! dead:a c", 2)
+    run.baseline = Baseline({"in": [0] * 3, "out": [0] * 2}, {}, [])
+    run.history.topics += [topic for topic in ("in", "out") if topic not in run.history.topics]
+    assert keeping_of_batch(run, SERVICE, "out").kind is Kind.HELD
+
+
 def tally(*facts, topics=("out",), service=None):
     """Judges a test whose runs have these facts. A run with None was not reached."""
     texts = [f"loss-check topic={topic}" for topic in topics]

@@ -31,7 +31,7 @@ class GrownInputs:
                 grown[count].append(name)
         for name, internal in view.broker.image.topics.by_name.items():
             count = len(internal.partitions)
-            if name.endswith(_SUFFIXES) and count in grown and (group := _owner(name, view)):
+            if name.endswith(_SUFFIXES) and count in grown and (group := _owner(name, view)) and group.is_streams:
                 described = group.describe()
                 for topic in {*described.subscribed, *described.offsets}.intersection(grown[count]):
                     self._suspects[group.name, topic] = internal.id, count

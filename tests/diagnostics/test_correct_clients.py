@@ -9,7 +9,6 @@ import pytest
 from confluent_kafka import Producer
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.operation import operation
 from pykbroker.cli.main import main
 from pykbroker.diagnostics.why_loop import Why
 from pykbroker.protocol.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsTopic
@@ -28,7 +27,6 @@ FALSE_CLAIMS = re.compile(
 NOTHING = re.compile(r"receive[sd] nothing|has not fetched \d")
 
 
-@operation
 async def cards(cluster: Cluster) -> list[str]:
     """Returns what the page's cards show. An offset is past the end only in a second sample."""
     await cluster.part(Flow).picture(fresh=True)

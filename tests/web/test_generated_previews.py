@@ -271,3 +271,11 @@ def test_only_the_offsets_that_the_preview_has_shown_are_deleted(history, comman
     assert is_done != has_read
     if has_read:
         assert history.read() == {4, 5}
+
+
+@pytest.mark.slow
+def test_a_reset_is_rejected_if_the_topic_has_got_more_partitions(kit, command):
+    name = kit.create_topic(partitions=1)
+    grow = ["topics", "alter", name, "-p", "2", "-b", kit.bootstrap_servers]
+    has_succeeded, output = command(f"groups reset {name} {name} --to start", lambda: main(grow))
+    assert (has_succeeded, "partitions have been added" in output, kit.committed(name, name)) == (False, True, {})

@@ -254,7 +254,9 @@ def _reset(kafka: Kafka, options: Namespace) -> None:
         current = group_facts.find(kafka, [group.name]).get(group.name) or group._replace(offsets={})
         _require_stopped(kafka, options, current, targets)
         require_unchanged(_new_members(group, current) if options.force else None)
-        now = move_bases(kafka, current, partitions)
+        now, topics = move_bases(kafka, current, partitions), sorted({key.topic for key in partitions})
+        if added := set(topic_facts.chosen(topic_facts.require(kafka, topics), options.partition)) - set(partitions):
+            require_unchanged(f"partitions have been added to {min(added).topic} since the preview")
         for key, _, new, *_ in moves:
             require_unchanged(outdated_move(group.name, key, new, shown[key], now[key]))
     _force(kafka, options, group)
@@ -296,7 +298,9 @@ def _to_reset(kafka: Kafka, options: Namespace) -> tuple[Group, list[TopicPartit
     else:
         [group] = group_facts.require(kafka, [name])
     if group.type == "share":
-        raise Failure(f"{words.name(name)} is a share group: reset its offsets with kafka-share-groups.sh")
+        raise Failure(
+            f"{words.name(name)} is a share group: reset its offsets on the web page, or with kafka-share-groups.sh"
+        )
     if not (topics or group.topics):
         raise Failure(f"{words.name(name)} has no offsets. Give a topic: `pykbroker groups reset GROUP TOPIC`")
     return group, topic_facts.chosen(topic_facts.require(kafka, topics or group.topics), options.partition)

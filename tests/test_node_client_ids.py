@@ -22,6 +22,12 @@ def test_an_application_is_not_a_node(client_id):
 def test_acls_and_quotas_never_trust_a_client_id():
     package = ROOT / "pykbroker"
     users = {path for path in package.rglob("*.py") if re.search(r"\bis_node\(", path.read_text("utf-8"))}
-    # access_log.py only records the checks that the authorizer makes.
-    allowed = ("request.py", "capture/tap.py", "node/client_gate.py", "security/access_log.py")
+    # access_log.py only records the checks that the authorizer makes, and topic_stats.py only counts records.
+    allowed = (
+        "request.py",
+        "capture/tap.py",
+        "node/client_gate.py",
+        "replica/topic_stats.py",
+        "security/access_log.py",
+    )
     assert users == {package / name for name in allowed}

@@ -9,6 +9,7 @@ import pytest
 from confluent_kafka import Consumer, TopicPartition
 from kafka import KafkaConsumer
 
+from pykbroker.admin.fetches import Fetches
 from pykbroker.testing import KafkaBroker
 from tests.support.waiting import eventually
 
@@ -103,3 +104,17 @@ def test_a_consumer_that_was_polled_until_its_assignment_is_told_to_keep_polling
         with pytest.raises(TimeoutError, match=r"has sent no fetch .* keep polling in a thread") as timeout:
             kafka.wait_until_assigned(topic, timeout=0.1)
         assert "has not polled" not in str(timeout.value)
+
+
+def test_the_activity_of_a_client_never_has_a_fetch_without_its_offset(kafka):
+    async def activity(cluster):
+        return cluster.part(Fetches).activity("rdkafka")
+
+    kafka.clear()
+    topic = kafka.create_topic()
+    with kafka.hold("JoinGroup") as held, polling(confluent(kafka, topic)):
+        held.wait_until_fired()
+        earlier = kafka._call(activity)
+        held.lift()
+        kafka.wait_until_assigned(topic, timeout=60)
+    assert f"{topic}-0" not in earlier.fetched

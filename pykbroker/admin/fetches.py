@@ -182,7 +182,9 @@ class Fetches(Part):
         for partition, fetches in self._last[client].items():
             offsets = {name: fetch.reached(partition, offset) for name, (fetch, offset) in fetches.items()}
             reached[partition] = {name: offset for name, offset in offsets.items() if offset is not None}
-        return self.by_client[client]._replace(reached=reached)
+        # The copy keeps out a fetch that arrives before the caller reads this, because `reached` would lack it.
+        fetched = {partition: dict(spans) for partition, spans in self.by_client[client].fetched.items()}
+        return self.by_client[client]._replace(fetched=fetched, reached=reached)
 
     def _note_connection(self, exchange: LoggedExchange) -> None:
         if (session := exchange.session) not in self._connected and not session.has_hung_up:

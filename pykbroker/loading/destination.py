@@ -1,4 +1,4 @@
-"""What the procedure needs from a cluster. cli/client/ implements it with requests, and admin/ inside the brokers."""
+"""The interface of a load's target topic. cli/client/ implements it with requests, and admin/ inside the brokers."""
 
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
@@ -45,7 +45,7 @@ def new_topic(name: str, rules: WriteRules) -> NewTopic:
 
 
 class Lookups(Protocol):
-    """What a load reads from the cluster. All methods block."""
+    """The read-only queries that a load sends to the cluster. All methods block."""
 
     def read_keys(self, keys: "TargetKeys") -> None:
         """Gives `keys` the topic's newest records, if it exists. Sets `keys.problem` if they cannot be read."""

@@ -1,6 +1,5 @@
 """Checks the options with which a records file is read. It imports no reader, so that a start stays fast."""
 
-
 from pykbroker.project.model import RecordsFile
 from pykbroker.serde.options import PROJECT, ReadOptions
 

@@ -36,7 +36,7 @@ _MAX_STEM = 50  # characters; the name of the temporary file must fit into 255 b
 
 
 class Encoded(NamedTuple):
-    """What the reader has encoded with the project's schemas. `ids` has the schema ids that it has written.
+    """The result of encoding records with the project's schemas. `ids` has the schema ids that were written.
 
     `former_key_id` is the other id that the encoded keys had in their source, or 0 if the file does not say.
     """

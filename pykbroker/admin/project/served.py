@@ -146,7 +146,7 @@ def known_names(cluster: Cluster, state: StartState, survey: Survey, stored: Nam
     created = cluster.part(CreatedTopics).names
     new = created & state.topics.keys() & survey.existing.keys()
     created -= new
-    # Earlier releases have stored each declared topic.
+    # Data from earlier releases also lists the topics that Kafka Streams creates.
     others = {name for name, rules in state.rules.items() if rules.is_left_to_streams}
     topics = {entry for entry in stored.get(TOPICS, ()) if topic_in(entry) not in others}
     return stored | {TOPICS: sorted(topics.union(topic_entry(survey, name) for name in new))}

@@ -22,7 +22,7 @@ _FRACTION = re.compile(r"-?[0-9]{1,100}(?:/[1-9][0-9]{0,99})?")
 
 
 class Dialect(NamedTuple):
-    """What a tool prints, as far as the JSON itself does not show it."""
+    """A tool's conventions for Avro as JSON, which cannot be detected from the JSON itself."""
 
     omits_nulls: bool = False
     quotes_long_numbers: bool = False

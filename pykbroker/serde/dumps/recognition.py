@@ -30,7 +30,7 @@ _STARTS = {
 
 
 class Start(NamedTuple):
-    """What the first object of a file is. If it is no record at all, `problem` may say why."""
+    """The format of a file's first JSON object. If that object is not a record, `problem` may give the reason."""
 
     tool: str | None = None
     is_handwritten: bool = False

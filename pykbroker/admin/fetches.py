@@ -64,7 +64,8 @@ class Activity(NamedTuple):
 
     `polled`: the last fetch, by API. `fetched`: the first and the last fetch, by partition name and connection.
     `offsets`: the last fetch offset, by partition name. `listed`: the last ListOffsets, by partition name and
-    connection. `looked_up` and `first_looked_up`: the last and the first FindCoordinator, by group.
+    connection. `looked_up`: the last FindCoordinator, by group. `first_looked_up`: the first request on the connection
+    that sent the first FindCoordinator, by group.
     `tenures`, and `sharing`: the last finished ShareFetch, are by member id. `reached`: the offset at which the last
     fetch has left the consumer, by partition name and connection, as far as it is known.
     """
@@ -210,6 +211,7 @@ class Fetches(Part):
         if (request := exchange.request) is None:
             return
         activity = self.by_client[exchange.client_id or ""]
+        connected = self._connected.get(exchange.session, exchange.began)
         if exchange.key == ApiKey.FETCH:
             activity.polled[exchange.api] = exchange.began
             if exchange.session in self._connected:
@@ -232,9 +234,8 @@ class Fetches(Part):
         elif exchange.key == ApiKey.FIND_COORDINATOR:
             for group in filter(None, (place.group for place in exchange.places)):
                 _note_latest(activity.looked_up, group, exchange.began)
-                _note_latest(activity.first_looked_up, group, activity.first_looked_up.get(group, exchange.began))
+                _note_latest(activity.first_looked_up, group, activity.first_looked_up.get(group, connected))
         elif exchange.ended is not None and (response := exchange.response) is not None:
-            connected = self._connected.get(exchange.session, exchange.began)
             _note_tenure(exchange, request, response, activity.tenures, connected)
 
     def _note_partitions(self, exchange: LoggedExchange, activity: Activity, offsets: Mapping[str, int]) -> None:
@@ -376,7 +377,8 @@ def _is_fetched(
 def _can_be_own(first: float, tenure: Tenure, activity: Activity) -> bool:
     """Returns whether the member's consumer, and no consumer of another group, was running at the fetch at `first`.
 
-    A consumer looks its coordinator up when it starts, but it may connect to it only when it subscribes.
+    A consumer may connect to its coordinator only when it subscribes, and may look it up after its first fetch. So it
+    has been running since it opened the connection for that lookup.
     """
     other = max((time for group, time in activity.looked_up.items() if group != tenure.group), default=-inf)
     starts = tenure.connected, activity.first_looked_up.get(tenure.group, inf)

@@ -85,7 +85,7 @@ class Episodes:
 
     def _has_cause(self, episode: Episode) -> bool:
         causes = (other for rule in self._causes[episode.rule] for other in self._open.get(rule, {}).values())
-        return any(not cause.finding.is_past and episode.shares_a_name(cause) for cause in causes)
+        return any(cause.finding.may_be_cause and episode.shares_a_name(cause) for cause in causes)
 
     def _end(self, episode: Episode, *, is_cured: bool) -> None:
         del self._open[episode.rule][episode.finding.subject]

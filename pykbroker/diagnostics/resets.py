@@ -11,7 +11,15 @@ def reset_advice(group: str, partition: TopicPartition, offset: int) -> str:
 
     The command uses --to, not --shift-by, because it then needs no committed offset and is safe to repeat.
     """
+    return _advice(group, partition.topic, str(partition.partition), str(offset))
+
+
+def reset_to_start_advice(group: str, topic: str, numbers: list[int]) -> str:
+    """Works like reset_advice(), for the first offsets of several partitions."""
+    return _advice(group, topic, ",".join(map(str, numbers)), "start")
+
+
+def _advice(group: str, topic: str, partitions: str, target: str) -> str:
     if not group.isprintable() or len(group) > _MAX_GROUP_LENGTH:
-        return f"stop the group and reset its offset in partition {partition.partition} to {offset}"
-    options = ["-p", str(partition.partition), "--to", str(offset)]
-    return f"stop the group and run {command('groups reset', [group, partition.topic], options)}"
+        return f"stop the group and reset its offset in partition {partitions} to {target}"
+    return f"stop the group and run {command('groups reset', [group, topic], ['-p', partitions, '--to', target])}"

@@ -16,7 +16,7 @@ class Finding(NamedTuple):
 
     The level "info" makes the finding a note. Use it for a guess, and for a fact that the program may intend.
 
-    A finding that `is_past` is about an event that has no effect any more, so it is never the cause of another one.
+    Without `may_be_cause`, it hides no finding of another rule. Use that for a past event, and for a guess.
     """
 
     subject: Hashable
@@ -29,7 +29,7 @@ class Finding(NamedTuple):
     times: int = 1
     lasts: float = 60.0
     ends_cured: bool = False
-    is_past: bool = False
+    may_be_cause: bool = True
 
 
 class Over(NamedTuple):

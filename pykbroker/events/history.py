@@ -23,7 +23,6 @@ MAX_GROUPS: Final = 5
 MAX_ID_LENGTH: Final = 500
 MAX_RANGES: Final = 4  # ranges of one partition that a consumer has left by a seek
 MAX_LOOKUPS: Final = 30
-MAX_LISTED_ENDS: Final = 100
 MAX_ADDRESSES: Final = 10
 MAX_MEMBERS: Final = 10  # for which one producer sends offsets
 MAX_ERRORS: Final = 10
@@ -32,12 +31,15 @@ _BYTES_PER_ENTRY: Final = 300
 
 
 class Room:
-    """The number of entries that the open connections of a broker may still add."""
+    """The number of entries that the open connections of a broker may still add.
 
-    __slots__ = ("left",)
+    Listed ends have their own room, so that a tool that lists all partitions does not displace what clients have read.
+    """
+
+    __slots__ = ("left", "left_for_ends")
 
     def __init__(self, left: int = MAX_OPEN_ENTRIES) -> None:
-        self.left = left
+        self.left = self.left_for_ends = left
 
 
 class PartitionRead:
@@ -185,16 +187,18 @@ class ConnectionHistory:
         self.transactional_id = ""
         self.throttle: Throttle | None = None  # the latest one, which may have ended
         self.groups: dict[str, Membership] = {}
+        # The latest end offset that ListOffsets has returned before this connection's first fetch of the partition,
+        # and the time of the latest such request, which may be after that fetch.
+        self.listed_ends: dict[PartitionName, tuple[int, float]] = {}
         self.forget()
 
     def forget(self) -> None:
         """Forgets what the client has done so far. Keeps its subscriptions and partitions, which still apply."""
-        self._room.left += self._entries
+        self._return_room()
         self._entries, self.has_gaps = 0, False
         self.written: dict[PartitionName, int] = {}
         self.reads: dict[PartitionName, PartitionRead] = {}
-        # The latest end offset that ListOffsets has returned before this connection's first fetch of the partition.
-        self.listed_ends: dict[PartitionName, int] = {}
+        self.listed_ends = {}
         self.acquired: dict[PartitionName, int] = {}  # the offsets that a share consumer has acquired
         self.max_fetched, self.is_read_committed = 0, False
         self.min_bytes = 1
@@ -214,8 +218,12 @@ class ConnectionHistory:
 
     def release(self) -> None:
         """Gives the room of the entries back, when the connection has closed."""
-        self._room.left += self._entries
+        self._return_room()
         self._room = Room(0)
+
+    def _return_room(self) -> None:
+        self._room.left += self._entries
+        self._room.left_for_ends += len(self.listed_ends)
 
     @property
     def size(self) -> int:
@@ -254,10 +262,14 @@ class ConnectionHistory:
     def on_transaction(self, transactional_id: str) -> None:
         self.transactional_id = transactional_id[:MAX_ID_LENGTH]
 
-    def on_listed_end(self, partition: PartitionName, offset: int) -> None:
-        # These are only evidence of a reset, so a tool that lists all partitions must not use up the room.
-        if partition not in self.reads and (partition in self.listed_ends or len(self.listed_ends) < MAX_LISTED_ENDS):
-            self.listed_ends[partition] = offset
+    def on_listed_end(self, partition: PartitionName, offset: int, now: float) -> None:
+        """Records evidence of a reset. The end of a partition that has never had records is none."""
+        is_fetching = partition in self.reads
+        if (earlier := self.listed_ends.get(partition)) is not None:
+            self.listed_ends[partition] = earlier[0] if is_fetching else offset, now
+        elif offset > 0 and not is_fetching and len(self.listed_ends) < MAX_ENTRIES and self._room.left_for_ends > 0:
+            self._room.left_for_ends -= 1
+            self.listed_ends[partition] = offset, now
 
     def on_error(self, api_key: int, code: int, topic: str | None = None) -> None:
         key = int(api_key), int(code), (topic or "")[:MAX_ID_LENGTH]

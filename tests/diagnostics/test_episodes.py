@@ -42,7 +42,7 @@ def test_consequence_is_not_reported_while_its_cause_is():
 
 def test_past_event_is_no_cause():
     episodes = fresh()
-    play(episodes, 0, Finding("a", "was removed", group="billing", is_past=True))
+    play(episodes, 0, Finding("a", "was removed", group="billing", may_be_cause=False))
     assert play(episodes, 1, Finding("b", "idle", group="billing"), rule="consequence") == [("idle", 1, False)]
 
 

@@ -137,7 +137,7 @@ def test_clients_that_cannot_be_told_apart_have_all_their_starts():
     readers = [reader(2), reader(2.1)]
     readers[0].reads[0] = readers[0].reads[0]._replace(start=9, was_empty=False, at_beginning=False)
     readers[1].reads[0] = readers[1].reads[0]._replace(was_empty=False, at_end=False)
-    readers[0] = readers[0]._replace(listed_ends=(("t", 0, 9),))
+    readers[0] = readers[0]._replace(listed_ends=(("t", 0, 9, 2),))
     part = BrokerClients(5, 0, False, None, [member("a", 1), member("b", 1), *readers], {"t": 1}, [], [])
     [entry] = account_of([part], [], inf, is_complete=True).clients
     assert (entry.reads[0].origins, entry.reads[0].at_end) == (["beginning", "end"], False)

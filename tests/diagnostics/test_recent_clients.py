@@ -518,3 +518,17 @@ def test_the_idle_clients_of_kafka_streams_come_last(kafka, helper):
             "app-consumer",
             helper,
         ]
+
+
+@pytest.mark.slow
+def test_a_start_at_the_end_of_many_partitions_is_seen(kafka):
+    numbers = range(120)
+    kafka.create_topic("many", partitions=len(numbers))
+    with Wire(kafka, "shop") as wire:
+        wire.ask(produce("many", partitions=numbers), 9)
+    with Wire(kafka, "tail") as wire:
+        ends = [ListOffsetsPartition(number, timestamp=END) for number in numbers]
+        wire.ask(ListOffsetsRequest(-1, 0, [ListOffsetsTopic("many", ends)]), 5)
+        partitions = [FetchPartition(number, fetch_offset=1) for number in numbers]
+        wire.ask(FetchRequest(topics=[FetchTopic("many", partitions=partitions)]), 12)
+        assert texts(kafka)[0].startswith("no group: started at the end of many (all 120 partitions), after 120 ")

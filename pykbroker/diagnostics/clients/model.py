@@ -140,7 +140,8 @@ class Connection(NamedTuple):
     `has_gaps`: the broker has forgotten a part of what this client did.
     `user` is the name that has authenticated or tried to, if there is one.
     `addresses` has the advertised addresses that differ from the one that the client had connected to.
-    `listed_ends` has the topic, partition and end offset that ListOffsets has returned before a first fetch.
+    `listed_ends` has the topic, partition and end offset that ListOffsets has returned before a first fetch,
+    and the time at which the client has last listed that partition's end.
     """
 
     broker: int
@@ -167,7 +168,7 @@ class Connection(NamedTuple):
     time_lookups: tuple[TimeLookup, ...] = ()
     addresses: tuple[Address, ...] = ()
     throttle: Throttle | None = None
-    listed_ends: tuple[tuple[str, int, int], ...] = ()
+    listed_ends: tuple[tuple[str, int, int, float], ...] = ()
 
 
 def closing_time(connection: Connection | ConnectionHistory) -> float:

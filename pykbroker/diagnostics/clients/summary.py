@@ -117,7 +117,7 @@ class Summary:
             time_lookups=tuple(TimeLookup(topic, *lookup) for topic, lookup in history.times.items()),
             addresses=tuple(Address(*entry) for entry in history.addresses.items()),
             throttle=self._throttle(history),
-            listed_ends=tuple((*partition, end) for partition, end in history.listed_ends.items()),
+            listed_ends=tuple((*key, end, self._time(at)) for key, (end, at) in history.listed_ends.items()),
         )
         self.result.connections.append(connection)
         for topic in {topic for topic, _ in (*history.written, *history.reads, *history.acquired)}:

@@ -58,7 +58,8 @@ async def handle(broker: Services, ctx: RequestContext, request: ListOffsetsRequ
             else:
                 entry = list_offset(broker, ctx, request, name, partition)
             if ctx.history is not None and partition.timestamp == LATEST and not entry.error_code:
-                ctx.history.on_listed_end((name, index), next(iter(entry.old_style_offsets), entry.offset))
+                end = next(iter(entry.old_style_offsets), entry.offset)
+                ctx.history.on_listed_end((name, index), end, ctx.received_at)
             topic_entry.partitions.append(entry)
             count += 1
             await pause_after(count)

@@ -1,6 +1,7 @@
 """Finds Kafka Streams applications whose input has got more partitions than their internal topics have.
 
 A classic group does not send its topology, so an internal topic is recognized by its name and its partition count.
+That topic may not depend on the input, so the note does not predict a failure.
 """
 
 from collections import defaultdict
@@ -45,12 +46,11 @@ class GrownInputs:
                 del self._suspects[name, topic]
                 continue
             text = (
-                f"Topic {words.name(topic)} has got more partitions, but {words.name(internal.name)} of the Kafka "
-                f"Streams application {words.name(name)} still has {count}. If that internal topic gets its records "
-                f"from {words.name(topic)}, Streams rejects its partition count at the next rebalance or start, and "
-                "processes nothing. Then reset the application, which deletes its state (`pykbroker help streams`)."
+                f"Topic {words.name(topic)} has got more partitions, which the Kafka Streams application "
+                f"{words.name(name)} has not taken yet. Its internal topic {words.name(internal.name)} still has "
+                f'{count}. If the application fails with "invalid partitions", see `pykbroker help streams`.'
             )
-            yield Finding((name, topic, internal_id), text, "info", name, topic, after=_AFTER)
+            yield Finding((name, topic, internal_id), text, "info", name, topic, after=_AFTER, may_be_cause=False)
 
 
 def _owner(internal: str, view: View) -> GroupView | None:
@@ -64,4 +64,4 @@ def _owner(internal: str, view: View) -> GroupView | None:
 
 def _has_new_partition(group: GroupView, topic: str, count: int) -> bool:
     assigned = (partition for member in group.describe().members for partition in member.partitions)
-    return any(name == topic and number >= count for name, number in assigned)
+    return any(name == topic and number >= count for name, number in (*assigned, *group.committed))

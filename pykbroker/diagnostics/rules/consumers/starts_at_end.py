@@ -2,6 +2,8 @@
 
 A later record does not bring the skipped ones back, so the warning then stays as a note. A start at the end of a busy
 topic is usually intended, so only `pykbroker why GROUP` mentions it.
+
+skipped_records.py adds the resets of a group that already reads the topic.
 """
 
 from dataclasses import dataclass, field
@@ -12,8 +14,10 @@ from pykbroker.diagnostics.positions import EARLIEST, LATEST, Fetched, PositionR
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.remote.facts import Ends, HasNewRecords
 from pykbroker.diagnostics.rule import Finding, Findings, Over
+from pykbroker.diagnostics.rules.consumers.skipped_records import SkippedRecords
 from pykbroker.diagnostics.starts import Start
 from pykbroker.diagnostics.view import View
+from pykbroker.events.topics import PartitionsAdded
 from pykbroker.ids import Uuid
 from pykbroker.state.topics import led_logs
 from pykbroker.text import words
@@ -38,18 +42,26 @@ class _Waiting:
 
 
 class StartsAtEnd(PositionRule):
+    EVENTS = (*PositionRule.EVENTS, PartitionsAdded)
     CAUSED_BY = ("expired_offsets", "earlier_cluster")
 
     def __init__(self) -> None:
         super().__init__()
         self._waiting: Recent[tuple[str, str], _Waiting] = Recent(_MAX_WAITING_GROUPS)
         self._served: Recent[tuple[str, Uuid], None] = Recent()
+        self._skipped = SkippedRecords()
+
+    def on_event(self, event: object, view: View) -> Findings:
+        if isinstance(event, PartitionsAdded):
+            self._skipped.add(event, view)
+        return super().on_event(event, view)
 
     def started(self, start: Start, view: View) -> None:
         name, number = start.partition
         key, topic = (start.group, name), view.broker.image.topics.get(name)
         if start.committed > start.offset:  # the group has been sent records since, and may have listed the end for lag
             start = start._replace(reset=None)
+        self._skipped.started(start, self.positions, view)
         if (waiting := self._waiting.get(key)) and waiting.is_reported:
             if start.reset != LATEST:
                 _continue(waiting, start, start.offset)
@@ -68,6 +80,7 @@ class StartsAtEnd(PositionRule):
             self._waiting[key].starts[number] = start
 
     def fetched(self, start: Start, fetched: Fetched, view: View) -> Findings:
+        self._skipped.fetched(start, fetched, self.positions, view)
         if fetched.has_records or fetched.offset != start.offset:
             self._served[start.group, start.topic_id] = None
             if (waiting := self._waiting.get((start.group, start.partition.topic))) and waiting.is_reported:
@@ -75,7 +88,11 @@ class StartsAtEnd(PositionRule):
         return ()
 
     def sweep(self, view: View) -> Findings:
+        yield from self._skipped.findings(view)
         for key, waiting in list(self._waiting.items()):
+            if not waiting.is_reported and all(map(self._skipped.covers, waiting.starts.values())):
+                del self._waiting[key]
+                continue
             if self._has_gone(waiting, view):
                 # The wait is kept for the group's next consumer, which would resume after the skipped records.
                 if waiting.has_new_records or not waiting.is_reported:

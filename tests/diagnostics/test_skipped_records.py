@@ -1,0 +1,108 @@
+"""A running group resets to the end of a new partition, or of a partition whose older records were purged."""
+
+import re
+import shlex
+from contextlib import closing, contextmanager
+
+import pytest
+from confluent_kafka import Consumer
+
+from pykbroker.cli.main import main
+from pykbroker.testing import KafkaBroker
+from tests.support.waiting import eventually
+
+pytestmark = pytest.mark.slow
+CASES = [
+    (1, "consumer", "latest"),
+    (1, "consumer", "earliest"),
+    pytest.param(3, "consumer", "latest", marks=pytest.mark.full),
+    pytest.param(1, "classic", "latest", marks=pytest.mark.full),
+    pytest.param(3, "classic", "latest", marks=pytest.mark.full),
+    pytest.param(3, "classic", "earliest", marks=pytest.mark.full),
+]
+
+
+def run(kafka, *words):
+    assert main([*words, "-b", kafka.bootstrap_servers]) == 0
+
+
+@contextmanager
+def consumer(kafka, protocol, reset):
+    settings = {"group.id": "g", "group.protocol": protocol, "auto.offset.reset": reset, "log_level": 0}
+    settings |= {"enable.partition.eof": True, "fetch.wait.max.ms": 100, "fetch.error.backoff.ms": 10}
+    with closing(Consumer(kafka.client_config() | settings)) as client:
+        client.subscribe(["t"])
+        yield client
+
+
+def read(client, partitions):
+    """Returns the values up to the end of each partition."""
+    values, ended = [], set()
+    while len(ended) < partitions:
+        if (message := client.poll(60)).error():
+            ended.add(message.partition())
+        else:
+            values.append(message.value().decode())
+    return values
+
+
+def skips(kafka):
+    return [event for event in kafka.events() if event.rule == "starts_at_end" and not event.ended]
+
+
+def begin(kafka, protocol):
+    kafka.produce("t", "first")
+    with consumer(kafka, protocol, "earliest") as client:
+        assert read(client, 1) == ["first"]
+
+
+def check(kafka, protocol, reset, partitions, cause):
+    """The partition with the highest number has the record "waiting"."""
+    with consumer(kafka, protocol, reset) as client:
+        assert read(client, partitions) == ([] if reset == "latest" else ["waiting"])
+        if reset == "earliest":
+            assert not skips(kafka)
+            return
+        [event] = eventually(lambda: skips(kafka), describe=kafka.report)
+    assert re.search(rf"skipped the records that were in t-{partitions - 1} at \d\d:\d\d:\d\d UTC. {cause}", event.text)
+    assert [each.level for each in skips(kafka)] == ["warning"]
+    run(kafka, *shlex.split(re.search(r"groups reset [^`]*start", event.text)[0]), "--yes")
+    with consumer(kafka, protocol, reset) as client:
+        assert read(client, partitions) == ["waiting"]
+        eventually(lambda: not skips(kafka))
+
+
+@pytest.mark.parametrize(("brokers", "protocol", "reset"), CASES)
+def test_the_skip_of_a_new_partition_has_a_reset_that_works(brokers, protocol, reset):
+    with KafkaBroker(brokers=brokers, topics=["t"]) as kafka:
+        begin(kafka, protocol)
+        run(kafka, "topics", "alter", "t", "-p", "2")
+        eventually(lambda: kafka.describe_topic("t").partitions == 2)
+        kafka.produce("t", "waiting", partition=1)
+        if brokers > 1:
+            kafka.move_coordinator("g", kafka.leader("t", 1) % brokers + 1)
+        check(kafka, protocol, reset, 2, "It had no offset")
+
+
+@pytest.mark.parametrize(("brokers", "protocol", "reset"), CASES)
+def test_the_skip_after_a_purge_has_a_reset_that_works(brokers, protocol, reset):
+    with KafkaBroker(brokers=brokers, topics=["t"]) as kafka:
+        begin(kafka, protocol)
+        kafka.produce("t", "purged")
+        run(kafka, "topics", "purge", "t", "--yes")
+        kafka.produce("t", "waiting")
+        if brokers > 1:
+            kafka.move_coordinator("g", kafka.leader("t") % brokers + 1)
+        check(kafka, protocol, reset, 1, "The records at its offset had been deleted")
+
+
+def test_a_group_that_is_newer_than_the_partition_may_intend_its_start():
+    with KafkaBroker(topics=["t"]) as kafka:
+        run(kafka, "topics", "alter", "t", "-p", "2")
+        kafka.produce("t", "old", partition=1)
+        with consumer(kafka, "consumer", "latest") as client:
+            assert read(client, 2) == []
+            kafka.produce("t", "new", partition=0)
+            assert read(client, 1) == ["new"]
+            client.commit(asynchronous=False)
+            assert not skips(kafka)

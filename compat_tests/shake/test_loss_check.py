@@ -111,6 +111,13 @@ def test_a_dropped_rest_of_a_batch_and_a_restart_at_the_end_do_not_hold(project:
 
 
 @pytest.mark.full
+def test_a_test_that_sends_no_batch_does_not_hold(project: Path) -> None:
+    output = run(project, *CHECK, "test_batches_and_restarts.py", "-k", "weak", expect=1)
+    assert "1 test, 0 lost, 1 not proven, 0 held" in output
+    assert "Send two records that need such a write to orders, before the test first waits" in output
+
+
+@pytest.mark.full
 def test_correct_services_with_batches_or_restarts_hold(project: Path) -> None:
     output = run(project, *CHECK, PARALLEL, "test_batches_and_restarts.py", "-k", "held", expect=0)
     assert "4 tests, 0 lost, 0 not proven, 4 held" in output
@@ -167,7 +174,7 @@ def test_the_declaration_that_is_printed_can_be_pasted(project: Path) -> None:
     output = run(project, *CHECK, PARALLEL, "test_undeclared.py", expect=2)
     assert 'writes = ["bills"]\ndead_letters = ["attic", "orders.DLT"]\n' in output
     (project / "pykbroker.toml").write_text(re.search(r"^\[service\]\n(.+\n)+", output, re.MULTILINE)[0])
-    assert "3 tests, 0 lost, 0 not proven, 3 held" in run(project, *CHECK, PARALLEL, "test_undeclared.py", expect=0)
+    assert "3 tests, 0 lost, 1 not proven, 2 held" in run(project, *CHECK, PARALLEL, "test_undeclared.py", expect=0)
 
 
 @pytest.mark.full

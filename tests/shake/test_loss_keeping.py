@@ -113,7 +113,10 @@ def test_a_service_that_does_not_commit_holds_only_if_a_restart_repeats_the_reco
         pytest.param("> out:a! dead:a c > > out:b! dead:b c", 3, Kind.SUSPECT, id="drops the rest of a later batch"),
         pytest.param("> > > out:a! dead:a dead:b dead:c c", 3, Kind.HELD, id="diverts the rest"),
         pytest.param("> > > out:a! dead:a out:b out:c c", 3, Kind.HELD, id="writes the rest after the outage"),
-        pytest.param("> > > out:a! dead:a", 3, Kind.HELD, id="does not commit"),
+        pytest.param("> > > out:a! dead:a", 3, Kind.SUSPECT, id="leaves the rest to a later commit"),
+        pytest.param("> out:a! dead:a c", 3, Kind.WEAK_TEST, id="gets only one record"),
+        pytest.param("> out:a! dead:a c > out:b! dead:b c", 3, Kind.WEAK_TEST, id="gets single records"),
+        pytest.param("> > out:b! dead:b c > out:c! dead:c c", 2, Kind.WEAK_TEST, id="needs one write for its batch"),
         pytest.param("> > > out:a! dead:a out:c! dead:c c", 2, Kind.HELD, id="filters"),
         pytest.param("> > > out:a! dead:a dead:b dead:c c", 6, Kind.HELD, id="has two outputs for each record"),
     ],
@@ -122,14 +125,29 @@ def test_each_record_of_a_batch_must_be_kept(script, usual, kind):
     run = run_of(script, 3)
     run.baseline = Baseline({"out": [0] * usual}, {}, [])
     run.history.topics.append("out")
-    assert keeping_of_batch(run, SERVICE, "out").kind is kind
+    assert keeping_of_batch(run, SERVICE, "out", has_stopped=False).kind is kind
+
+
+@pytest.mark.parametrize(("has_stopped", "after_failure"), [(True, "unknown"), (False, "waits")])
+@pytest.mark.parametrize(("start", "kind"), [("first=0", Kind.HELD), ("end=0", Kind.SUSPECT)])
+def test_an_uncommitted_rest_of_a_batch_holds_only_if_a_restart_repeats_it(start, kind, has_stopped, after_failure):
+    run, service = run_of(f"{start} > > out:a! dead:a", 2), SERVICE._replace(after_failure=after_failure)
+    assert keeping_of_batch(run, service, "out", has_stopped=has_stopped).kind is kind
+
+
+@pytest.mark.parametrize(("more", "kind"), [("", Kind.SUSPECT), ("retry:b", Kind.HELD)])
+def test_a_record_that_is_retried_twice_does_not_count_for_the_rest_of_its_batch(more, kind):
+    run, retry = run_of(f"> > out:a! retry:a {more} c out:a! retry:a", 2), TopicPartition("retry", 0)
+    run.history.deliveries.append(Delivery(run.history.next_tick(), retry, 0, 0, 1, True, frozenset("g")))
+    run.offsets["g"][retry] = 1
+    assert keeping_of_batch(run, SERVICE._replace(retries=("retry",)), "out", has_stopped=False).kind is kind
 
 
 def test_a_filter_holds_if_its_batch_is_only_the_first_part_of_the_input():
-    run = run_of("> > out:a! dead:a c", 2)
-    run.baseline = Baseline({"in": [0] * 3, "out": [0] * 2}, {}, [])
+    run = run_of("> > > out:a! dead:a out:c! dead:c c", 3)
+    run.baseline = Baseline({"in": [0] * 4, "out": [0] * 3}, {}, [])
     run.history.topics += [topic for topic in ("in", "out") if topic not in run.history.topics]
-    assert keeping_of_batch(run, SERVICE, "out").kind is Kind.HELD
+    assert keeping_of_batch(run, SERVICE, "out", has_stopped=False).kind is Kind.HELD
 
 
 def tally(*facts, topics=("out",), service=None):
@@ -142,6 +160,7 @@ def tally(*facts, topics=("out",), service=None):
 
 HELD, WEAK = ["held", "held=out"], ["weak-test", "unproven=out"]
 NEXT = ["has-next", "unproven=out", "next-run=nth=1"]
+DIVERTS = ["held", "unproven=out", "needs-batch"]
 SLOWER = "slower-run=loss-check seconds=7"
 OPTS_OUT = tally_of(Verdict(not_shaken="it opts out", is_exempt=True, has_opted_out=True))
 NO_CLIENTS = tally_of(Verdict(not_shaken=NO_CLIENT, is_exempt=True, service=Service()))
@@ -159,8 +178,10 @@ NO_CLIENTS = tally_of(Verdict(not_shaken=NO_CLIENT, is_exempt=True, service=Serv
         pytest.param(
             [tally([*WEAK, SLOWER], None), tally(["held", "held=other"])], 1, id="the pause outlasts the test"
         ),
-        pytest.param([tally([*HELD, "needs-batch"], ["suspect"])], 1, id="drops a part of a batch"),
-        pytest.param([tally([*HELD, "needs-batch"], None)], 0, id="the test does not wait for a batch"),
+        pytest.param([tally(DIVERTS, HELD)], 0, id="keeps a batch"),
+        pytest.param([tally(DIVERTS, ["suspect"])], 1, id="drops a part of a batch"),
+        pytest.param([tally(DIVERTS, WEAK)], 1, id="the test sends no batch"),
+        pytest.param([tally(DIVERTS, None), tally(["held", "held=other"])], 1, id="the test does not wait for a batch"),
         pytest.param([tally(WEAK)], 1, id="the only test is weak"),
         pytest.param([tally(WEAK), tally(HELD)], 0, id="another test holds for the topic"),
         pytest.param([tally(WEAK), tally(["held", "held=other"])], 1, id="only another topic holds"),

@@ -1,22 +1,20 @@
 """Services that take batches, or need a restart. The name of each test begins with its expected result."""
 
-from contextlib import closing, contextmanager, suppress
-from threading import Event, Thread
+from contextlib import closing, suppress
 
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from on_confluent_kafka import write
-from test_losses import BILLING, DEAD_LETTERS, declared, writes
+from test_losses import BILLING, DEAD_LETTERS, declared, in_thread, writes
 
 SERVICE = {**BILLING, **DEAD_LETTERS, "wait_seconds": 2}
 pytestmark = pytest.mark.kafka(topics=["orders", "bills", "dead"], service=SERVICE)
 
 
-@contextmanager
 def serving_batches(kafka, handle, reset):
     """Calls `handle` with the producer and each batch, and commits, until it raises KafkaException."""
 
-    def serve():
+    def serve(settings, stopping):
         config = {"group.id": "billing", "auto.offset.reset": reset, "enable.auto.commit": False}
         producer = Producer(settings)
         with closing(Consumer(settings | config | {"fetch.wait.max.ms": 50})) as consumer, suppress(KafkaException):
@@ -26,13 +24,7 @@ def serving_batches(kafka, handle, reset):
                     handle(producer, batch)
                     consumer.commit(asynchronous=False)
 
-    settings, stopping = kafka.client_config() | {"log_level": 0}, Event()
-    (service := Thread(target=serve)).start()
-    try:
-        yield
-    finally:
-        stopping.set()
-        service.join()
+    return in_thread(kafka, serve)
 
 
 def check(kafka, handle, reset="earliest"):
@@ -53,6 +45,13 @@ def one_try(producer, batch):
 
 def test_not_proven_if_one_try_surrounds_the_batch(kafka):
     check(kafka, one_try)
+
+
+def test_weak_if_the_test_waits_for_each_bill(kafka):
+    with serving_batches(kafka, one_try, "earliest"):
+        for number, order in enumerate(("tea", "rum"), 1):
+            kafka.produce("orders", order)
+            kafka.wait_for_records("bills", number, timeout=60)
 
 
 def test_held_if_each_record_has_its_own_try(kafka):

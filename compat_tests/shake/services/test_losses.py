@@ -17,23 +17,28 @@ def declared(**keys):
 
 
 @contextmanager
+def in_thread(kafka, serve):
+    """Calls `serve` with the client settings, and with an event that is set at the end of the block."""
+    stopping = Event()
+    (service := Thread(target=serve, args=(kafka.client_config() | {"log_level": 0}, stopping))).start()
+    try:
+        yield
+    finally:
+        stopping.set()
+        service.join()
+
+
 def serving(kafka, handle, *, topics=("orders",), auto_commit=False, writing=()):
     """Calls `handle` with the consumer, the producer and each order, until it raises KafkaException."""
 
-    def serve():
+    def serve(settings, stopping):
         producer = producer_for(settings, dict(writing))
         with consumer_for(settings, "billing", auto_commit=auto_commit) as consumer, suppress(KafkaException):
             consumer.subscribe(list(topics))
             for order in messages(consumer, stopping):
                 handle(consumer, producer, order)
 
-    settings, stopping = kafka.client_config() | {"log_level": 0}, Event()
-    (service := Thread(target=serve)).start()
-    try:
-        yield
-    finally:
-        stopping.set()
-        service.join()
+    return in_thread(kafka, serve)
 
 
 def check(kafka, handle, output="bills", **options):
@@ -140,6 +145,7 @@ def test_held_by_a_dead_letter_after_the_commit(kafka):
         if not any(writes(producer, "bills", order) for _ in range(3)):
             write(producer, "dead", order.value())
 
+    kafka.produce("orders", "rum")
     check(kafka, handle)
 
 
@@ -150,6 +156,7 @@ def test_held_by_a_retry_topic(kafka):
             write(producer, "retry", order.value())
         commit(consumer, order)
 
+    kafka.produce("orders", "rum")
     check(kafka, handle)
 
 

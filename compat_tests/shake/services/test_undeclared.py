@@ -32,8 +32,9 @@ def test_poison(kafka):
 def test_a_second_group_reads_what_the_test_writes_later(kafka):
     settings = kafka.client_config()
     with serving(kafka, handle), consumer_for(settings, "pricing") as consumer:
-        write(producer_for(settings, {}), "orders", "tea")
-        kafka.wait_for_records("bills", timeout=60)
+        for order in ("tea", "rum"):
+            write(producer_for(settings, {}), "orders", order)
+        kafka.wait_for_records("bills", 2, timeout=60)
         write(producer_for(settings, {}), "prices", "5")
         consumer.subscribe(["prices"])
         commit(consumer, consumer.poll(60))

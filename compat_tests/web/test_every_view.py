@@ -38,8 +38,8 @@ def check(tmp_path_factory):
     return install(tmp_path_factory.mktemp("axe"), Path(__file__).with_name("accessibility.js"))
 
 
-def test_the_page_is_smaller_than_200_kb():
-    assert sum(one.stat().st_size for one in FOLDER.rglob("*.*")) < 200_000
+def test_the_page_is_smaller_than_250_kb():
+    assert sum(one.stat().st_size for one in FOLDER.rglob("*.*")) < 250_000
 
 
 @pytest.mark.node

@@ -27,6 +27,12 @@ def page(browser):
 
 
 @pytest.fixture(scope="module")
+def broker():
+    with served() as broker:
+        yield broker
+
+
+@pytest.fixture(scope="module")
 def busy():
     """Three brokers under the load of load.py."""
     with served("--brokers", "3") as cluster, loaded(cluster.bootstrap):

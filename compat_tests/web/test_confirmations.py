@@ -7,16 +7,9 @@ from playwright.sync_api import expect
 
 from compat_tests.web.test_topics import press, submit
 from tests.support.group_clients import fresh, member, stopped_group
-from tests.support.http_broker import served
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker
-
-
-@pytest.fixture(scope="module")
-def broker():
-    with served() as broker:
-        yield broker
 
 
 def problem(page):

@@ -8,16 +8,9 @@ from playwright.sync_api import expect
 from compat_tests.web.schemas import register
 from compat_tests.web.test_schemas import PROTO, create, open_editor, stored
 from compat_tests.web.test_topics import press, submit, values
-from tests.support.http_broker import served
 from tests.web.test_topics import binary
 
 pytestmark = pytest.mark.own_broker
-
-
-@pytest.fixture(scope="module")
-def broker():
-    with served() as broker:
-        yield broker
 
 
 def test_an_open_search_covers_a_burst(page, broker):

@@ -11,12 +11,6 @@ from tests.support.http_broker import served
 pytestmark = pytest.mark.own_broker
 
 
-@pytest.fixture(scope="module")
-def api():
-    with served() as broker:
-        yield broker
-
-
 def hold(page, path):
     """Returns a function that waits for a request to the endpoint, and returns it unanswered."""
     routes = []
@@ -29,16 +23,16 @@ def hold(page, path):
     return held
 
 
-def choose_file(page, api, topic, name, content):
-    api.call("topics/create", name=topic, partitions=1)
-    page.goto(f"{api.url}/#topic?name={topic}")
+def choose_file(page, broker, topic, name, content):
+    broker.call("topics/create", name=topic, partitions=1)
+    page.goto(f"{broker.url}/#topic?name={topic}")
     press(page, "Produce from a file")
     page.locator("[name=file]").set_input_files({"name": name, "mimeType": "", "buffer": content})
     return page.get_by_role("dialog")
 
 
-def test_running_upload_has_no_cancel_and_keeps_its_error(page, api):
-    dialog = choose_file(page, api, "broken", "a.jsonl", b'{"a": 1}\n{"a":')
+def test_running_upload_has_no_cancel_and_keeps_its_error(page, broker):
+    dialog = choose_file(page, broker, "broken", "a.jsonl", b'{"a": 1}\n{"a":')
     held = hold(page, "records/produce_file")
     press(dialog, "Produce")
     request = held()
@@ -70,24 +64,24 @@ def test_long_upload_shows_its_progress(page):
         assert cluster.get("records/upload_progress", topic="slow", name="a.txt") == {"read": 0, "written": None}
 
 
-def test_error_of_an_upload_leads_to_the_control_that_fixes_it(page, api):
-    api.call("topics/create", name="source", partitions=1, configs={"retention.ms": "-1"})
-    api.call("fill", topic="source", records=[{"value": "old", "timestamp": 1_000_000_000_000}])
-    saved = api.call("records/save", topic="source")["lines"]
-    dialog = choose_file(page, api, "restored", "source.jsonl", saved.encode())
+def test_error_of_an_upload_leads_to_the_control_that_fixes_it(page, broker):
+    broker.call("topics/create", name="source", partitions=1, configs={"retention.ms": "-1"})
+    broker.call("fill", topic="source", records=[{"value": "old", "timestamp": 1_000_000_000_000}])
+    saved = broker.call("records/save", topic="source")["lines"]
+    dialog = choose_file(page, broker, "restored", "source.jsonl", saved.encode())
     press(dialog, "Produce")
     expect(dialog.get_by_role("alert")).to_contain_text("now")
     expect(dialog.locator("[name=now]")).to_be_focused()
-    assert api.call("records/find", topic="restored")["records"] == []
+    assert broker.call("records/find", topic="restored")["records"] == []
     page.keyboard.press("Space")
     press(dialog, "Produce")
     expect(values(page)).to_have_text(["old"])
-    assert api.call("records/find", topic="restored")["records"][0]["timestamp"] > 1_000_000_000_000
+    assert broker.call("records/find", topic="restored")["records"][0]["timestamp"] > 1_000_000_000_000
 
 
-def test_cancel_ends_a_download(page, api):
-    api.call("fill", topic="saved", records=[{"value": "one"}])
-    page.goto(f"{api.url}/#topic?name=saved")
+def test_cancel_ends_a_download(page, broker):
+    broker.call("fill", topic="saved", records=[{"value": "one"}])
+    page.goto(f"{broker.url}/#topic?name=saved")
     held = hold(page, "records/save")
     press(page, "Download records")
     submit(page, "Download")
@@ -97,16 +91,16 @@ def test_cancel_ends_a_download(page, api):
     expect(page.get_by_role("dialog")).to_have_count(0)
 
 
-def test_warning_about_a_new_topic_stays_in_its_view(page, api):
-    page.goto(f"{api.url}/#topics")
+def test_warning_about_a_new_topic_stays_in_its_view(page, broker):
+    page.goto(f"{broker.url}/#topics")
     press(page, "Create topic")
     submit(page, "Create", name="brief", configs="retention.ms=1M")
     expect(page.locator("h1")).to_have_text("brief")
     expect(page.get_by_role("dialog")).to_contain_text("minutes")
 
 
-def test_double_click_switches_one_fault_on(page, api):
-    page.goto(f"{api.url}/#faults")
+def test_double_click_switches_one_fault_on(page, broker):
+    page.goto(f"{broker.url}/#faults")
     sent = []
     page.on("request", lambda request: request.url.endswith("faults/on") and sent.append(request))
     page.get_by_role("button", name="Reject writes").dblclick()
@@ -115,38 +109,38 @@ def test_double_click_switches_one_fault_on(page, api):
     page.get_by_label("Error", exact=True).fill("POLICY_VIOLATION")
     page.get_by_role("button", name="Switch on").dblclick()
     expect(page.get_by_role("table")).to_contain_text("POLICY_VIOLATION")
-    api.call("faults/off")
+    broker.call("faults/off")
     assert len(sent) == 2
 
 
-def test_emptying_warns_of_an_open_transaction(page, api):
-    create(api, "paying", partitions=1)
-    producer = Producer(settings(api, transactional_id="payer"))
+def test_emptying_warns_of_an_open_transaction(page, broker):
+    create(broker, "paying", partitions=1)
+    producer = Producer(settings(broker, transactional_id="payer"))
     producer.init_transactions(60)
     producer.begin_transaction()
     producer.produce("paying", "one")
     assert producer.flush(60) == 0
-    page.goto(f"{api.url}/#topic?name=paying")
+    page.goto(f"{broker.url}/#topic?name=paying")
     press(page, "Empty topic")
     expect(page.get_by_role("dialog")).to_contain_text("If it commits, consumers get only its later records")
 
 
-def test_pattern_matches_what_the_list_shows_and_names_the_type(page, api):
-    create(api, "Case-a", "case-b", partitions=1)
-    page.goto(f"{api.url}/#topics?match=CASE")
+def test_pattern_matches_what_the_list_shows_and_names_the_type(page, broker):
+    create(broker, "Case-a", "case-b", partitions=1)
+    page.goto(f"{broker.url}/#topics?match=CASE")
     for name in "Case-a", "case-b":  # The list shows the latest sample, which can be older than the topics.
         expect(page.get_by_role("link", name=name, exact=True)).to_be_visible()
     press(page, "Delete by pattern")
     expect(page.get_by_role("dialog")).to_contain_text("This matches 2 topics")
-    page.goto(f"{api.url}/#groups?kind=share&match=x")
+    page.goto(f"{broker.url}/#groups?kind=share&match=x")
     expect(page.get_by_role("heading", level=1)).to_have_text("Groups")
     press(page, "Delete by pattern")
     expect(page.get_by_role("dialog")).to_contain_text("No share group matches")
 
 
-def test_cancelled_deletion_says_how_far_it_got(page, api):
-    create(api, "gone-1", "gone-2", partitions=1)
-    page.goto(f"{api.url}/#topics?match=gone")
+def test_cancelled_deletion_says_how_far_it_got(page, broker):
+    create(broker, "gone-1", "gone-2", partitions=1)
+    page.goto(f"{broker.url}/#topics?match=gone")
     held = hold(page, "topics/delete")
     press(page, "Delete by pattern")
     expect(page.get_by_role("dialog")).to_contain_text("This matches 2 topics")
@@ -155,12 +149,12 @@ def test_cancelled_deletion_says_how_far_it_got(page, api):
     press(page, "Cancel")
     request.continue_()
     expect(page.get_by_role("dialog", name="Deleted 1 of 2 topics")).to_be_visible()
-    assert [topic["name"] for topic in api.get("topics/list", match="gone")["topics"]] == ["gone-2"]
+    assert [topic["name"] for topic in broker.get("topics/list", match="gone")["topics"]] == ["gone-2"]
 
 
-def test_offset_preview_describes_odd_moves(page, api):
-    stopped_group(api, "ahead", 500)
-    page.goto(f"{api.url}/#group?name=ahead")
+def test_offset_preview_describes_odd_moves(page, broker):
+    stopped_group(broker, "ahead", 500)
+    page.goto(f"{broker.url}/#group?name=ahead")
     dialog = page.get_by_role("dialog")
     press(page, "Shift offsets")
     dialog.get_by_label("Shift by").fill("1.5")
@@ -169,6 +163,6 @@ def test_offset_preview_describes_odd_moves(page, api):
     press(page, "Reset offsets")
     dialog.get_by_label("Reset to").fill("end")
     expect(dialog).to_contain_text("continue from the new offsets")
-    create(api, "wide", partitions=102)
+    create(broker, "wide", partitions=102)
     dialog.get_by_label("Topic", exact=True).fill("wide")
     expect(dialog).to_contain_text("and 2 more partitions")

@@ -1,5 +1,6 @@
 """The topic's view finds and writes what it says, and says when it cannot know the outcome."""
 
+import struct
 import uuid
 
 import pytest
@@ -8,6 +9,7 @@ from playwright.sync_api import expect
 from compat_tests.web.schemas import register
 from compat_tests.web.test_schemas import PROTO, create, open_editor, stored
 from compat_tests.web.test_topics import press, submit, values
+from pykbroker.serde import saved_topic
 from tests.web.test_topics import binary
 
 pytestmark = pytest.mark.own_broker
@@ -77,3 +79,36 @@ def test_an_edited_value_keeps_its_crlf(page, broker):
     submit(page, "Send", value="a\nc")
     expect(page.get_by_text("Produced to letters")).to_be_visible()
     assert stored(broker, "letters")[1][1]["data"] == "a\r\nc"
+
+
+def test_a_chosen_key_type_applies_to_the_list_the_search_and_the_download(page, broker):
+    create(broker, "changelog")
+    for name in b"ann", b"bob":
+        key = name + struct.pack(">qi", 1_772_355_600_000, 0)
+        broker.call("records/produce", topic="changelog", key=binary(key), value=name.decode() + "'s")
+    page.goto(f"{broker.url}/#topic?name=changelog")
+    page.get_by_label("Key type").fill("window-changelog:string")
+    shown = page.locator("td.records-key").last
+    expect(shown).to_contain_text('{"key": "ann", "start": "2026-03-01 09:00:00')
+    for label, text in ("Exact key", shown.text_content()), ("Field", "$key.key = ann"), ("Contains", 'ann", "start'):
+        page.get_by_label(label).fill(text)
+        expect(values(page)).to_have_text(["ann's"])
+        press(page, "Download records")
+        with page.expect_download() as download:
+            submit(page, "Download")
+        assert [record.value for record in saved_topic.read(download.value.path()).records] == [b"ann's"]
+        page.get_by_label(label).fill("")
+        expect(values(page)).to_have_count(2)
+    page.get_by_label("Key type").fill("window")
+    expect(page.get_by_text("is not a type: use window:KEY")).to_be_visible()
+
+
+def test_a_key_type_may_name_a_subject_but_no_file(broker):
+    create(broker, "counts")
+    register(broker, "names", {"type": "string"})
+    broker.call("records/produce", topic="counts", key=binary(b"\6ann"), value="1")
+    [record] = broker.call("records/find", topic="counts", key_type="subject:names")["records"]
+    assert record["key"]["avro"] == '"ann"'
+    for key_type, problem in ("key.avsc", "cannot be a file"), ("subject:nmes", "nmes"):
+        status, error = broker.ask("/api/records/find", {"topic": "counts", "key_type": key_type})
+        assert (status, problem in error["message"]) == (400, True)

@@ -11,10 +11,10 @@ from pykbroker.admin.records.found import UNCUT, Content, FoundRecord, cut_recor
 from pykbroker.admin.records.scanner import RecordFilter
 from pykbroker.admin.records.search import MAX_STEP_WORK, Search, Step, step
 from pykbroker.admin.records.types import topic_types
-from pykbroker.admin.schemas import find_version, has_registry, registry_of
+from pykbroker.admin.schemas import find_version, has_registry, registry_of, type_texts
 from pykbroker.pending import in_thread
 from pykbroker.schemas.base import JSON, Schema, SchemaError
-from pykbroker.serde.data_types import NO_TYPES, TopicTypes
+from pykbroker.serde.data_types import NO_TYPES, DataType, TopicTypes, parse_type
 from pykbroker.serde.decoding import Decoded, decode
 from pykbroker.serde.field_filter import FieldFilter
 from pykbroker.serde.filtering.notice import Notice
@@ -75,6 +75,23 @@ class Given(NamedTuple):
         key, value = await in_thread(lambda: [parse_given(text) if text else None for text in (key_text, value_text)])
         return cls(key, value)
 
+    async def for_topic(self, cluster: Cluster, topic: str, key_type: str = "") -> "Given":
+        """Adds the project's types for the topic. `key_type` replaces that of the keys. Raises ValueError."""
+        types = await topic_types(cluster, topic)
+        if key_type := key_type.strip():
+            types = types._replace(key=await _chosen_type(cluster, key_type))
+        return self._replace(types=types)
+
+
+async def _chosen_type(cluster: Cluster, text: str) -> DataType | None:
+    chosen = parse_type(text)
+    if chosen and chosen.kind == "file":  # An HTTP client must not make the broker read its files.
+        raise ValueError("A key type cannot be a file here: register the schema, and use subject:NAME")
+    if chosen and chosen.kind == "subject":
+        chosen = chosen._replace(texts=await type_texts(cluster, chosen))
+        await in_thread(chosen.codec)  # fails, for example, if the Protobuf schema lacks the message
+    return chosen
+
 
 async def registered_schemas(cluster: Cluster, topic: str, keys: Collection[SchemaKey]) -> KnownSchemas:
     """Looks up the schemas with the ids or GUIDs in `keys`.
@@ -101,7 +118,6 @@ async def registered_schemas(cluster: Cluster, topic: str, keys: Collection[Sche
 
 async def with_decoded(cluster: Cluster, topic: str, records: list[FoundRecord], given: Given) -> list[FoundRecord]:
     """Adds the JSON text or a problem to each key and value that has a schema or a declared type."""
-    given = given._replace(types=await topic_types(cluster, topic))
     if given == Given() and not await in_thread(lambda: any(has_schema(*_parts(record)) for record in records)):
         return records
     known = await _schemas_of(cluster, topic, records)
@@ -145,7 +161,6 @@ async def _has_key_schemas(cluster: Cluster, topic: str) -> bool:
 async def filtered_step(cluster: Cluster, search: Search, where: str, given: Given) -> Step:
     """Runs one search step, which also finds the text in decoded keys and values. `where` is a field filter."""
     field_filter = FieldFilter(where) if where.strip() else None
-    given = given._replace(types=await topic_types(cluster, search.topic))
     text = search.text
     text_filter = RecordFilter(None, text)
     typed_key = None if search.shown_key is None else TypedKey(search.shown_key)

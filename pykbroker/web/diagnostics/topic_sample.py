@@ -46,7 +46,7 @@ async def read_sample(cluster: Cluster, topic: str) -> TopicSample | None:
         return None
     if not (newest.records or newest.absent):
         return None
-    records = await with_decoded(cluster, topic, newest.records, Given())
+    records = await with_decoded(cluster, topic, newest.records, await Given().for_topic(cluster, topic))
     return await in_thread(lambda: _summarize(records, newest.absent))
 
 

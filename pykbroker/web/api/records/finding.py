@@ -16,7 +16,6 @@ from pykbroker.admin.records.decoded import MAX_DECODED_BYTES, Given, filtered_s
 from pykbroker.admin.records.found import whole_record
 from pykbroker.admin.records.reader import COMMITTED
 from pykbroker.admin.records.search import MAX_STEP_WORK, NoSuchTopic, Search, Step, step
-from pykbroker.admin.records.types import topic_types
 from pykbroker.admin.schemas import has_registry
 from pykbroker.pending import in_thread
 from pykbroker.serde import saved_topic
@@ -77,10 +76,11 @@ async def find_records(
     key_schema: str = "",
     utc_offset_changes: OffsetChanges = (),
     where: str = "",
+    key_type: str = "",
 ) -> Step:
     """Runs one step of a search for records, newest first. It changes nothing.
 
-    `key` must be the whole key, as it is stored or as it is decoded. The project's `key_type` encodes it.
+    `key` must be the whole key, as it is stored or as it is decoded. The key type encodes it.
     A key in base64 is compared only with the stored bytes.
     `text` may appear in the key, the value or a header, in upper or lower case, and with JSON's escapes.
     It is also found in the JSON of a key or value that has a schema.
@@ -93,10 +93,12 @@ async def find_records(
     pass the response's `low` as `high`; with `oldest_first`, its `high` as `low`.
 
     Keys, values and headers end after `cut` bytes. `schema` and `key_schema` are for Avro that names no known schema.
+    `key_type` is a type of `pykbroker consume --key-type`, but not a file (default: the project's).
     """
     if not (1 <= limit <= _MAX_RECORDS and 0 <= cut <= MAX_DECODED_BYTES):
         raise ValueError(f"limit must be from 1 to {_MAX_RECORDS}, and cut from 0 to {MAX_DECODED_BYTES}")
-    position, given = _position(at, utc_offset, utc_offset_changes), await Given.of(key_schema, schema)
+    position = _position(at, utc_offset, utc_offset_changes)
+    given = await (await Given.of(key_schema, schema)).for_topic(cluster, topic, key_type)
     search = Search(topic, partition, None, text, position, low, high, oldest_first, limit, cut)
     search = await _with_key(cluster, search._replace(work=_QUICK_STEP_WORK if quick else MAX_STEP_WORK), key, given)
     result = await filtered_step(cluster, search, where, given)
@@ -128,9 +130,10 @@ async def save_records(
     where: str = "",
     schema: str = "",
     key_schema: str = "",
+    key_type: str = "",
 ) -> SavedPart:
     """Returns a part of a file for `pykbroker load`, with the committed records that /api/records/find would find."""
-    given = await Given.of(key_schema, schema)
+    given = await (await Given.of(key_schema, schema)).for_topic(cluster, topic, key_type)
     search = Search(topic, partition, None, text, _position(at, utc_offset, utc_offset_changes), low, high)
     search = await _with_key(cluster, search, key, given)
     search = search._replace(oldest_first=True, limit=_MAX_PART_RECORDS, is_limit_per_broker=True)
@@ -162,7 +165,7 @@ async def check_schema(_: Cluster, content: bytes) -> CheckedSchema:
 async def _with_key(cluster: Cluster, search: Search, key: bytes | None, given: Given) -> Search:
     if not isinstance(key, SentBytes) or key.is_base64:
         return search._replace(key=key)
-    if not (declared := (await topic_types(cluster, search.topic)).key):
+    if not (declared := given.types.key):
         return await with_typed_key(cluster, search, bytes(key), given)
     if declared.window and declared.has_schema_id:
         return await with_typed_key(cluster, search, await in_thread(partial(shown_key, declared.window, key)), given)

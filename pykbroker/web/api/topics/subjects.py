@@ -91,7 +91,7 @@ async def schema_choices(cluster: Cluster, topic: str) -> SchemaChoices:
     """Lists the latest schemas of the topic's subjects, then those of its newest records, each with an example."""
     subjects = await topic_subjects(cluster, topic)
     newest = await step(cluster, Search(topic, limit=_RECENT_RECORDS))
-    records = await with_decoded(cluster, topic, newest.records, Given())
+    records = await with_decoded(cluster, topic, newest.records, await Given().for_topic(cluster, topic))
 
     async def choices(role: str, contents: list[Content | None]) -> list[SchemaChoice]:
         used = [content for content in contents if content and content.avro]

@@ -62,9 +62,11 @@ function pressButton({ target, currentTarget: row }) {
 }
 
 // An input whose text is stored in the view's URL.
-export function filter(view, name, label) {
+// `list` is the id of a datalist with suggestions.
+export function filter(view, name, label, list) {
   const oninput = (event) => view.set({ [name]: event.currentTarget.value, skip: null });
-  return h("input", { type: "search", name, placeholder: label, "aria-label": label, value: view.query[name], oninput });
+  const value = view.query[name];
+  return h("input", { type: "search", name, placeholder: label, "aria-label": label, value, list, oninput });
 }
 
 // choices: [value, label]

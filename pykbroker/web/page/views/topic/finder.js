@@ -19,9 +19,9 @@ export class Finder {
   }
 
   get question() {
-    const { name: topic, key, text, where, at, partition } = this.#view.query;
+    const { name: topic, key, text, where, at, partition, key_type } = this.#view.query;
     const start = { at: at?.trim(), ...(at && zoneFor(at)) };
-    return { topic, key, text, where: where?.trim(), ...start, partition: numberOf(partition) };
+    return { topic, key, text, where: where?.trim(), ...start, partition: numberOf(partition), key_type };
   }
 
   get isFiltered() {

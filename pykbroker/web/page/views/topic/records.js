@@ -11,6 +11,8 @@ import { askForSchemas, downloadRecords, some } from "./manage.js";
 import { resend } from "./resend.js";
 
 const FORMATS = [["", "Detect format"], ...["Text", "JSON", "Avro", "Hex"].map((one) => [one.toLowerCase(), one])];
+const KEY_TYPES = ["long", "integer", ...["window", "window-changelog", "session"].flatMap((window) =>
+  ["string", "json", "long", "integer", "schema-id"].map((inner) => `${window}:${inner}`)), "none"];
 const TAGS = { aborted: "aborted", open: "open transaction" };
 const TOMBSTONE = "tombstone (null value)";
 const MAX_CUT = 1_000_000;
@@ -35,6 +37,8 @@ export function records(view, topic, finder, subjects) {
       filter(view, "key", "Exact key"),
       filter(view, "where", "Field: price > 10"),
       filter(view, "at", "From: 14:00, 5m, offset"),
+      filter(view, "key_type", "Key type", "key-types"),
+      h("datalist", { id: "key-types" }, KEY_TYPES.map((value) => h("option", { value }))),
       choice(view, "partition", "Partition", [["", "All partitions"], ...numbers]),
       choice(view, "format", "Show as", FORMATS),
       view.query.format === "avro" && button("Set Avro schema", () => askForSchemas(finder), { key: "schema" }),

@@ -155,6 +155,16 @@ def test_deny_acl_is_reported(kafka):
 
 
 @with_authorizer
+def test_idempotent_producer_under_a_deny_acl_is_not_told_to_add_an_acl(kafka):
+    add_acl(kafka, "ALL")
+    add_acl(kafka, "WRITE", "DENY")
+    producer = Producer(config(kafka, "alice", enable_idempotence=True))
+    producer.list_topics(timeout=60)
+    event = kafka.wait_for_event("missing_permission")
+    assert event.text.endswith("Check the ACLs: one must allow WRITE on its topic, and none may deny it.")
+
+
+@with_authorizer
 def test_listing_topics_without_permissions_is_not_reported(kafka):
     assert AdminClient(config(kafka, "alice")).list_topics(timeout=60).topics == {}
     assert reported_rules(kafka) == []

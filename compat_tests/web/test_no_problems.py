@@ -69,8 +69,8 @@ def test_counts_and_a_list_of_problems_are_marked_as_incomplete_while_a_broker_i
             expect(page.locator(place)).to_contain_text(re.compile("cannot check broker 2.*Something is wrong"))
 
 
-@pytest.mark.parametrize(("options", "text"), [([], "No longer seen"), (["--brokers=2"], "since a broker started")])
-def test_a_restart_neither_resolves_a_problem_nor_hides_it(page, options, text):
+@pytest.mark.parametrize("options", [[], ["--brokers=2"]])
+def test_a_restart_neither_resolves_a_problem_nor_hides_it(page, options):
     with served(*options) as api:
         api.call("topics/create", name="t", replicas=1, configs={"max.message.bytes": "100"})
         with closing(KafkaProducer(bootstrap_servers=api.bootstrap)) as one, pytest.raises(MessageSizeTooLargeError):
@@ -80,7 +80,7 @@ def test_a_restart_neither_resolves_a_problem_nor_hides_it(page, options, text):
         expect(page.get_by_role("main")).to_contain_text("Error (began")
         for action in "stop", "start":
             api.call("cluster/broker", broker=event["broker"], action=action)
-        expect(page.get_by_role("main")).to_contain_text(text)
+        expect(page.get_by_role("main")).to_contain_text("No longer seen")
 
 
 def test_a_group_does_not_read_a_topic_for_which_it_only_has_offsets(page):

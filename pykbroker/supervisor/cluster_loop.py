@@ -15,6 +15,7 @@ from pykbroker.ids import Endpoint
 from pykbroker.node.secured import Secured
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.supervisor.supervisor import State
+from pykbroker.web.diagnostics.exited import ExitedBrokers
 
 if TYPE_CHECKING:
     from pykbroker.controller.controller import Controller
@@ -61,6 +62,7 @@ class SupervisedCluster(Cluster):
         self._test_begins = trio.Lock()
         self.on_broker_start.append(self._continue_test)
         supervisor.on_broker_start = self.on_broker_start
+        supervisor.findings.on_exit = self.part(ExitedBrokers).keep
         supervisor.admit_clients = lambda number: self.brokers.call(number, admit_clients)
 
     def listeners(self) -> dict[str, str]:

@@ -3,18 +3,21 @@
 import json
 import logging
 import sys
+from collections.abc import Callable, Iterable
 from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
+from pykbroker.diagnostics.event import Event
 from pykbroker.diagnostics.merging import Merger
 from pykbroker.observability.line_writer import say
 
 if TYPE_CHECKING:
-    from pykbroker.diagnostics.event import Event
     from pykbroker.discovery.running import RunningBroker
 
 LOG = logging.getLogger("pykbroker.why")
 _PREFIX = "pykbroker to console: "
+_MAX_NAME_LENGTH, _MAX_TEXT_LENGTH = 250, 2000
+_MAX_EVENTS = 500  # of each broker
 
 
 class ToSupervisor(logging.Filter):
@@ -31,10 +34,13 @@ class ToSupervisor(logging.Filter):
         self._line = record.levelno, record.getMessage()
         return False
 
-    def report(self, event: "Event") -> None:
+    def report(self, event: Event) -> None:
         line, self._line = self._line, None
         # Truncated, because clients can choose long names and the supervisor splits very long lines.
-        fields = {key: value[:250] if isinstance(value, str) else value for key, value in event._asdict().items()}
+        fields = {
+            key: value[: _MAX_TEXT_LENGTH if key == "text" else _MAX_NAME_LENGTH] if isinstance(value, str) else value
+            for key, value in event._asdict().items()
+        }
         say(_PREFIX + json.dumps({"event": fields, "line": line}), sys.stdout)
 
     def publish(self, broker: "RunningBroker") -> nullcontext[None]:
@@ -46,11 +52,14 @@ class Findings:
     """Runs in the supervisor, and logs each diagnosis once for all brokers.
 
     `ports` has each broker's RPC URL and token, or None after its process has exited.
+    `on_exit` gets the broker's id and the latest events of that process.
     """
 
     def __init__(self) -> None:
         self.ports: dict[int, tuple[str, str] | None] = {}
+        self.on_exit: Callable[[int, Iterable[Event]], None] = lambda number, events: None
         self._merger = Merger()
+        self._events: dict[int, dict[int, Event]] = {}  # by broker and event id
 
     def take(self, number: int, line: str) -> bool:
         """Handles a line of a broker's output. Returns False if ToSupervisor did not write it."""
@@ -63,7 +72,10 @@ class Findings:
         if "url" in message:
             self.ports[number] = message["url"], message["token"]
             return True
-        event = message["event"]
+        event, own = message["event"], self._events.setdefault(number, {})
+        own[event["id"]] = Event(**event)
+        if len(own) > _MAX_EVENTS:
+            del own[next(iter(own))]
         if self._merger.take(number, event) and message["line"]:
             level, text = message["line"]
             LOG.log(level, "%s", text)
@@ -74,3 +86,4 @@ class Findings:
     def exited(self, number: int) -> None:
         self.ports[number] = None
         self._merger.forget_reporter(number)
+        self.on_exit(number, self._events.pop(number, {}).values())

@@ -16,11 +16,8 @@ async def sweeps(query):
         asked.append(sweep)
         return {}
 
-    [route] = [
-        one
-        for one in diagnostic_routes(SimpleNamespace(brokers=SimpleNamespace(call_all=call_all)))
-        if one.path.endswith("/events")
-    ]
+    cluster = SimpleNamespace(brokers=SimpleNamespace(call_all=call_all), part=lambda kind: kind(None))
+    [route] = [one for one in diagnostic_routes(cluster) if one.path.endswith("/events")]
     await route.answer(Request("GET", "/api/events", query, {}), None)
     return asked
 

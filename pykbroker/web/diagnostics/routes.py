@@ -16,6 +16,7 @@ from pykbroker.admin.events import BrokerEvents, events_by_broker, history, news
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import AsyncFunction, broker_call
 from pykbroker.diagnostics.merging import EventFields, Merger
+from pykbroker.web.diagnostics.exited import ExitedBrokers
 from pykbroker.web.diagnostics.report import diagnose
 from pykbroker.web.diagnostics.tail import Tail
 from pykbroker.web.messages import STREAM, STREAM_COMMENT, HttpError, Request, Response, Route, json_response
@@ -26,6 +27,7 @@ _Run = Callable[[AsyncFunction, dict[str, Any]], Awaitable[Any]]
 # A stream polls its brokers, so it survives their restarts, and a slow reader does not block them.
 _POLL_INTERVAL = 0.25
 _KEEP_ALIVE_INTERVAL = 5.0
+_ABSENT = BrokerEvents("", is_serving=False, events=[], earlier=[])
 MAX_POLLS_PER_SECOND = 32  # for all streams together, so that the brokers have time for other requests
 
 
@@ -86,8 +88,10 @@ async def _events(run: _Run, request: Request) -> Response:
 
 
 async def _directed_events(cluster: Cluster, sweep: bool) -> list[EventFields]:
-    events = history(await events_by_broker(cluster, sweep=sweep))
-    return [event | {"text": cluster.direct(event["text"])} for event in events]
+    by_broker = await events_by_broker(cluster, sweep=sweep)
+    for number, earlier in cluster.part(ExitedBrokers).events.items():
+        by_broker[number] = by_broker.get(number, _ABSENT)._replace(earlier=list(earlier))
+    return [event | {"text": cluster.direct(event["text"])} for event in history(by_broker)]
 
 
 async def _why(run: _Run, request: Request) -> Response:

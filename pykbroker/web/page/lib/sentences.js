@@ -10,7 +10,6 @@ const STATES = { error: "Error", warning: "Warning", info: "Info" };
 const INCOMPLETE = "This list is incomplete";
 const REPORT_LIFETIME = 30_000;
 let report = { expires: 0 };
-let knownKeys = [];
 const keyOf = (event) => `${event.broker} ${event.id}`;
 const rank = (event) => (event.ended ? LEVELS.length : LEVELS.indexOf(event.level));
 
@@ -22,21 +21,15 @@ export const isProblem = (event) => !event.ended && event.level !== "info";
 // That text claims only what the brokers have checked.
 export async function getProblems(view) {
   const [events, about] = await Promise.all([getEvents(view), view.get("about")]);
-  const keys = new Set(events.map(keyOf));
-  if (knownKeys.some((key) => !keys.has(key))) report.expires = 0; // a broker has probably restarted
-  knownKeys = [...keys];
   const gap = await whyIncomplete(view, about);
-  const restart = report.recent?.restarted_at;
-  const since = restart && `since a broker started ${ago(restart * 1000)}. Only its log has the earlier ones. `;
-  if (events.length) return { events, gap, note: since && `Some problems are listed only ${since}` };
+  if (events.length) return { events, gap };
   const none = (text) => [text, h("a", { href: href("wire") }, "Wire"), " shows each client's requests."];
   if (gap) return { events, gap, none: none() };
-  if (since) return { events, none: none(`No problem detected ${since}`) };
   if (!(await view.get("users/connections", { limit: 1 })).total) {
     return { events, none: none("No client is connected. Problems appear here when pykbroker detects them. ") };
   }
   const limits = "pykbroker detects only common problems, and many take a few seconds to appear. ";
-  return { events, none: none(`No problem detected so far. ${limits}`) };
+  return { events, none: none(`No problem detected since pykbroker started. ${limits}`) };
 }
 
 async function whyIncomplete(view, about) {

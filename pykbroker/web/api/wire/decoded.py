@@ -1,7 +1,7 @@
 """Formats a request and its response as indented text. JSON is not used, because browsers round 64-bit numbers."""
 
 import json
-from collections.abc import Iterator
+from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pykbroker.capture.abridged import records_of
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 Tree = str | list["Tree"] | dict[str, "Tree"]
 _EMBEDDED = {"metadata": "ConsumerProtocolSubscription", "assignment": "ConsumerProtocolAssignment"}
 _CODECS = {int(codec): name for name, codec in CODEC_NAMES.items()}
+_as_json = json.JSONEncoder(ensure_ascii=False).encode
 _MAX_HEX_BYTES = 256
 _SHORT_ROW = 56  # a list item of up to this many characters is shown on one line
 
@@ -49,6 +50,20 @@ def decode(exchange: Exchange, image: "MetadataImage") -> WireMessages:
     )
 
 
+@cache
+def _fields(message: str, struct: str, version: int) -> list[tuple[str, FieldSchema, bool]]:
+    """Returns each field with its name, and whether it is a plain integer. Most are, and need no further work."""
+    return [
+        (field.json_name, field, "int" in field.type and not (field.struct or field.array or _is_error_code(field)))
+        for field in schemas()[message].structs[struct]
+        if field.is_in(version)
+    ]
+
+
+def _is_error_code(field: FieldSchema) -> bool:
+    return field.attribute.endswith("error_code")
+
+
 class _Reader(NamedTuple):
     message: str
     version: int
@@ -57,9 +72,13 @@ class _Reader(NamedTuple):
     hides_error_messages: bool
 
     def struct(self, struct: Any) -> dict[str, Tree]:
-        fields = schemas()[self.message].structs[type(struct).__name__]
-        tree = {field.json_name: self._field(struct, field) for field in fields if field.is_in(self.version)}
-        return tree | {f"unknown tag {tag}": words.size(len(data)) for tag, data in struct.unknown_tags or ()}
+        tree = {
+            name: str(getattr(struct, field.attribute)) if is_integer else self._field(struct, field)
+            for name, field, is_integer in _fields(self.message, type(struct).__name__, self.version)
+        }
+        for tag, data in struct.unknown_tags or ():
+            tree[f"unknown tag {tag}"] = words.size(len(data))
+        return tree
 
     def _field(self, struct: Any, field: FieldSchema) -> Tree:
         value = redact_field(field, getattr(struct, field.attribute), getattr(struct, "name", None))
@@ -81,9 +100,9 @@ class _Reader(NamedTuple):
             return _records(value)
         if field.type == "bytes":
             return self._bytes(field, bytes(value))
-        if field.attribute.endswith("error_code"):
+        if _is_error_code(field):
             return f"{value} ({error_of(value).name})"
-        return escape_json(json.dumps(value, ensure_ascii=False))
+        return escape_json(_as_json(value))
 
     def _uuid(self, value: Uuid) -> str:
         if topic := self.image.topics.by_id(value):
@@ -125,19 +144,22 @@ def _batch(header: BatchHeader) -> Tree:
     return {name: str(value).lower() for name, value in fields.items()}
 
 
-def _lines(tree: Tree) -> Iterator[str]:
+def _lines(tree: Tree) -> list[str]:
     if isinstance(tree, str):
-        yield tree
-    elif isinstance(tree, list):
+        return [tree]
+    lines: list[str] = []
+    if isinstance(tree, list):
         for item in tree:
-            lines = list(_lines(item))
-            if len(row := ", ".join(lines)) <= _SHORT_ROW and not any(line.endswith(":") for line in lines):
-                lines = [row]
-            yield from (f"{'  ' if at else '- '}{line}" for at, line in enumerate(lines))
-    else:
-        for name, value in tree.items():
-            if isinstance(value, str):
-                yield f"{name}: {value}"
-            else:
-                yield f"{name}:"
-                yield from (line if isinstance(value, list) else f"  {line}" for line in _lines(value))
+            own = _lines(item)
+            if len(row := ", ".join(own)) <= _SHORT_ROW and not any(line.endswith(":") for line in own):
+                own = [row]
+            lines.append(f"- {own[0]}")
+            lines += [f"  {line}" for line in own[1:]]
+        return lines
+    for name, value in tree.items():
+        if isinstance(value, str):
+            lines.append(f"{name}: {value}")
+        else:
+            lines.append(f"{name}:")
+            lines += _lines(value) if isinstance(value, list) else [f"  {line}" for line in _lines(value)]
+    return lines

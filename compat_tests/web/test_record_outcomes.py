@@ -1,15 +1,18 @@
 """The topic's view finds and writes what it says, and says when it cannot know the outcome."""
 
+import os
 import struct
 import uuid
 
 import pytest
 from playwright.sync_api import expect
 
+from compat_tests.web.lifecycle.test_dialogs import choose_file
 from compat_tests.web.schemas import register
 from compat_tests.web.test_schemas import PROTO, create, open_editor, stored
 from compat_tests.web.test_topics import press, submit, values
 from pykbroker.serde import saved_topic
+from pykbroker.web.connection import MAX_BODY_BYTES
 from tests.web.test_topics import binary
 
 pytestmark = pytest.mark.own_broker
@@ -112,3 +115,56 @@ def test_a_key_type_may_name_a_subject_but_no_file(broker):
     for key_type, problem in ("key.avsc", "cannot be a file"), ("subject:nmes", "nmes"):
         status, error = broker.ask("/api/records/find", {"topic": "counts", "key_type": key_type})
         assert (status, problem in error["message"]) == (400, True)
+
+
+def test_a_download_can_be_uploaded_although_it_exceeds_the_limit_of_other_requests(page, broker):
+    create(broker, "large")
+    for _ in range(19):
+        broker.call("records/produce", topic="large", value="x" * 900_000)
+    page.goto(f"{broker.url}/#topic?name=large")
+    press(page, "Download records")
+    with page.expect_download() as download:
+        submit(page, "Download")
+    assert download.value.path().stat().st_size > MAX_BODY_BYTES
+    choose_file(page, broker, "large-copy", "empty.jsonl", b"")
+    page.locator("[name=file]").set_input_files(download.value.path())
+    submit(page, "Produce")
+    expect(page.get_by_text("Produced 19 records")).to_be_visible()
+
+
+def test_a_file_that_has_changed_must_be_chosen_again(page, broker, tmp_path):
+    dialog = choose_file(page, broker, "resaved", "empty.txt", b"")
+    (path := tmp_path / "a.jsonl").write_bytes(b'{"a": 1}\n{')
+    page.locator("[name=file]").set_input_files(path)
+    submit(page, "Produce")
+    expect(dialog.get_by_role("alert")).to_contain_text("line 2")
+    path.write_bytes(b'{"a": 1}\n')
+    os.utime(path, (0, 1_000_000_000))
+    submit(page, "Produce")
+    expect(dialog.get_by_role("alert")).to_have_text(
+        "a.jsonl cannot be read. If it has changed or moved, choose it again."
+    )
+
+
+def test_each_check_box_of_an_upload_has_its_own_line(page, broker):
+    choose_file(page, broker, "boxes", "a.txt", b"a")
+    first, second = (page.locator(f"[name={name}]").bounding_box() for name in ("load_dump", "now"))
+    assert first["x"] == second["x"]
+
+
+def test_the_buttons_of_a_record_are_above_a_long_stack_trace(page, broker):
+    create(broker, "traces")
+    broker.call("records/produce", topic="traces", value="v", headers=[["trace", "at Shop.pay()\n" * 300]])
+    page.goto(f"{broker.url}/#topic?name=traces")
+    press(page, "Offset 0 of partition 0")
+    expect(page.get_by_text("Header trace")).to_be_visible()
+    expect(page.get_by_role("button", name="Edit and send again")).to_be_in_viewport()
+
+
+def test_a_deletion_of_a_schema_names_no_parameter_of_the_registry(broker):
+    register(broker, "twice", {"type": "string"})
+    assert (
+        "is not soft-deleted" in broker.ask("/api/schemas/delete", {"name": "twice", "permanent": True})[1]["message"]
+    )
+    broker.call("schemas/delete", name="twice")
+    assert broker.ask("/api/schemas/delete", {"name": "twice"})[1]["message"] == "twice is already soft-deleted."

@@ -11,7 +11,7 @@ import h11
 import trio
 
 from pykbroker.pending import NowOrLater, eventually
-from pykbroker.web.messages import STREAM, STREAM_COMMENT, HttpError, Request, Response
+from pykbroker.web.messages import MAX_SAVED_TOPIC_BYTES, STREAM, STREAM_COMMENT, HttpError, Request, Response
 
 T = TypeVar("T")
 MAX_BODY_BYTES = 16 * 2**20
@@ -88,11 +88,14 @@ class Connection:
         while isinstance(event := await self._next(deadline), h11.Data):
             body += event.data
             self._check_size(len(body))
+            if request.is_upload:  # A large upload needs no faster connection than the largest other request.
+                deadline += TRANSFER_TIMEOUT * len(event.data) / MAX_BODY_BYTES
         return request._replace(body=bytes(body))
 
     def _check_size(self, size: int) -> None:
-        if self._limits_body and size > MAX_BODY_BYTES:
-            raise HttpError(413, f"a body may have at most {MAX_BODY_BYTES} bytes")
+        limit = MAX_BODY_BYTES + (MAX_SAVED_TOPIC_BYTES if self._request.is_upload else 0)
+        if self._limits_body and size > limit:
+            raise HttpError(413, f"a body may have at most {limit} bytes")
 
     async def _next(self, deadline: float) -> object:
         while (event := self._http.next_event()) is h11.NEED_DATA:

@@ -8,6 +8,10 @@ from typing import Any, NamedTuple
 from pykbroker.text import json_text
 
 JSON = "application/json"
+# The page uploads a file as a line of JSON followed by the file's bytes. Parsing a large file as base64 in JSON would
+# block the broker.
+UPLOAD, UPLOAD_PATH = "application/x-pykbroker-upload", "/api/records/produce_file"
+MAX_SAVED_TOPIC_BYTES = 200_000_000  # the page downloads and uploads this much
 STREAM = "text/event-stream"
 STREAM_COMMENT = b":\n\n"  # readers of server-sent events ignore it
 Headers = tuple[tuple[str, str], ...]
@@ -44,8 +48,19 @@ class Request(NamedTuple):
     body: bytes = b""
     client_host: str = "127.0.0.1"
 
+    @property
+    def is_upload(self) -> bool:
+        return self.path == UPLOAD_PATH and self.headers.get("content-type") == UPLOAD
+
     def json(self) -> Any:
-        """Parses the body as JSON. Returns {} for an empty body or null. Raises HttpError."""
+        """Parses the body as JSON. Returns {} for an empty body or null. Raises HttpError.
+
+        The file of an upload becomes the field `content`.
+        """
+        if self.is_upload:
+            line, _, content = self.body.partition(b"\n")
+            fields = self._replace(headers={}, body=line).json()
+            return fields | {"content": content} if isinstance(fields, dict) else fields
         try:
             value = json_text.loads(self.body) if self.body.strip() else None
         except (ValueError, RecursionError) as error:

@@ -9,7 +9,7 @@ import trio
 from pykbroker.pending import NowOrLater
 from pykbroker.web import guard
 from pykbroker.web.connection import Connection
-from pykbroker.web.messages import HttpError, Request, Response, Route
+from pykbroker.web.messages import JSON, UPLOAD, HttpError, Request, Response, Route
 from pykbroker.web.port import LOG, MAX_STREAMS
 
 Serve = Callable[[trio.socket.SocketType], Awaitable[None]]
@@ -38,7 +38,7 @@ def server(
     def check(request: Request) -> NowOrLater[None]:
         if service and service.serves(request):
             return service.check(request)
-        guard.check(token, request)
+        guard.check(token, request, types=(UPLOAD if request.is_upload else JSON,))
         return None
 
     def rejection(request: Request, error: HttpError) -> Response:

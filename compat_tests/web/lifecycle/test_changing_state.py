@@ -128,3 +128,11 @@ def test_group_behind_an_open_transaction_is_not_advised_to_reset(page, api):
         expect(page.locator(".say")).to_contain_text("reset its offsets")
         write_transactions(api, "blocked", "open")
         expect(page.locator(".say")).to_have_text(re.compile(r"no new records are arriving\.$"))
+
+
+def test_cluster_shows_no_state_once_pykbroker_is_unreachable(page, broker):
+    page.goto(f"{broker.url}/#cluster")
+    expect(page.get_by_role("main")).to_contain_text("serving")
+    page.route("**/api/**", lambda route: route.abort())
+    expect(page.get_by_text("The state of the brokers is unknown")).to_be_visible()
+    expect(page.get_by_role("main")).not_to_contain_text("serving")

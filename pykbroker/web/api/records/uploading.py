@@ -35,7 +35,7 @@ from pykbroker.serde.saved_topic import SavedTopic
 from pykbroker.serde.text import PEEK_BYTES, in_memory
 from pykbroker.web.api.endpoint import endpoint, with_warnings
 from pykbroker.web.api.records.producing import existing_target
-from pykbroker.web.messages import Response
+from pykbroker.web.messages import MAX_SAVED_TOPIC_BYTES, UPLOAD_PATH, Response
 
 if TYPE_CHECKING:  # only a file with a schema needs these modules
     from pykbroker.registry.state import Registered
@@ -43,6 +43,7 @@ if TYPE_CHECKING:  # only a file with a schema needs these modules
 
 _RECORDS = "records"  # the format of records that were written by hand
 _MAX_FILE_BYTES, _MAX_RECORDS = 10_000_000, 200_000
+_MAX_SAVED_RECORDS = 3_000_000  # the page's largest download has fewer, even if they are empty
 _MAX_RECORD_BYTES = 200_000_000  # total size of all records, which can exceed the file's: CSV rows repeat column names
 
 
@@ -106,6 +107,7 @@ class _Upload(NamedTuple):
     values: Choice
     keys: Choice
     load_dump: bool
+    max_records: int
 
 
 class _Schemas(NamedTuple):
@@ -156,7 +158,7 @@ class _Topic(OwnTopic):
             raise LookupError(f"Stopped after {written:,} of {len(records):,} records: {error}") from error
 
 
-@endpoint("POST", "/api/records/produce_file", int | Produced, public=True)
+@endpoint("POST", UPLOAD_PATH, int | Produced, public=True)
 async def produce_file(
     cluster: Cluster,
     topic: str,
@@ -196,6 +198,8 @@ async def produce_file(
 ) -> Response:
     """Writes the records of a file, and returns their number. At most 10 MB and 200,000 records.
 
+    A saved topic is limited only by the size of the request.
+
     `name` is the file's name, which helps to tell lines of text, JSON, CSV and a saved topic apart. `input` sets the
     format instead: lines, jsonl, json, csv, tsv, binary for the whole file as one record, or records for JSON lines
     with `value` and any of `key`, `headers`, `timestamp` and `partition`.
@@ -221,8 +225,12 @@ async def produce_file(
     value. `clock_change` is earlier or later, for times that daylight saving repeats or skips. `month_language` is
     croatian, czech or polish.
     """
-    if len(content) > _MAX_FILE_BYTES:
-        raise ValueError(f"{name} has more than 10 MB: use pykbroker {_command_for(content)}")
+    is_saved = not input and saved_topic.is_start(content[:PEEK_BYTES])
+    max_bytes, max_records = (
+        (MAX_SAVED_TOPIC_BYTES, _MAX_SAVED_RECORDS) if is_saved else (_MAX_FILE_BYTES, _MAX_RECORDS)
+    )
+    if len(content) > max_bytes:
+        raise ValueError(f"{name} has more than {max_bytes // 10**6} MB: use pykbroker {_command_for(content)}")
     warnings: list[str] = []
     # This runs in a thread, because ReadOptions may load a text encoding or a time zone.
     options = await in_thread(
@@ -248,7 +256,7 @@ async def produce_file(
     )
     await existing_target(cluster, topic)
     values, keys = Choice(schema, message, is_raw=raw), Choice(key_schema, key_message, is_raw=key_raw)
-    upload = _Upload(name, content, input, key if key.strip() else None, options, values, keys, load_dump)
+    upload = _Upload(name, content, input, key if key.strip() else None, options, values, keys, load_dump, max_records)
     choices, rules = LoadOptions(now, no_schemas, keep_ids, by_key, partitioner), rules_of(cluster, topic)
     with cluster.part(_Running).upload(topic, name) as progress:
         read = partial(_read, upload, _Schemas(cluster, topic), rules, choices, warnings.append, progress)
@@ -281,7 +289,7 @@ def _read(
             saved, stream = None, input_file.InputReader(form, options, *encoders).records(in_memory(content))
         else:
             saved, stream = _whole_records(upload, kind, schemas, rules, choices, warn)
-        records = list(_within_limits(progress.counting(stream), "load" if saved else "produce"))
+        records = list(_within_limits(progress.counting(stream), upload.max_records, "load" if saved else "produce"))
     if not records:
         raise ValueError(f"{name} holds no records{'' if content.strip() else ': it is empty'}")
     if saved:
@@ -337,12 +345,12 @@ def _command_for(content: bytes) -> str:
     return "load" if saved_topic.is_start(head) or likely_tool(head) else "produce"
 
 
-def _within_limits(records: Iterator[NewRecord], command: str) -> Iterator[NewRecord]:
+def _within_limits(records: Iterator[NewRecord], max_records: int, command: str) -> Iterator[NewRecord]:
     size = 0
     for number, record in enumerate(records, 1):
         size += len(record.value or b"") + len(record.key or b"")
-        if number > _MAX_RECORDS:
-            raise ValueError(f"it has more than {_MAX_RECORDS:,} records: use pykbroker {command}")
+        if number > max_records:
+            raise ValueError(f"it has more than {max_records:,} records: use pykbroker {command}")
         if size > _MAX_RECORD_BYTES:
             raise ValueError(f"its records have more than 200 MB: use pykbroker {command}")
         yield record

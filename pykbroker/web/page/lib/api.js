@@ -2,7 +2,8 @@
 
 import { parseJson } from "./long.js";
 
-export const MAX_FILE_BYTES = 10e6;
+export const MAX_SAVED_BYTES = 200e6; // of a topic that is downloaded or uploaded
+const MAX_SCHEMA_BYTES = 10e6;
 
 export const uncheckedBrokers = (about) => [...about.absent_brokers, ...about.other_brokers];
 export const keepToken = (token) => sessionStorage.setItem("token", token);
@@ -14,10 +15,10 @@ export function queryOf(parameters = {}) {
   return given.length ? `?${new URLSearchParams(given.map(([name, value]) => [name, text(value)]))}` : "";
 }
 
-export async function request(path, options = {}) {
+export async function request(path, { type = "application/json", ...options } = {}) {
   // fetch() rejects some characters in a header. No token has them, so the broker gets a wrong one.
   const token = sessionStorage.getItem("token")?.replace(/[^!-~]/gu, encodeURIComponent);
-  const headers = { "Content-Type": "application/json", ...(token && { Authorization: `Bearer ${token}` }) };
+  const headers = { "Content-Type": type, ...(token && { Authorization: `Bearer ${token}` }) };
   const response = await fetch(`api/${path}`, { ...options, headers }).catch((error) => {
     throw error.name === "AbortError" ? error : failure("Cannot reach pykbroker. Is it still running?", 0);
   });
@@ -35,24 +36,34 @@ export async function post(path, body = {}, signal) {
   return resultOf(await request(path, { method: "POST", body: JSON.stringify(body), signal }));
 }
 
-// Posts records. A retry after a lost response, also a proxy's, would double them.
-export function write(path, body) {
-  return post(path, body).catch((error) => {
+// Posts records, or a file of them. A retry after a lost response, also a proxy's, would double them.
+export async function write(path, body, file) {
+  const options = { method: "POST", body: JSON.stringify(body) };
+  if (file) {
+    if (file.size > MAX_SAVED_BYTES) {
+      throw new Error("The file is over 200 MB. Use `pykbroker load` for a saved topic, and else `pykbroker produce`.");
+    }
+    options.body = new Blob([options.body, "\n", await read(file, "readAsArrayBuffer")]);
+    options.type = "application/x-pykbroker-upload";
+  }
+  return request(path, options).then(resultOf).catch((error) => {
     if (error.status && ![502, 504].includes(error.status)) throw error;
     throw failure(`The write may have happened. Check the topic before you try again. ${error.message}`, error.status);
   });
 }
 
-// Files are sent as bytes, because the broker supports more encodings than File.text().
-export function upload(file) {
-  if (file.size > MAX_FILE_BYTES) {
-    throw new Error("The file is over 10 MB. Use `pykbroker load` for a saved topic, and else `pykbroker produce`.");
-  }
+// Returns a schema file as bytes for JSON, because the broker supports more encodings than File.text().
+export async function upload(file) {
+  if (file.size > MAX_SCHEMA_BYTES) throw new Error(`${file.name} is over 10 MB, which is too large for a schema.`);
+  return { base64: (await read(file, "readAsDataURL")).split(",")[1] ?? "" };
+}
+
+function read(file, method) {
   return new Promise((resolve, reject) => {
     const reader = new FileReader();
-    reader.onload = () => resolve({ base64: reader.result.split(",")[1] ?? "" });
+    reader.onload = () => resolve(reader.result);
     reader.onerror = () => reject(new Error(`${file.name} cannot be read. If it has changed or moved, choose it again.`));
-    reader.readAsDataURL(file);
+    reader[method](file);
   });
 }
 

@@ -1,13 +1,11 @@
 // The dialogs that create, alter, empty and delete a topic, take its Avro schemas and download its records.
 
-import { MAX_FILE_BYTES, post, upload } from "../../lib/api.js";
+import { MAX_SAVED_BYTES, post, upload } from "../../lib/api.js";
 import { h, show } from "../../lib/dom.js";
 import { count, number, topicCount } from "../../lib/format.js";
 import { area, commas, dialog, download, field, href, input, report, toast, warning } from "../../lib/parts.js";
 import { configsOf, numberOf } from "../../lib/typed.js";
 import { Notices } from "./notices.js";
-
-const MAX_SAVE_BYTES = 200e6;
 
 export const some = (names, link, most = 5) =>
   names.length > 0 && [commas(names.slice(0, most).map(link)), names.length > most && " and more"];
@@ -150,11 +148,10 @@ export function downloadRecords(question) {
       step = await post("records/save", { ...question, low: step.low, high: step.high }, signal);
       notices.add(step);
       file = new Blob([file, step.lines]);
-      if (file.size > MAX_SAVE_BYTES) throw new Error("The file is over 200 MB. Filter more, or run `pykbroker save`.");
+      if (file.size > MAX_SAVED_BYTES) throw new Error("The file is over 200 MB. Filter more, or run `pykbroker save`.");
       show(progress, `${number((saved += step.records))} found, ${number(step.left)} still to search`);
     }
     download(`${question.topic}.jsonl`, file);
-    const tooLarge = "The page uploads at most 10 MB. To restore this file, run `pykbroker load`.";
-    report(`Downloaded ${count(saved, "record")}`, [...notices.texts, ...(file.size > MAX_FILE_BYTES ? [tooLarge] : [])]);
+    report(`Downloaded ${count(saved, "record")}`, notices.texts);
   }, { canStop: true });
 }

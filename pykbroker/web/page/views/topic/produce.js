@@ -1,6 +1,6 @@
 // The dialogs that write a record or a file. Both offer the topic's schemas.
 
-import { get, upload, write } from "../../lib/api.js";
+import { get, write } from "../../lib/api.js";
 import { h, show } from "../../lib/dom.js";
 import { count, number, schemaFormat } from "../../lib/format.js";
 import { area, dialog, field, input, report, toast, warning } from "../../lib/parts.js";
@@ -106,7 +106,7 @@ export const registryWarning = (loss) => loss && warning(loss, " A tombstone del
 export async function produceFile(view, { name, loss_warning }) {
   const schemas = await schemasOf(view);
   if (!schemas) return;
-  const kinds = "Lines of text, JSON lines, CSV or a saved topic. At most 10 MB and 200,000 records.";
+  const kinds = "Lines of text, JSON lines or CSV, up to 10 MB and 200,000 records. Or a saved topic, up to 200 MB.";
   const cells = cellFields();
   const chosen = {};
   const progress = h("p.dim", { role: "status" });
@@ -144,7 +144,7 @@ export async function produceFile(view, { name, loss_warning }) {
   ], "Produce", async (form) => {
     const { file, key, delimiter, header_row, no_header, column_names, encoding } = form;
     const body = {
-      topic: name, name: file.name, content: await upload(file), key, details: true,
+      topic: name, name: file.name, key, details: true,
       load_dump: Boolean(form.load_dump), now: Boolean(form.now), input: form.input || null,
       ...Object.fromEntries(Object.keys(SWITCHES).map((option) => [option, Boolean(form[option])])),
       partitioner: form.partitioner || null, timestamp_field: form.timestamp_field.trim() || null,
@@ -153,14 +153,14 @@ export async function produceFile(view, { name, loss_warning }) {
       ...values.parameters(), ...((key.trim() || form.input === "records") && keys.parameters(Boolean(key.trim()))),
       ...(!cells.hidden && cellOptions(form)),
     };
-    const { records, warnings } = await postFile(body, progress);
+    const { records, warnings } = await postFile(body, file, progress);
     report(`Produced ${count(records, "record")}`, warnings.map((text) => `${file.name}: ${text}.`));
     view.refresh();
   });
 }
 
 // An upload cannot be cancelled, because that would leave a part of the file in the topic.
-async function postFile(body, place) {
+async function postFile(body, file, place) {
   const ended = new AbortController();
   async function showProgress() {
     const { read, written } = await get("records/upload_progress", { topic: body.topic, name: body.name }, ended.signal);
@@ -174,7 +174,7 @@ async function postFile(body, place) {
   show(place, "Sending the file.");
   place.scrollIntoView({ block: "nearest" });
   try {
-    return await write("records/produce_file", body);
+    return await write("records/produce_file", body, file);
   } finally {
     ended.abort();
     clearTimeout(timer);

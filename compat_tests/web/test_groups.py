@@ -125,3 +125,16 @@ def test_a_record_is_skipped_and_leftovers_are_deleted_by_a_glob(page, busy):
         dialog.get_by_role("button", name=action).click()
         expect(page.get_by_text(f"{done} 2 {view}.")).to_be_visible()
     assert busy.get("groups", match="left-")["total"] == busy.get("topics/list", match="left-")["total"] == 0
+
+
+def test_a_lag_with_unknown_partitions_is_not_both_an_upper_and_a_lower_bound(page, broker):
+    def with_unknown_partitions(route):
+        listing = route.fetch().json()
+        listing["groups"][0] |= {"unread": {"records": 30, "is_exact": False}, "unknown_partitions": 2}
+        route.fulfill(json=listing)
+
+    stopped_group(broker, "partial", 2)
+    eventually(lambda: fresh(broker, "partial"))
+    page.route("**/api/groups?match=partial", with_unknown_partitions)
+    page.goto(f"{broker.url}/#groups?match=partial")
+    expect(page.get_by_text("up to 30, unknown in 2 partitions")).to_be_visible()

@@ -117,6 +117,7 @@ def test_a_key_type_may_name_a_subject_but_no_file(broker):
         assert (status, problem in error["message"]) == (400, True)
 
 
+@pytest.mark.full
 def test_a_download_can_be_uploaded_although_it_exceeds_the_limit_of_other_requests(page, broker):
     create(broker, "large")
     for _ in range(19):

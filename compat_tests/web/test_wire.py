@@ -106,3 +106,16 @@ def test_sampling_gaps_are_shown_and_full_recording_can_be_enabled(page, busy):
         assert not flood()
     button(page, "Older").click()
     expect(button(page, "Newer")).to_be_enabled()
+
+
+def test_a_download_of_requests_shows_its_progress(page, broker):
+    broker.call("wire/record")
+    with connect(broker, "brief") as wire:
+        wire.ask(produce("lost"))
+    page.goto(f"{broker.url}/#wire?client=brief")
+    expect(page.locator("tbody tr")).to_have_count(1)
+    held = []
+    page.route("**/api/clients?*limit=1000", lambda route: held.append(route))  # the download's last step
+    button(page, "Download requests").click()
+    expect(page.get_by_text("Downloading: 1 request")).to_be_visible()
+    expect(button(page, "Downloading")).to_be_disabled()

@@ -1,10 +1,15 @@
 """How GET /api/events and its streams query the brokers."""
 
+import json
 from types import SimpleNamespace
 
 import pytest
 import trio
 
+from pykbroker.admin.events import BrokerEvents
+from pykbroker.diagnostics.event import Event
+from pykbroker.supervisor.findings import LOG, Findings, ToSupervisor
+from pykbroker.web.diagnostics.exited import ExitedBrokers
 from pykbroker.web.diagnostics.routes import MAX_POLLS_PER_SECOND, diagnostic_routes
 from pykbroker.web.messages import HttpError, Request
 
@@ -26,6 +31,33 @@ async def test_events_run_the_checks_first_unless_fresh_is_false():
     assert [await sweeps(query) for query in ("", "fresh=1", "fresh=False")] == [[True], [True], [False]]
     with pytest.raises(HttpError, match="fresh must be true or false"):
         await sweeps("fresh=perhaps")
+
+
+async def test_the_problems_of_a_broker_outlast_its_process(capsys):
+    exited, findings, running = ExitedBrokers(None), Findings(), {}
+    findings.on_exit = exited.keep
+
+    async def call_all(*_):
+        return dict(running)
+
+    async def listed():
+        cluster = SimpleNamespace(brokers=SimpleNamespace(call_all=call_all), part=lambda _: exited, direct=str)
+        [route] = [route for route in diagnostic_routes(cluster) if route.path.endswith("/events")]
+        response = await route.answer(Request("GET", "/api/events", "", {}), None)
+        return [(event["broker"], event["text"], event["ended"]) for event in json.loads(response.body)]
+
+    def event(text, time):  # each process gives its first event the id 1
+        return Event(1, "too_large", text, time, "error", 1, ended=False, group=None, topic="t", client="shop")
+
+    long, broker = "A long text. " * 40, ToSupervisor()
+    LOG.removeFilter(broker)
+    for text, time in (long, 0), ("second", 100):
+        broker.report(event(text, time))
+        assert findings.take(2, capsys.readouterr().out)
+        findings.exited(2)
+    assert await listed() == [(2, long, True), (2, "second", True)]
+    running[2] = BrokerEvents("third run", is_serving=True, events=[event("third", 200)], earlier=[])
+    assert await listed() == [(2, long, True), (2, "second", True), (2, "third", False)]
 
 
 @pytest.mark.parametrize(("streams", "polls_per_second"), [(1, 4), (128, MAX_POLLS_PER_SECOND)])

@@ -30,6 +30,13 @@ def test_the_largest_download_is_within_the_limit_of_records():
     assert MAX_SAVED_TOPIC_BYTES / len(EMPTY_RECORD) < uploading._MAX_SAVED_RECORDS
 
 
+def test_a_saved_topic_may_be_larger_than_other_requests(broker):
+    line = saved_topic.record_line(NewRecord(b"x" * 900_000, partition=0))
+    saved = saved_topic.head_line("t", 1, {}, []) + line * 19 + saved_topic.END_LINE
+    assert len(saved) > MAX_BODY_BYTES
+    assert upload(broker, saved) == (200, 19)
+
+
 @pytest.mark.full
 def test_only_a_saved_topic_may_have_more_than_200_000_records(broker):
     saved = saved_topic.head_line("t", 1, {}, []) + EMPTY_RECORD * 200_001 + saved_topic.END_LINE

@@ -28,6 +28,7 @@ from pykbroker.web.api.wire.summary import summarize
 from tests.support.http_broker import served
 from tests.support.kit_client import Wire, fetch, produce
 from tests.support.waiting import eventually
+from tests.support.work_meter import WorkMeter
 
 SECRET = "hunter2"
 TOKEN = "a-token-for-this-test"
@@ -243,7 +244,7 @@ def filled(schema, struct, version, setting):
     return made
 
 
-def shown(api, version, setting):
+def filled_exchange(api, version, setting):
     request, response = bytearray(), bytearray(4)
     encode_request_header(request, api.key, version, 1, "c")
     encode_response_header(response, api.key, version, 1)
@@ -252,6 +253,19 @@ def shown(api, version, setting):
     session = SimpleNamespace(client_host="h", client_port=1)
     exchange = AbridgedExchange(Arrival(session, memoryview(request), 0.0, api.key, version, 1, "c"))
     exchange.end(response)
+    return exchange
+
+
+def test_a_fetch_is_formatted_with_little_work_for_each_line():
+    exchange, meter = filled_exchange(API_TABLE[1], 16, ""), WorkMeter()
+    lines = "\n".join(decode(exchange, NO_TOPICS)).splitlines()
+    with meter.counting():
+        decode(exchange, NO_TOPICS)
+    assert meter.lines < 60 * len(lines)
+
+
+def shown(api, version, setting):
+    exchange = filled_exchange(api, version, setting)
     text = str([*summarize(exchange, NO_TOPICS), *decode(exchange, NO_TOPICS)])
     assert "too large" not in text
     return text

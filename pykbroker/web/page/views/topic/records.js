@@ -41,14 +41,15 @@ export function records(view, topic, finder, subjects) {
       h("datalist", { id: "key-types" }, KEY_TYPES.map((value) => h("option", { value }))),
       choice(view, "partition", "Partition", [["", "All partitions"], ...numbers]),
       choice(view, "format", "Show as", FORMATS),
-      view.query.format === "avro" && button("Set Avro schema", () => askForSchemas(finder), { key: "schema" }),
-      button("Download records", () => downloadRecords({ ...finder.question, ...finder.schemas }), { class: "push" })),
+      view.query.format === "avro" && button("Set Avro schema", () => askForSchemas(finder), { key: "schema" })),
     page && [
       h("div.records-state.tools",
         button("Live", toggleLive, { "aria-pressed": isLive }),
         button("Newer", () => finder.turn(true), { disabled: isLive }),
         button("Older", () => finder.turn(false), { disabled: page.older === 0 }),
-        state(finder)),
+        state(finder),
+        button("Download records", () => downloadRecords({ ...finder.question, ...finder.schemas }),
+          { key: "download", class: "push" })),
       page.absent?.length > 0 &&
         h("p.red", `No leader is reachable for ${plural(page.absent.length, "partition")} `,
           some(page.absent, String), "."),

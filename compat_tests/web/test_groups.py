@@ -128,13 +128,18 @@ def test_a_record_is_skipped_and_leftovers_are_deleted_by_a_glob(page, busy):
 
 
 def test_a_lag_with_unknown_partitions_is_not_both_an_upper_and_a_lower_bound(page, broker):
-    def with_unknown_partitions(route):
-        listing = route.fetch().json()
-        listing["groups"][0] |= {"unread": {"records": 30, "is_exact": False}, "unknown_partitions": 2}
-        route.fulfill(json=listing)
-
     stopped_group(broker, "partial", 2)
-    eventually(lambda: fresh(broker, "partial"))
-    page.route("**/api/groups?match=partial", with_unknown_partitions)
+    [group] = eventually(lambda: broker.get("groups", match="partial")["groups"])
+    group |= {"unread": {"records": 30, "is_exact": False}, "unknown_partitions": 2}
+    page.route("**/api/groups?match=partial", lambda route: route.fulfill(json={"total": 1, "groups": [group]}))
     page.goto(f"{broker.url}/#groups?match=partial")
     expect(page.get_by_text("up to 30, unknown in 2 partitions")).to_be_visible()
+
+
+def test_a_client_that_requests_a_missing_topic_is_not_said_to_receive_nothing(page, broker):
+    broker.call("topics/create", name="asked")
+    eventually(lambda: "asked" in [topic["name"] for topic in broker.get("flow")["topics"]])
+    flow = broker.get("flow") | {"askers": [{"name": "shop", "rate": 0, "topics": {"asked": 0}, "rules": []}]}
+    page.route("**/api/flow", lambda route: route.fulfill(json=flow))
+    page.goto(broker.url)
+    expect(card(page, "shop")).to_contain_text("requests a missing topic")

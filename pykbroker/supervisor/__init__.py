@@ -7,6 +7,7 @@ command_line       the options that the supervisor passes on to its nodes
 status             the output of `cluster status`, from the metadata image and the processes
 lines              reads a broker's output, and marks each line with the broker's id
 findings           logs the brokers' events once for the cluster, and collects their private ports
+exited_brokers     keeps the events of broker processes that have exited
 socket_path        the socket on which the supervisor accepts commands
 port_file          Windows, macOS: a loopback port and a secret instead of a Unix socket
 launcher           the interface for starting the brokers' processes

@@ -14,8 +14,8 @@ from pykbroker.controller.result import ControllerResult
 from pykbroker.ids import Endpoint
 from pykbroker.node.secured import Secured
 from pykbroker.node.shared_server import BrokerFailure
+from pykbroker.supervisor.exited_brokers import ExitedBrokers
 from pykbroker.supervisor.supervisor import State
-from pykbroker.web.diagnostics.exited import ExitedBrokers
 
 if TYPE_CHECKING:
     from pykbroker.controller.controller import Controller

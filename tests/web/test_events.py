@@ -8,8 +8,8 @@ import trio
 
 from pykbroker.admin.events import BrokerEvents
 from pykbroker.diagnostics.event import Event
+from pykbroker.supervisor.exited_brokers import ExitedBrokers
 from pykbroker.supervisor.findings import LOG, Findings, ToSupervisor
-from pykbroker.web.diagnostics.exited import ExitedBrokers
 from pykbroker.web.diagnostics.routes import MAX_POLLS_PER_SECOND, diagnostic_routes
 from pykbroker.web.messages import HttpError, Request
 

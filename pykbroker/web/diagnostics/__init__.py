@@ -4,7 +4,6 @@ private_port  the loopback port that every pykbroker opens for `pykbroker why` a
 private_site  the routes of the private port
 project_routes  those for `pykbroker status` and `pykbroker apply`
 routes        /api/events, its stream and /api/why
-exited        the problems of broker processes that have exited
 report        builds the response of /api/why
 cluster_state missing controllers and brokers, and partitions without a leader
 missing_files partitions whose files have been deleted while the broker runs

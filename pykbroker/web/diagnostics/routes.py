@@ -16,7 +16,7 @@ from pykbroker.admin.events import BrokerEvents, events_by_broker, history, news
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import AsyncFunction, broker_call
 from pykbroker.diagnostics.merging import EventFields, Merger
-from pykbroker.web.diagnostics.exited import ExitedBrokers
+from pykbroker.supervisor.exited_brokers import ExitedBrokers
 from pykbroker.web.diagnostics.report import diagnose
 from pykbroker.web.diagnostics.tail import Tail
 from pykbroker.web.messages import STREAM, STREAM_COMMENT, HttpError, Request, Response, Route, json_response

@@ -27,7 +27,10 @@ _DECODED = {
 
 
 class Shape(NamedTuple):
-    """The JSON form of a type. `read(value, name)` returns the Python value, or raises ValueError naming `name`."""
+    """The JSON form of a type. `read(value, name)` returns the Python value, or raises ValueError naming `name`.
+
+    For the arguments of a request, `name` may be empty. An error then names only the argument.
+    """
 
     schema: Schema
     read: Callable[[Any, str], Any]
@@ -97,14 +100,15 @@ def parameters_of(function: Callable[..., Any], skip: int = 0) -> Shape:
     required = [field for field in shapes if field not in defaults]
 
     def read(value: Any, name: str) -> dict[str, Any]:
+        subject, prefix = (name, f"{name}.") if name else ("the request", "")
         if not isinstance(value, dict):
-            raise _wrong(name, "object", value)
+            raise _wrong(subject, "object", value)
         if value.keys() != shapes.keys():
             if unknown := [field for field in value if field not in shapes]:
-                raise ValueError(f"{name} has no {unknown[0]!r}: it takes {', '.join(shapes) or 'nothing'}")
+                raise ValueError(f"{subject} has no {unknown[0]!r}: it takes {', '.join(shapes) or 'nothing'}")
             if missing := [field for field in required if field not in value]:
-                raise ValueError(f"{name} needs {', '.join(missing)}")
-        return {field: shapes[field].read(item, f"{name}.{field}") for field, item in value.items()}
+                raise ValueError(f"{subject} needs {', '.join(missing)}")
+        return {field: shapes[field].read(item, prefix + field) for field, item in value.items()}
 
     properties = {field: shape.schema | defaults.get(field, {}) for field, shape in shapes.items()}
     schema = {"type": "object", "properties": properties, "required": required, "additionalProperties": False}

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any, TypeAlias, TypeVar
 
 from pykbroker.client.cluster import Client
-from pykbroker.client.errors import BrokerError, ClientError, check
+from pykbroker.client.errors import BrokerError, ClientError, check, check_all
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
@@ -172,3 +172,24 @@ def commit(client: Client, group: str, offsets: Offsets, generation: int = -1, m
     ]
     request = messages.OffsetCommitRequest(group, generation, member_id, topics=topics)
     check(first_error(client.send_to_coordinator(request, group, first_error, max_version=_LAST_VERSION_WITH_NAMES)))
+
+
+def set_share_offsets(client: Client, group: str, offsets: Offsets) -> None:
+    """Sets the start offsets of a share group, which must have no members. It forgets which records it has finished."""
+    from pykbroker.protocol.messages import alter_share_group_offsets as messages
+
+    def failures(response: Any) -> list[Any]:
+        entries = [response, *(entry for topic in response.responses for entry in topic.partitions)]
+        return [entry for entry in entries if entry.error_code]
+
+    def first_error(response: Any) -> int:
+        return next((entry.error_code for entry in failures(response)), 0)
+
+    topics = [
+        messages.AlterShareGroupOffsetsRequestTopic(
+            name, [messages.AlterShareGroupOffsetsRequestPartition(*entry) for entry in entries]
+        )
+        for name, entries in by_topic(offsets)
+    ]
+    request = messages.AlterShareGroupOffsetsRequest(group, topics)
+    check_all(failures(client.send_to_coordinator(request, group, first_error)))

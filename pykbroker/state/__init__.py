@@ -3,6 +3,7 @@
 model     Topic, Partition, Offsets, Count, Group and Member. The commands fill the same types from Kafka's responses
 counting  the definition of a record count, which leaves out the offsets that hold no record for a consumer
 lag       the definition of lag, and kafka_exporter's for /metrics
+progress  the records that a share group has finished, and what a move does to them
 shift     moves a group's offset by a number of records
 previews  whether the facts behind a preview still apply when the user confirms it
 deleting  what a glob matches, and the side effects of a purge

@@ -25,11 +25,15 @@ class MoveBasis(NamedTuple):
 
 
 class TopicBasis(NamedTuple):
-    """The facts behind the preview of deleting a topic or its records. `starts` is None where there is no leader."""
+    """The facts behind the preview of deleting a topic or its records.
+
+    `starts` is None where there is no leader. `groups` read the topic, and is None if the preview does not show them.
+    """
 
     id: str
     starts: list[int | None]
     readable: Count
+    groups: list[str] | None
 
 
 def outdated_move(group: str, partition: TopicPartition, target: int, shown: MoveBasis, now: MoveBasis) -> str | None:
@@ -55,6 +59,8 @@ def outdated_topic(name: str, shown: TopicBasis, now: TopicBasis | None) -> str 
         return f"partitions have been added to {name} since the preview"
     if not shown.readable.records and (now.readable.records or now.readable.held_back > shown.readable.held_back):
         return f"{name} was shown as empty, and now has {now.readable}"
+    if shown.groups is not None and (added := set(now.groups or ()) - set(shown.groups)):
+        return f"{words.names(sorted(added))} began to read {name} after the preview"
     starts = zip(shown.starts, now.starts, strict=True)
     if any(before is not None and after is not None and after > before for before, after in starts):
         return _trimmed(name)

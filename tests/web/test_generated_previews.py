@@ -3,6 +3,7 @@
 The truth is what a consumer reads after the change, or which topics are left.
 """
 
+import json
 import re
 from contextlib import closing
 from itertools import count
@@ -32,6 +33,7 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.slow
 
 ACCEPT, RELEASE = 1, 2
+KINDS = ("classic", "consumer", "streams", "share")
 NUMBERS = count()
 
 
@@ -51,7 +53,7 @@ def history(kit):
 def command(kit, capfd, monkeypatch):
     """Returns whether a command succeeded, and its output. `meanwhile` runs while the question is open."""
 
-    def run(line, meanwhile):
+    def run(line, meanwhile=lambda: None):
         for module in (groups, topics, changing_topics):
             monkeypatch.setattr(module, "confirm", lambda options, question: meanwhile())
         code = main([*line.split(), "-b", kit.bootstrap_servers, "--timeout", "60"])
@@ -90,8 +92,9 @@ class History:
     def unread(self):
         return set(range(self.start, self.end)) - self.finished
 
-    def create_group(self, kind):
-        self.kind, name = kind, self.name
+    def join(self, kind):
+        """Adds a member to the group. A classic group admits one that uses the consumer protocol."""
+        name = self.name
         topology = streams.Topology(0, [streams.Subtopology("0", [name])])
         tasks = {"active_tasks": [], "standby_tasks": [], "warmup_tasks": [], "process_id": "p"}
         joins = {
@@ -101,9 +104,17 @@ class History:
             ),
             "share": ShareGroupHeartbeatRequest(name, "m", 0, subscribed_topic_names=[name]),
         }
-        if join := joins.get(kind):
-            for request in join, type(join)(name, "m", -1):
-                assert not self.client.send_to_coordinator(request, name).error_code
+        self._join = joins.get(kind, joins["consumer"])
+        assert not self.client.send_to_coordinator(self._join, name).error_code
+
+    def leave(self):
+        assert not self.client.send_to_coordinator(type(self._join)(self.name, "m", -1), self.name).error_code
+
+    def create_group(self, kind):
+        self.kind, name = kind, self.name
+        if kind != "classic":
+            self.join(kind)
+            self.leave()
         if kind == "share":
             topic = alter.AlterShareGroupOffsetsRequestTopic(name, [alter.AlterShareGroupOffsetsRequestPartition(0, 0)])
             request = alter.AlterShareGroupOffsetsRequest(name, [topic])
@@ -169,17 +180,17 @@ def is_accepted(kit, endpoint, *arguments):
     try:
         kit._call(endpoint, *arguments)
     except LookupError as error:
-        if "Nothing was changed" not in str(error):
+        if not re.search("Nothing was changed|active member", str(error)):
             raise
         return False
     return True
 
 
 MOVERS = [("page", kind) for kind in ("share", "classic", "share", "consumer", "share", "streams")]
-MOVERS += [("command", kind) for kind in ("classic", "consumer", "streams")]  # it rejects a share group
+MOVERS += [("command", kind) for kind in ("share", *KINDS)]
 
 
-@pytest.mark.parametrize("seed", seeds(27))
+@pytest.mark.parametrize("seed", seeds(33))
 def test_a_group_reads_what_the_preview_of_a_move_has_shown(kit, history, command, seed):
     random, name, (front, kind) = Random(seed), history.name, MOVERS[seed % len(MOVERS)]
     history.write(random.randint(8, 12))
@@ -196,8 +207,8 @@ def test_a_group_reads_what_the_preview_of_a_move_has_shown(kit, history, comman
         target = {"start": history.start, "4": 4, "-2": end - 2}.get(to, end)
     else:
         target = min(max(first + by, history.start), end)
-    change = ("none", "write", "read", "trim", "trim", "write", "recreate")[seed % 7]
-    is_outdated = change in ("read", "recreate") or (change == "trim" and min(first, target) == history.start)
+    change = ("none", "write", "read", "trim", "trim", "write", "recreate", "join")[seed % 8]
+    is_outdated = change in ("read", "recreate", "join") or (change == "trim" and min(first, target) == history.start)
 
     def meanwhile():
         {
@@ -206,6 +217,7 @@ def test_a_group_reads_what_the_preview_of_a_move_has_shown(kit, history, comman
             "trim": lambda: history.delete_before(history.start + 1),
             "read": lambda: history.finish([max(unread) if kind == "share" else first]),
             "recreate": history.recreate,
+            "join": lambda: history.join(kind),
         }[change]()
 
     if front == "page":
@@ -216,10 +228,14 @@ def test_a_group_reads_what_the_preview_of_a_move_has_shown(kit, history, comman
         is_done = is_accepted(kit, changing.set_offsets, name, plan.offsets, tuple(plan.moves))
         shown, warnings = (plan.moves[0].again, plan.moves[0].skipped), " ".join(plan.warnings)
     else:
+        report = json.loads(command(f"groups {name} --json")[1])
+        assert (report["type"], report["partitions"][0]["committed"], report["lag"]) == (kind, first, len(unread))
         is_done, warnings = command(f"groups reset {name} {f'--shift-by={by}' if by else f'--to={to}'}", meanwhile)
         counts = (re.search(rf"(\d+) records? would be {verb}", warnings) for verb in ("read again", "skipped"))
         shown = tuple(int(match[1]) if match else 0 for match in counts)
     assert is_done != is_outdated
+    if change == "join":
+        history.leave()
     assert ("at the end" in warnings) == (by == 20 or (by is None and to in ("99999", "2098-01-01")))
     if is_done:
         received = history.read()
@@ -257,20 +273,65 @@ def test_only_the_topic_that_the_preview_has_shown_is_deleted(kit, history, comm
         assert len(kit.records(name)) == (0 if is_done else history.end - history.start)
 
 
-@pytest.mark.parametrize("seed", seeds(4))
-def test_only_the_offsets_that_the_preview_has_shown_are_deleted(history, command, seed):
-    random, name = Random(seed), history.name
+@pytest.mark.parametrize("seed", seeds(8))
+def test_a_topic_is_deleted_only_if_the_preview_has_shown_its_groups(kit, history, command, seed):
+    random, name, kind = Random(seed), history.name, KINDS[seed % 4]
     history.write(6)
-    history.create_group(("classic", "consumer", "streams", "share")[seed % 4])
+
+    def read():
+        history.create_group(kind)
+        history.finish(range(2))
+
+    if is_shown := seed % 3 == 2:
+        read()
+    meanwhile = (lambda: history.finish([2])) if is_shown else random.choice([read, lambda: history.join(kind)])
+    if seed // 4 % 2:
+        shown = kit._call(topic_api.preview_topic, name)
+        meanwhile()
+        assert is_accepted(kit, topic_api.check_preview, {name: shown.basis}) == is_shown
+    else:
+        is_done, output = command(f"topics delete {random.choice(['', '--match'])} {name}", meanwhile)
+        assert (is_done, f"read by {name}" in output, "began to read" not in output) == (is_shown,) * 3
+        eventually(lambda: (name not in kit.topics()) == is_done)
+
+
+@pytest.mark.parametrize("seed", seeds(12))
+def test_only_the_offsets_that_the_preview_has_shown_are_deleted(history, command, seed):
+    random, name, kind, change = Random(seed), history.name, KINDS[seed % 4], ("write", "read", "join")[seed % 3]
+    history.write(6)
+    history.create_group(kind)
     history.finish(range(2))
-    has_read = random.random() < 0.5
-    meanwhile = (lambda: history.finish([2, 3])) if has_read else (lambda: history.write(1))
+    meanwhile = {
+        "write": lambda: history.write(1),
+        "read": lambda: history.finish([2, 3]),
+        "join": lambda: history.join(kind),
+    }[change]
     is_done, _ = command(
         f"groups delete {random.choice(['', '--match'])} {name} {random.choice(['', f'--topic {name}'])}", meanwhile
     )
-    assert is_done != has_read
-    if has_read:
-        assert history.read() == {4, 5}
+    assert is_done == (change == "write")
+    if change == "join":
+        history.leave()
+    if is_done:
+        exists, output = command(f"groups {name} --json")
+        assert not exists or json.loads(output)["partitions"] == []
+    else:
+        expected = history.unread  # read() may add a record
+        assert history.read() == expected
+
+
+def test_no_count_is_claimed_if_the_state_of_a_share_group_is_denied(kit, history, command):
+    name = history.name
+    history.write(6)
+    history.create_group("share")
+    history.finish([0, 1, 4])
+    with kit.fail("ReadShareGroupState", "CLUSTER_AUTHORIZATION_FAILED"):
+        assert "may have finished records after its offsets" in command(f"groups {name}")[1]
+        is_done, output = command(f"groups reset {name} --shift-by 1")
+        assert (is_done, "Use --to" in output) == (False, True)
+        is_done, output = command(f"groups reset {name} --to 3")
+        assert (is_done, "would be" in output, "number of records is unknown" in output) == (True, False, True)
+    assert history.read() == {3, 4, 5}
 
 
 @pytest.mark.slow

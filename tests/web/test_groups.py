@@ -119,3 +119,11 @@ def test_offsets_are_set_after_the_coordinator_was_killed():
         eventually(lambda: (group := fresh(api, "orphan")).get("lag") == 15 and group["coordinator"] != killed)
         api.call("groups/offsets", name="orphan", offsets={"orphan": {0: 0}})
         eventually(lambda: fresh(api, "orphan").get("lag") == 20)
+
+
+@pytest.mark.parametrize(
+    ("query", "message"),
+    [("&by=x", 'by: expected integer, got "x"'), ("", "the request needs by")],
+)
+def test_an_invalid_argument_is_named_as_the_request_has_it(api, query, message):
+    assert api.ask(f"/api/groups/plan_shift?name=planned{query}", method="GET")[1]["message"] == message

@@ -8,6 +8,7 @@ config_scopes               the prefixes of Spring, Quarkus, Micronaut and Conne
 connection                  creates the client and formats its errors
 waiting, outage             report a long wait, and find the nodes that are down
 topic_facts, group_facts    fill the types of state/model.py from Kafka's responses
+group_progress              finds the records that a share group has finished
 topic_changes               creates, alters, purges and deletes topics
 changing/                   --match, topics delete and purge; shifts and deletes a group's offsets
 records_end                 finds where the records of a partition end, for the lag

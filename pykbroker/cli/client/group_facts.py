@@ -4,6 +4,7 @@ from collections import defaultdict
 from typing import Any, NamedTuple
 
 from pykbroker.cli.client.screen import missing
+from pykbroker.cli.client.topic_facts import if_available
 from pykbroker.client import Client, offsets
 from pykbroker.client.errors import BrokerError, check
 from pykbroker.ids import TopicPartition
@@ -70,6 +71,17 @@ def find_once(kafka: Client, names: list[str] | None = None) -> dict[str, Group]
         for group in (_described if names else _described_if_allowed)(kafka, coordinator, groups)
     ]
     return {group.name: group for group in sorted(described, key=lambda group: group.name)}
+
+
+def readers(kafka: Client) -> dict[str, list[str]] | None:
+    """Returns the groups that subscribe to each topic or have offsets for it, or None if they are not reported."""
+    if (groups := if_available(kafka, lambda: find_once(kafka), "groups")) is None:
+        return None
+    by_name: dict[str, list[str]] = {}
+    for group in groups.values():
+        for topic in group.topics:
+            by_name.setdefault(topic, []).append(group.name)
+    return by_name
 
 
 def require(kafka: Client, names: list[str]) -> list[Group]:

@@ -7,19 +7,19 @@ import sys
 import time
 from argparse import Namespace
 from collections.abc import Collection, Iterable
-from typing import Any, NamedTuple
+from typing import Any
 
 from pykbroker.cli.client import group_facts, records_end, topic_facts
 from pykbroker.cli.client.connection import Kafka, check, errors_about
+from pykbroker.cli.client.group_progress import progress_of, with_next_offsets
 from pykbroker.cli.client.screen import Failure, as_cell, confirm, figure, remark, remark_on_cells, result, table, warn
 from pykbroker.cli.common.output import as_json
 from pykbroker.client.errors import BrokerError, ClientError
-from pykbroker.client.offsets import END, Offsets, commit, list_offsets
+from pykbroker.client.offsets import Offsets, commit, set_share_offsets
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.state.lag import Lag, positions, uncounted
 from pykbroker.state.model import Count, Group, Member, Topic
-from pykbroker.state.shift import reset_warnings, shift_warnings
 from pykbroker.text import words
 from pykbroker.text.advice import command
 
@@ -63,6 +63,7 @@ def _add_trend(kafka: Kafka, reports: list[Report], seconds: float) -> None:
 
 
 def _reports(kafka: Kafka, groups: Collection[Group]) -> list[Report]:
+    groups = [with_next_offsets(kafka, group) for group in groups]
     wanted = {name for group in groups for name in group.topics}
     existing = [topic for topic in topic_facts.find(kafka).values() if topic.name in wanted]
     topics = {topic.name: topic for topic in topic_facts.with_offsets(kafka, existing)}
@@ -229,20 +230,22 @@ def _new_members(shown: Group, now: Group) -> str | None:
 
 def _reset(kafka: Kafka, options: Namespace) -> None:
     from pykbroker.cli.client.changing.matching import require_unchanged
+    from pykbroker.cli.client.changing.moves import plan_reset, plan_shift
     from pykbroker.cli.client.changing.offsets import move_bases
     from pykbroker.state.previews import outdated_move
 
     group, partitions = _to_reset(kafka, options)
-    name = words.name(group.name)
-    shown = {} if options.yes or options.dry_run else move_bases(kafka, group, partitions)
-    plan = _plan_move if options.shift_by is None else _plan_shift
-    moves, fields = plan(kafka, options, group, partitions)
-    fields |= {"partitions": [move.report() for move in moves]}
-    # A commit also replaces the offset's metadata, so a shift leaves out the partitions that it does not move.
-    targets = {move.partition: move.new for move in moves if options.shift_by is None or move.new != move.old}
+    name, is_shift = words.name(group.name), options.shift_by is not None
+    progress = progress_of(kafka, group, partitions)
+    shown = {} if options.yes or options.dry_run else move_bases(kafka, progress)
+    moves, targets, warnings = (plan_shift if is_shift else plan_reset)(kafka, options, group.name, progress)
+    for warning in warnings:
+        warn(warning)
+    fields: Report = {"warnings": warnings} if is_shift else {}
+    fields |= {"partitions": [move.report(is_shift=is_shift) for move in moves]}
     if not options.json:
         table(move.row() for move in moves)
-        remark_on_cells((move.partition.topic, move.between) for move in moves if move.between)
+        remark_on_cells((key.topic, Count(0, effect.is_exact)) for key, _, _, effect in moves if effect)
     if options.dry_run and targets:
         _force(kafka, options, group)
     if options.dry_run or not targets:
@@ -254,40 +257,17 @@ def _reset(kafka: Kafka, options: Namespace) -> None:
         current = group_facts.find(kafka, [group.name]).get(group.name) or group._replace(offsets={})
         _require_stopped(kafka, options, current, targets)
         require_unchanged(_new_members(group, current) if options.force else None)
-        now, topics = move_bases(kafka, current, partitions), sorted({key.topic for key in partitions})
-        if added := set(topic_facts.chosen(topic_facts.require(kafka, topics), options.partition)) - set(partitions):
+        topics = sorted({key.topic for key in partitions})
+        existing = set(topic_facts.chosen(topic_facts.require(kafka, topics), options.partition))
+        if added := existing - set(partitions):
             require_unchanged(f"partitions have been added to {min(added).topic} since the preview")
-        for key, _, new, *_ in moves:
+        # A topic that was created again may have fewer partitions.
+        now = move_bases(kafka, progress | progress_of(kafka, current, sorted(existing)))
+        for key, _, new, _ in moves:
             require_unchanged(outdated_move(group.name, key, new, shown[key], now[key]))
     _force(kafka, options, group)
-    _commit(kafka, group.name, targets, is_shift=options.shift_by is not None)
+    _commit(kafka, group, targets, is_shift=is_shift)
     result(options, f"Moved the offsets of {name}.", name=group.name, changed=True, **fields)
-
-
-class _Move(NamedTuple):
-    """A planned change of an offset. `records` are skipped, or read again if negative.
-
-    Only a shift has `records`. Another move has `between`, the records between the two offsets.
-    """
-
-    partition: TopicPartition
-    old: int | None
-    new: int
-    records: int | None = None
-    between: Count | None = None
-
-    def report(self) -> Report:
-        counted = {} if self.records is None else {"records": self.records}
-        return self.partition._asdict() | {"from": self.old, "to": self.new} | counted
-
-    def row(self) -> list[str]:
-        partition, old, new, records, between = self
-        if old is None or old == new:
-            effect = "had no offset" if old is None else "stays"
-        else:
-            count = as_cell(between or Count(abs(records or 0)))
-            effect = f"{count} would be {'read again' if new < old else 'skipped'}"
-        return [f"{partition.topic} {partition.partition}", f"{figure(old)} → {figure(new)}", effect]
 
 
 def _to_reset(kafka: Kafka, options: Namespace) -> tuple[Group, list[TopicPartition]]:
@@ -297,52 +277,19 @@ def _to_reset(kafka: Kafka, options: Namespace) -> tuple[Group, list[TopicPartit
         group = Group(name, "classic", "Empty", [], [], {})
     else:
         [group] = group_facts.require(kafka, [name])
-    if group.type == "share":
-        raise Failure(
-            f"{words.name(name)} is a share group: reset its offsets on the web page, or with kafka-share-groups.sh"
-        )
     if not (topics or group.topics):
         raise Failure(f"{words.name(name)} has no offsets. Give a topic: `pykbroker groups reset GROUP TOPIC`")
     return group, topic_facts.chosen(topic_facts.require(kafka, topics or group.topics), options.partition)
 
 
-def _plan_move(
-    kafka: Kafka, options: Namespace, group: Group, partitions: list[TopicPartition]
-) -> tuple[list[_Move], Report]:
-    ends = list_offsets(kafka, partitions, END)
-    targets = topic_facts.offsets_at(kafka, options.to, ends)
-    for warning in reset_warnings(options.to, targets, ends):
-        warn(warning)
-    ranges = {key: (old, new) for key, new in targets.items() if (old := group.offset(*key)) is not None and old != new}
-    between = {} if options.json else topic_facts.counts_between(kafka, ranges)
-    return [_Move(key, group.offset(*key), new, between=between.get(key)) for key, new in targets.items()], {}
-
-
-def _plan_shift(
-    kafka: Kafka, options: Namespace, group: Group, partitions: list[TopicPartition]
-) -> tuple[list[_Move], Report]:
-    """Returns the moves, and further fields for --json."""
-    from pykbroker.cli.client.changing.offsets import shifted
-
-    committed = {key: offset for key in partitions if (offset := group.offset(*key)) is not None}
-    results = shifted(kafka, committed, options.shift_by)
-    try:
-        warnings = shift_warnings(options.shift_by, results, [key for key in partitions if key not in committed])
-    except LookupError as error:
-        raise Failure(f"{words.ended(error)} Set one with --to. Nothing was changed.") from None
-    for warning in warnings:
-        warn(warning)
-    moves = [_Move(key, committed[key], new, records) for key, (new, records, _) in results.items()]
-    return moves, {"warnings": warnings}
-
-
-def _commit(kafka: Kafka, name: str, targets: Offsets, *, is_shift: bool) -> None:
+def _commit(kafka: Kafka, group: Group, targets: Offsets, *, is_shift: bool) -> None:
+    name, set_offsets = group.name, set_share_offsets if group.type == "share" else commit
     try:
         # A cluster's first commit waits until the topic __consumer_offsets is created.
         with kafka.clone(kafka.stall_timeout) as client:
-            commit(client, name, targets)
+            set_offsets(client, name, targets)
     except (ClientError, KeyboardInterrupt) as error:
-        if isinstance(error, BrokerError) and error.code == ErrorCode.UNKNOWN_MEMBER_ID:
+        if isinstance(error, BrokerError) and error.code in (ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.NON_EMPTY_GROUP):
             raise Failure(f"a member has just joined {words.name(name)}: stop it first. No offset was moved.") from None
         # Repeating a reset is harmless, but a second shift would add to the first.
         if is_shift and (isinstance(error, KeyboardInterrupt) or error.is_retriable):

@@ -184,23 +184,24 @@ def add_counts(
 
 
 def counts_between(
-    kafka: Client, ranges: Mapping[TopicPartition, tuple[int, int]]
-) -> dict[TopicPartition, model.Count]:
-    """Returns the records between two offsets of each partition. The offsets may be in either order."""
-    existing = find(kafka, {key.topic for key in ranges}).values() if ranges else ()
+    kafka: Client, spans: Collection[tuple[TopicPartition, int, int]]
+) -> dict[tuple[TopicPartition, int, int], model.Count]:
+    """Returns the records in each span, which is a partition and two of its offsets in either order."""
+    existing = find(kafka, {key.topic for key, _, _ in spans}).values() if spans else ()
     topics = {topic.name: topic for topic in with_offsets(kafka, list(existing))}
     known = {TopicPartition(name, n): own for name, topic in topics.items() for n, own in topic.offsets.items()}
-    bounds = {
-        key: sorted(min(max(offset, known[key].start), known[key].end) for offset in pair)
-        for key, pair in ranges.items()
-        if key in known
-    }
-    add_counts(kafka, topics, bounds)
-    counts = {key: model.Count(abs(old - new), False) for key, (old, new) in ranges.items()}
-    for key, (low, high) in bounds.items():
-        before, after = map(topics[key.topic].offsets[key.partition].count_from, (low, high))
+    bounds, wanted = {}, defaultdict(set)
+    for span in spans:
+        if own := known.get(span[0]):
+            bounds[span] = sorted(min(max(offset, own.start), own.end) for offset in span[1:])
+            wanted[span[0]].update(bounds[span])
+    add_counts(kafka, topics, wanted)
+    counted = {TopicPartition(name, n): own for name, topic in topics.items() for n, own in topic.offsets.items()}
+    counts = {(key, old, new): model.Count(abs(old - new), False) for key, old, new in spans}
+    for span, (low, high) in bounds.items():
+        before, after = map(counted[span[0]].count_from, (low, high))
         is_exact = before.is_exact and after.is_exact and before.held_back == after.held_back
-        counts[key] = model.Count(before.records - after.records) if is_exact else model.Count(high - low, low == high)
+        counts[span] = model.Count(before.records - after.records) if is_exact else model.Count(high - low, low == high)
     return counts
 
 

@@ -6,7 +6,6 @@ seconds for that broker, prints what the others report, and exits with 1.
 
 import time
 from argparse import Namespace
-from collections import defaultdict
 from collections.abc import Collection
 from typing import Any
 
@@ -47,21 +46,18 @@ def _list(kafka: Kafka, options: Namespace) -> None:
 
 def _reports(kafka: Kafka, topics: list[Topic]) -> list[Report]:
     sizes = topic_facts.sizes(kafka, topics)
-    return _counted_reports(kafka, topic_facts.with_counts(kafka, topics, sizes), sizes)
+    return _counted_reports(topic_facts.with_counts(kafka, topics, sizes), sizes, group_facts.readers(kafka))
 
 
-def _counted_reports(kafka: Kafka, topics: list[Topic], sizes: dict[tuple[str, int], int]) -> list[Report]:
-    readers = defaultdict(list)
-    groups = topic_facts.if_available(kafka, lambda: group_facts.find_once(kafka), "groups")
-    for group in (groups or {}).values():
-        for name in group.topics:
-            readers[name].append(group.name)
+def _counted_reports(
+    topics: list[Topic], sizes: dict[tuple[str, int], int], readers: dict[str, list[str]] | None
+) -> list[Report]:
     return [
         {
             "name": topic.name,
             **count_fields(topic),
             "bytes": sum(sizes.get((topic.name, number), 0) for number in topic.partitions) if sizes else None,
-            "groups": None if groups is None else readers[topic.name],
+            "groups": None if readers is None else readers.get(topic.name, []),
             "partitions": [
                 _partition_report(number, partition, sizes.get((topic.name, number)))
                 for number, partition in topic.partitions.items()
@@ -223,11 +219,12 @@ def _delete(kafka: Kafka, options: Namespace) -> None:
     chosen = deletable(kafka, names)
     sizes = topic_facts.sizes(kafka, chosen)
     chosen = topic_facts.with_counts(kafka, chosen, sizes)
+    readers = None if options.yes else group_facts.readers(kafka)
     if not (options.yes or options.json):
-        _print_summaries(_counted_reports(kafka, chosen, sizes))
+        _print_summaries(_counted_reports(chosen, sizes, readers))
     counts = {topic.name: topic.readable for topic in chosen}
     confirm(options, f"Delete {words.names(counts)} with {Count.total(counts.values())}?")
-    for topic in unchanged_topics(kafka, options, chosen):
+    for topic in unchanged_topics(kafka, options, chosen, readers):
         topic_changes.delete(kafka, topic.name)
         text = f"Deleted {topic.name} with {topic.readable}."
         result(options, text, name=topic.name, deleted=True, **count_fields(topic))

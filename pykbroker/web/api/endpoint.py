@@ -33,7 +33,7 @@ class Endpoint(NamedTuple):
 
     async def _answer(self, cluster: Cluster, request: Request) -> Response:
         given = request.json() if self.method == "POST" else _from_query(request.query, self.parameters.schema)
-        result = await self.function(cluster, **self.parameters.read(given, self.path.rpartition("/")[2]))
+        result = await self.function(cluster, **self.parameters.read(given, ""))
         return result if isinstance(result, Response) else json_response(to_json(result))
 
 

@@ -2,5 +2,6 @@
 
 matching  resolves --match
 topics    topics delete and topics purge
+moves     plans a reset or a shift
 offsets   shifts and deletes a group's offsets
 """

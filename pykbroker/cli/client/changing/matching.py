@@ -39,23 +39,29 @@ def group_names(kafka: Client, options: Namespace) -> list[str]:
     return _announced(options.match, "group", names)
 
 
-def unchanged_topics(kafka: Client, options: Namespace, shown: list[Topic]) -> list[Topic]:
-    """Counts the topics' records again after a question. Raises Failure if its facts no longer apply."""
+def unchanged_topics(
+    kafka: Client, options: Namespace, shown: list[Topic], readers: dict[str, list[str]] | None = None
+) -> list[Topic]:
+    """Counts the topics' records again after a question. Raises Failure if its facts no longer apply.
+
+    `readers` has the groups of each topic, if the question has shown them.
+    """
     if options.yes:
         return shown
     names = [topic.name for topic in shown]
     if options.match is not None:
         _require_same(names, _matching_topics(options, topic_facts.find(kafka)).names)
     current = topic_facts.counted(kafka, list(topic_facts.find(kafka, names).values()))
-    bases = {topic.name: _basis(topic) for topic in current}
+    readers_now = None if readers is None else group_facts.readers(kafka)
+    bases = {topic.name: _basis(topic, readers_now) for topic in current}
     for topic in shown:
-        require_unchanged(outdated_topic(topic.name, _basis(topic), bases.get(topic.name)))
+        require_unchanged(outdated_topic(topic.name, _basis(topic, readers), bases.get(topic.name)))
     return current
 
 
-def _basis(topic: Topic) -> TopicBasis:
+def _basis(topic: Topic, readers: dict[str, list[str]] | None) -> TopicBasis:
     starts = [partition.offsets.start if partition.offsets else None for partition in topic.partitions.values()]
-    return TopicBasis(topic.id, starts, topic.readable)
+    return TopicBasis(topic.id, starts, topic.readable, None if readers is None else readers.get(topic.name, []))
 
 
 def require_unchanged(change: str | None) -> None:

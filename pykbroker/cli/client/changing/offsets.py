@@ -18,19 +18,20 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import offset_delete
 from pykbroker.state.model import Group
 from pykbroker.state.previews import MoveBasis
+from pykbroker.state.progress import Progress
 from pykbroker.state.shift import Shift, Shifted, overwrite_problem
 from pykbroker.text import words
 
 
-def move_bases(kafka: Kafka, group: Group, partitions: list[TopicPartition]) -> dict[TopicPartition, MoveBasis]:
-    """Returns the facts from which a move of the group's offsets is planned."""
-    topics = {topic.name: topic for topic in topic_facts.require(kafka, sorted({key.topic for key in partitions}))}
+def move_bases(kafka: Kafka, progress: dict[TopicPartition, Progress]) -> dict[TopicPartition, MoveBasis]:
+    """Returns the facts from which a move of a group's offsets is planned."""
+    topics = {topic.name: topic for topic in topic_facts.require(kafka, sorted({key.topic for key in progress}))}
     # A topic that was created again may have fewer partitions.
-    existing = [key for key in partitions if key.partition in topics[key.topic].partitions]
+    existing = [key for key in progress if key.partition in topics[key.topic].partitions]
     starts, ends = list_offsets(kafka, existing, START), list_offsets(kafka, existing, END)
     return {
-        key: MoveBasis(topics[key.topic].id, starts.get(key, 0), ends.get(key, 0), group.offset(*key))
-        for key in partitions
+        key: MoveBasis(topics[key.topic].id, starts.get(key, 0), ends.get(key, 0), own.offset, own.finished_offsets)
+        for key, own in progress.items()
     }
 
 

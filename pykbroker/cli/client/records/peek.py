@@ -2,6 +2,7 @@
 
 from pykbroker.cli.client import group_facts, topic_facts
 from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.group_progress import with_next_offsets
 from pykbroker.cli.client.reader import report_offsets_after_the_end
 from pykbroker.cli.client.screen import Failure, remark, warn
 from pykbroker.client.offsets import Offsets
@@ -16,7 +17,7 @@ class Peek:
 
     def __init__(self, kafka: Kafka, name: str) -> None:
         self._kafka, self._name = kafka, words.name(name)
-        [self._group] = group_facts.require(kafka, [name])
+        self._group = with_next_offsets(kafka, *group_facts.require(kafka, [name]))
 
     def topics(self) -> list[str]:
         """Returns the existing topics that the group subscribes to or has offsets for. Raises Failure if none."""

@@ -24,6 +24,7 @@ from pykbroker.replica.list_offsets import CONSUMER, offset_for
 from pykbroker.serde import position as moments
 from pykbroker.state.model import Count
 from pykbroker.state.previews import MoveBasis, outdated_move
+from pykbroker.state.progress import Effect, Progress, finished_warnings
 from pykbroker.state.shift import MAX_COUNTED, Shift, Shifted, overwrite_problem, reset_warnings, shift_warnings
 from pykbroker.text import words
 from pykbroker.text.globs import select
@@ -200,12 +201,12 @@ async def _chosen(cluster: Cluster, group: Group, topic: str, partition: int | N
 
 
 class _Standing(NamedTuple):
-    """Where a group is in one partition. `finished` is as in Progress."""
+    """Where a group is in one partition."""
 
     leader: int
     stable: int
     basis: MoveBasis
-    finished: tuple[tuple[int, int], ...]
+    progress: Progress
 
 
 async def _standings(cluster: Cluster, group: Group, partitions: Partitions) -> dict[TopicPartition, _Standing]:
@@ -215,15 +216,14 @@ async def _standings(cluster: Cluster, group: Group, partitions: Partitions) -> 
     progress = await progress_of(cluster, group.state, list(partitions))
     standings = {}
     for key, (topic_id, leader, last) in sampled.items():
-        offset, finished, is_known = progress[key]
-        if not is_known:
+        if not (own := progress[key]).is_known:
             raise LookupError(
                 f"The page cannot reach the share coordinator for {TopicPartition(*key)}. Try again, or use "
-                "kafka-share-groups.sh if that broker was started separately."
+                "`pykbroker groups reset` if that broker was started separately."
             )
         assert leader is not None
-        basis = MoveBasis(topic_id, last.start, last.end, offset, sum(end - start for start, end in finished))
-        standings[TopicPartition(*key)] = _Standing(leader, last.end - last.readable.held_back, basis, finished)
+        basis = MoveBasis(topic_id, last.start, last.end, own.offset, own.finished_offsets)
+        standings[TopicPartition(*key)] = _Standing(leader, last.end - last.readable.held_back, basis, own)
     return standings
 
 
@@ -265,28 +265,20 @@ async def _count_spans(cluster: Cluster, spans: list[Span]) -> dict[Span, Count]
 
 
 async def _add_finished(cluster: Cluster, plan: OffsetPlan, standings: dict[TopicPartition, _Standing]) -> None:
-    """Corrects a plan for the records that a share group has finished out of order.
-
-    Those before the new offset are not skipped. The others are read again, because setting an offset forgets them.
-    """
-    before: dict[Span, int] = {}  # each with the index of its move
-    after: dict[Span, int] = {}
-    for index, move in enumerate(plan.moves):
-        if move.partition in plan.offsets.get(move.topic, ()):
-            for start, end in standings[TopicPartition(move.topic, move.partition)].finished:
-                for spans, low, high in (before, start, min(end, move.new)), (after, max(start, move.new), end):
-                    if (low := max(low, move.basis.start)) < high:
-                        spans[move.topic, move.partition, low, high] = index
-    for span, (records, is_exact, _) in (await _count_spans(cluster, [*before, *after])).items():
-        index = before[span] if span in before else after[span]
-        move = plan.moves[index]._replace(is_exact=plan.moves[index].is_exact and is_exact)
-        if span in after:
-            move = move._replace(again=move.again + records)
-        elif is_exact:
-            move = move._replace(skipped=max(move.skipped - records, 0))
-        plan.moves[index] = move
-    if after:
-        plan.warnings.append("The group has finished some records after the new offset, and will read them again.")
+    """Corrects a plan for the records that a share group has finished out of order."""
+    ranges = {
+        index: standings[TopicPartition(*move[:2])].progress.finished_around(move.new, move.basis.start)
+        for index, move in enumerate(plan.moves)
+        if move.partition in plan.offsets.get(move.topic, ())
+    }
+    spans = [(*plan.moves[index][:2], *part) for index, own in ranges.items() for part in own]
+    counts = await _count_spans(cluster, spans)
+    for index, own in ranges.items():
+        move = plan.moves[index]
+        finished = {(start, end): counts[move.topic, move.partition, start, end] for start, end in own}
+        effect = Effect(move.again, move.skipped, move.is_exact).with_finished(move.new, finished)
+        plan.moves[index] = move._replace(**effect._asdict())
+    plan.warnings.extend(finished_warnings((plan.moves[index].new, own) for index, own in ranges.items()))
 
 
 async def _require_no_assigned(cluster: Cluster, name: str, partitions: list[TopicPartition] | None = None) -> None:

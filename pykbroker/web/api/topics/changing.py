@@ -16,8 +16,8 @@ from pykbroker.state.model import Count
 from pykbroker.state.previews import TopicBasis, outdated_topic
 from pykbroker.state.replicas import too_many_replicas_advice
 from pykbroker.web.api.endpoint import endpoint
+from pykbroker.web.api.flow.picture import Picture
 from pykbroker.web.api.flow.sampling import Flow
-from pykbroker.web.api.flow.topic import Topic
 from pykbroker.web.api.records.producing import existing_target
 from pykbroker.web.api.topics.checking import without_units
 
@@ -54,35 +54,37 @@ async def list_matching_topics(cluster: Cluster, glob: str) -> list[MatchingTopi
 
     Leaves out internal topics and `_schemas`.
     """
-    topics = (await cluster.part(Flow).picture(fresh=True)).topics
-    return await _previews(cluster, [topics[name] for name in select_topics(glob, topics).names])
+    picture = await cluster.part(Flow).picture(fresh=True)
+    return await _previews(cluster, picture, select_topics(glob, picture.topics).names)
 
 
 @endpoint("GET", "/api/topics/preview")
 async def preview_topic(cluster: Cluster, name: str) -> MatchingTopic:
     """Returns what deleting or emptying a topic would remove. Counts only the partitions with a reachable leader."""
-    if (topic := (await cluster.part(Flow).picture(fresh=True)).topics.get(name)) is None:
+    picture = await cluster.part(Flow).picture(fresh=True)
+    if (topic := picture.topics.get(name)) is None:
         raise LookupError(f"There is no topic {name!r}.")
     reachable = Count.total(partition.offsets.readable for partition in topic.partitions if partition.offsets)
-    return (await _previews(cluster, [topic]))[0]._replace(readable=reachable)
+    return (await _previews(cluster, picture, [name]))[0]._replace(readable=reachable)
 
 
 @endpoint("POST", "/api/topics/check_preview")
 async def check_preview(cluster: Cluster, shown: dict[str, TopicBasis]) -> None:
     """Fails if a topic is no longer as its preview has shown it. `shown` has the `basis` of each topic."""
-    topics = (await cluster.part(Flow).picture(fresh=True)).topics
+    picture = await cluster.part(Flow).picture(fresh=True)
     for name, basis in shown.items():
-        if change := outdated_topic(name, basis, _basis(topics[name]) if name in topics else None):
+        if change := outdated_topic(name, basis, _basis(picture, name) if name in picture.topics else None):
             raise LookupError(f"Nothing was changed, because {change}. Check the new preview, then confirm.")
 
 
-def _basis(topic: Topic) -> TopicBasis:
+def _basis(picture: Picture, name: str) -> TopicBasis:
+    topic = picture.topics[name]
     starts = [None if partition.leader is None else partition.last.start for partition in topic.partitions]
-    return TopicBasis(topic.id, starts, topic.readable)
+    return TopicBasis(topic.id, starts, topic.readable, sorted(picture.readers.get(name, ())))
 
 
-async def _previews(cluster: Cluster, topics: list[Topic]) -> list[MatchingTopic]:
-    bases = {topic.name: _basis(topic) for topic in topics}
+async def _previews(cluster: Cluster, picture: Picture, names: list[str]) -> list[MatchingTopic]:
+    bases = {name: _basis(picture, name) for name in names}
     warnings = await _purge_warnings(cluster, list(bases))
     return [MatchingTopic(name, basis.readable, warnings[name], basis) for name, basis in bases.items()]
 

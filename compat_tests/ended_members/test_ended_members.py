@@ -14,7 +14,7 @@ import pytest
 
 from compat_tests.ended_members.member import TOPIC, authenticate
 from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.coordinator.group import ended_members_loop
+from pykbroker.coordinator.group.ended_members import processes_loop
 from pykbroker.network import sweep
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.consumer_group_describe import ConsumerGroupDescribeRequest
@@ -141,7 +141,7 @@ def cut(relay):
 
 @pytest.fixture
 def scene(monkeypatch):
-    find = ended_members_loop.find_holders
+    find = processes_loop.find_holders
 
     def find_and_record(connections, *others):
         try:
@@ -149,7 +149,7 @@ def scene(monkeypatch):
         finally:
             scene.searched.extend(connection[3] for connection in connections)
 
-    monkeypatch.setattr(ended_members_loop, "find_holders", find_and_record)
+    monkeypatch.setattr(processes_loop, "find_holders", find_and_record)
     with Scene() as scene:
         yield scene
 
@@ -465,7 +465,7 @@ def test_no_request_waits_for_the_search(scene, monkeypatch):
     scene.kit()
     has_begun, released = threading.Event(), threading.Event()
     scene.callback(released.set)
-    monkeypatch.setattr(ended_members_loop, "find_holders", lambda *_: has_begun.set() or (released.wait() and {}))
+    monkeypatch.setattr(processes_loop, "find_holders", lambda *_: has_begun.set() or (released.wait() and {}))
     member = scene.member().join()
     assert has_begun.wait(60)
     member.do("heartbeat")

@@ -3,7 +3,7 @@
 from uuid import uuid4
 
 from pykbroker.client import Client
-from pykbroker.coordinator.group import ended_members_loop
+from pykbroker.coordinator.group.ended_members import processes_loop
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import fetch, list_offsets, offset_commit, offset_fetch
 from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest, TopicPartitions
@@ -17,8 +17,8 @@ class Processes:
 
     def __init__(self, monkeypatch):
         self.searched, self.ended = set(), set()
-        monkeypatch.setattr(ended_members_loop, "find_holders", self._find)
-        monkeypatch.setattr(ended_members_loop, "has_ended", lambda holder: holder.pid in self.ended)
+        monkeypatch.setattr(processes_loop, "find_holders", self._find)
+        monkeypatch.setattr(processes_loop, "has_ended", lambda holder: holder.pid in self.ended)
 
     def _find(self, sought, *_):
         ports = {addresses: addresses[3] for addresses in sought}

@@ -40,7 +40,7 @@ def test_the_note_about_a_killed_consumer_has_its_time_and_is_not_about_the_succ
     with KafkaBroker(topics=["t"], settings={"pykbroker.kafka.sessions": False}) as kafka:
         SteppedConsumer(kafka, "g", "app", "t").kill(processes)
         [note] = eventually(kafka.events)
-    assert re.match(r"At \d\d:\d\d:\d\d UTC, a consumer with the client id app ended without leaving", note.text)
+    assert re.match(r"A consumer with the client id app ended without leaving .* at \d\d:\d\d:\d\d UTC\.", note.text)
     assert (note.level, note.group, note.client) == ("info", "g", None)
 
 

@@ -22,11 +22,12 @@ class Connection:
 class Member:
     """A member of a group that this broker coordinates. `connection` is its latest one."""
 
-    __slots__ = ("__weakref__", "connection", "group_id", "has_ended", "member_id")
+    __slots__ = ("__weakref__", "connection", "group_id", "has_ended", "heard_at", "member_id")
 
     def __init__(self, group_id: str, member_id: str, connection: Connection) -> None:
         self.group_id, self.member_id, self.connection = group_id, member_id, connection
         self.has_ended = False
+        self.heard_at = 0.0  # when its latest join or heartbeat arrived
 
 
 class Verdict(IntEnum):

@@ -9,10 +9,11 @@ import trio
 
 from pykbroker.coordinator.group.ended_members.evidence import Connection, Evidence, Member, Verdict
 from pykbroker.coordinator.group.ended_members.processes_loop import LocalProcesses
+from pykbroker.coordinator.group.ended_members.streams_threads import RestartedThreads
 from pykbroker.coordinator.group.member_timers import session_timer
 from pykbroker.coordinator.shard import Outcome
 from pykbroker.errors import KafkaError
-from pykbroker.events.group_members import ProcessEnded
+from pykbroker.events.group_members import MemberEnded
 from pykbroker.events.journal import note
 from pykbroker.isolation.kit import get_logger
 
@@ -39,7 +40,8 @@ class EndedMembers:
         self._members: dict[tuple[str, str], Member] = {}  # by group id and member id
         self._has_changed = trio.Event()
         self._evidence: list[Evidence] = [
-            LocalProcesses(broker, self._changed),
+            processes := LocalProcesses(broker, self._changed),
+            RestartedThreads(broker, self._changed, processes, self._find),
         ]
 
     def _changed(self) -> None:
@@ -55,13 +57,15 @@ class EndedMembers:
             for evidence in self._evidence:
                 evidence.opened(connection)
         member = self._members.get((group_id, member_id))
+        if member is not None:
+            member.heard_at = ctx.received_at
         if not member_id or (member is not None and member.connection is connection):
             return
         if not self._members:
             self._changed()  # starts the periodic check
         earlier = None if member is None else member.connection
         member = self._members[group_id, member_id] = member or Member(group_id, member_id, connection)
-        member.connection, member.has_ended = connection, False
+        member.connection, member.has_ended, member.heard_at = connection, False, ctx.received_at
         for evidence in self._evidence:
             evidence.moved(member, earlier)
 
@@ -99,8 +103,8 @@ class EndedMembers:
                     continue
                 if not member.has_ended:
                     member.has_ended = True
-                    note(ProcessEnded(*key))
-                    logger.info("The process of member %s of group %s has ended", key[1], key[0])
+                    note(MemberEnded(*key))
+                    logger.info("Member %s of group %s has ended without leaving", key[1], key[0])
                 # Repeat this until the member is gone, because a classic session does not expire during JoinGroup.
                 with suppress(KafkaError):
                     self._groups.runtime.begin(self._groups.partition_for(key[0]), partial(self._expire, *key))

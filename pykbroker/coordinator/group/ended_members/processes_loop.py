@@ -61,10 +61,15 @@ class LocalProcesses(Evidence):
                 self._seek(connection)  # a child may have inherited the socket
 
     def verdict(self, member: Member) -> Verdict:
-        if not (holders := self._holders.get(member.connection)) or member.connection in self._in_search:
+        if not (holders := self.holders_of(member)):
             return Verdict.UNKNOWN
-        have_ended = all(map(self._is_ended, holders | self._earlier.get(member, set())))
-        return Verdict.ENDED if have_ended else Verdict.RUNNING
+        return Verdict.ENDED if all(map(self._is_ended, holders)) else Verdict.RUNNING
+
+    def holders_of(self, member: Member) -> set[Holder]:
+        """Returns the processes that have held the member's connections, or none if its latest ones are unknown."""
+        if not (holders := self._holders.get(member.connection)) or member.connection in self._in_search:
+            return set()
+        return holders | self._earlier.get(member, set())
 
     def _is_direct(self, ctx: "RequestContext") -> bool:
         """Returns whether the connection is from this machine to the advertised address, and so not a proxy's."""

@@ -109,7 +109,7 @@ FIRST_GROUP = "import sys, pykbroker.coordinator.group.group_shard; print('\\n'.
 STANDARD_LIBRARY = {"argparse", "gettext", "json", "_json", "importlib", "resource"}
 STANDARD_LIBRARY |= {"ipaddress"}  # for the HTTP port. Before Python 3.13, Trio's own imports include it
 STANDARD_LIBRARY |= {"array"}  # for the log. Before Python 3.15, Trio's own imports include it
-LIBRARIES = {"javaproperties", "psutil"}
+LIBRARIES = {"dns", "javaproperties", "psutil"}
 NEVER = {"asyncio", "concurrent", "dataclasses", "http", "multiprocessing", "pytest", "sqlite3", "unittest", "xml"}
 NEVER |= {"csv", "email", "importlib.metadata", "zipfile"}
 

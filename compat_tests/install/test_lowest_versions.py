@@ -14,7 +14,7 @@ from tools import environment
 pytestmark = [pytest.mark.full, pytest.mark.own_broker, pytest.mark.timeout(TIMEOUT_SECONDS)]
 
 MODULES = ("trio", "crc32c", "zstandard", "cramjam", "cryptography", "jwt", "h11", "argcomplete", "xxhash", "regex")
-MODULES += ("psutil", "javaproperties")
+MODULES += ("psutil", "javaproperties", "dns")
 # Tasks, sockets, TLS, records, Avro, patterns, processes, properties files, and a broker with every codec.
 UNIT_TESTS = ("-m", "not slow", "tests/record", "tests/network", "tests/serde/test_avro.py")
 UNIT_TESTS += ("tests/coordinator/group/modern/test_xxh3.py", "tests/security/sasl/test_signed_tokens.py")

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import trio
 
+from pykbroker.coordinator.group.ended_members.containers_loop import Containers
 from pykbroker.coordinator.group.ended_members.evidence import Connection, Evidence, Member, Verdict
 from pykbroker.coordinator.group.ended_members.processes_loop import LocalProcesses
 from pykbroker.coordinator.group.ended_members.streams_threads import RestartedThreads
@@ -42,6 +43,7 @@ class EndedMembers:
         self._evidence: list[Evidence] = [
             processes := LocalProcesses(broker, self._changed),
             RestartedThreads(broker, self._changed, processes, self._find),
+            Containers(broker, self._changed),
         ]
 
     def _changed(self) -> None:

@@ -3,13 +3,11 @@
 import json
 import re
 import socket
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from pykbroker.config.errors import ConfigError
-from pykbroker.config.sources.environment import ALONE_REASON_VARIABLE
 from pykbroker.image import zookeeper
 from pykbroker.image.zookeeper import member, settings
 from pykbroker.image.zookeeper.broker_ids import BrokerIds
@@ -184,24 +182,6 @@ def test_history_contains_a_position_only_up_to_the_end_of_its_epoch() -> None:
     positions = [(5, 10), (9, 20), (5, 11), (7, 12), (10, 20), (4, 3)]
     assert [history.contains(position) for position in positions] == [True, True, False, False, False, False]
     assert history._replace(is_trimmed=True).contains((4, 3))
-
-
-def test_a_broker_runs_alone_with_a_real_zookeeper(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def respond_like_zookeeper(server: socket.socket) -> None:
-        for _ in range(2):
-            with server.accept()[0] as connection:
-                if connection.recv(4) == b"srvr":
-                    connection.sendall(b"Zookeeper version: 3.8.4\nMode: standalone\n")
-
-    monkeypatch.setattr(member, "configure", lambda: None)
-    environ: dict[str, str] = {}
-    with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor() as threads:
-        server.settimeout(60)
-        threads.submit(respond_like_zookeeper, server)
-        address = f"127.0.0.1:{server.getsockname()[1]}"
-        member.join(environ, {"zookeeper.connect": address, "log.dirs": str(tmp_path)})
-    assert list(environ) == [ALONE_REASON_VARIABLE]
-    assert environ[ALONE_REASON_VARIABLE].startswith(f"{address} is a real ZooKeeper")
 
 
 @pytest.mark.parametrize(("suffix", "cause"), [("", "cannot reach ZooKeeper within 0 s"), (":x", "is not HOST:PORT")])

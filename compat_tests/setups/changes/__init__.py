@@ -33,4 +33,5 @@ directories: a data directory is left out, and returns
 stored_setup: changes that the data directory explains, such as from ZooKeeper to KRaft
 stop_order, gone_brokers: a cluster loses brokers for good
 zookeeper, elections: changes with the ZooKeeper stand-in
+real_zookeeper: new brokers find a real ZooKeeper
 """

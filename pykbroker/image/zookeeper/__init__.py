@@ -12,6 +12,7 @@ link          the protocol between the stand-in and this image's brokers and too
 login         relays a broker's connection to the controller, with or without an authorizer
 tools         zookeeper-shell, zkCli.sh, zkServer.sh and cub zk-ready
 member        the broker's side: joins the stand-in's cluster
+real_zookeeper, real_session  keep a new broker from forming a second cluster beside a real ZooKeeper
 """
 
 import re

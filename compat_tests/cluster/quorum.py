@@ -47,7 +47,7 @@ class Quorum:
     def __init__(self, folder: Path, network: Network | None = None, ports: Sequence[int] = ()) -> None:
         self.folder = folder
         self.network = network
-        ports = ports or free_ports(9 if network is None else 6)
+        ports = ports or sorted(free_ports(9 if network is None else 6))
         self.controllers = {number: self._address(number, port) for number, port in zip(VOTERS, ports, strict=False)}
         self.clients = {number: self._address(number, port) for number, port in enumerate(ports[3:], 1)}
         self.bootstrap = ",".join(self.clients[number] for number in VOTERS)

@@ -86,8 +86,9 @@ def test_two_of_three_initial_controllers_start_without_the_third(quorum: Quorum
 
 
 @pytest.mark.full
-def test_first_listed_node_runs_alone_until_its_peers_join(quorum: Quorum) -> None:
-    servers = quorum.dynamic(2, 1, 3)
+def test_node_with_the_lowest_address_runs_alone_until_its_peers_join(quorum: Quorum) -> None:
+    quorum.controllers |= {1: quorum.controllers[2], 2: quorum.controllers[1]}
+    servers = quorum.dynamic()
     second = quorum.node(2, "controller", {**servers, "initial.broker.registration.timeout.ms": "200"})
     second.start()
     (warning,) = (line for line in log_of(second).splitlines() if "runs alone" in line)

@@ -1,9 +1,13 @@
 """Parses controller.quorum.voters and controller.quorum.bootstrap.servers (QuorumConfig)."""
 
+import re
+from collections.abc import Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.listeners import WILDCARDS, advertised_endpoints, controller_listeners
+from pykbroker.config.sources.environment import INITIAL_CONTROLLERS, initial_controllers
 from pykbroker.text.addresses import split_address
 
 if TYPE_CHECKING:
@@ -31,6 +35,26 @@ def bootstrap_controllers(config: "BrokerConfig") -> list[tuple[str, int]]:
             raise ConfigError(f"controller.quorum.bootstrap.servers={server}: must be HOST:PORT")
         controllers.append(where)
     return controllers
+
+
+def lowest_controller(servers: list[tuple[str, int]], environ: Mapping[str, str]) -> tuple[str, int]:
+    """Returns the bootstrap server that may create a dynamic quorum alone. It must be the same node for all nodes.
+
+    Initial controllers come first, because another server may be a name that all nodes share. Loopback comes last,
+    because it is another node on each machine. Numbers are compared by value, so kafka-2 is lower than kafka-10.
+    """
+    from pykbroker.config.sources.hosts import is_loopback
+
+    initial = set()
+    with suppress(ValueError):  # the variable is ignored, which was logged when the settings were read
+        initial = set(map(_address, initial_controllers(environ.get(INITIAL_CONTROLLERS, ""))))
+
+    def rank(server: tuple[str, int]) -> tuple[bool, bool, str, int, str]:
+        host, port = server
+        padded = re.sub(r"[0-9]+", lambda number: number[0].zfill(20), host.lower())
+        return server not in initial, is_loopback(host), padded, port, host
+
+    return min(servers, key=rank)
 
 
 def has_other_voters(config: "BrokerConfig") -> bool:

@@ -5,7 +5,7 @@ cluster that any response names. If there is none, the node with the lowest id c
 and in a dynamic quorum it becomes the first voter.
 
 A node waits for half of initial.broker.registration.timeout.ms. It then goes on without the missing nodes only if it
-has a majority of a static quorum, or is the first bootstrap server of a dynamic one. A first voter that has lost
+has a majority of a static quorum, or is the lowest bootstrap server of a dynamic one. A first voter that has lost
 meta.properties joins like a new node.
 
 If KAFKA_INITIAL_CONTROLLERS lists several nodes, their addresses are added to the bootstrap servers. Its directory ids
@@ -22,7 +22,7 @@ import trio
 from pykbroker.config.directories import metadata_directory
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.listeners import controller_listeners
-from pykbroker.config.quorum import bootstrap_controllers, quorum_voters
+from pykbroker.config.quorum import bootstrap_controllers, lowest_controller, quorum_voters
 from pykbroker.config.sources import hosts
 from pykbroker.controller_link.cluster_id_loop import CONTROLLERS, describe_cluster
 from pykbroker.controller_link.cluster_search import ClusterSearch
@@ -104,7 +104,8 @@ async def _search(shared: "SharedServer") -> bool:
     started, has_logged = trio.current_time(), False
     # Brokers wait for twice as long, so they still find a controller that has given up waiting.
     deadline = started + shared.startup_timeout / 2
-    search = ClusterSearch(shared.node_id, voters, addresses[0], shared.logs.known_cluster_id() or "", deadline)
+    lowest = lowest_controller(addresses, os.environ)
+    search = ClusterSearch(shared.node_id, voters, lowest, shared.logs.known_cluster_id() or "", deadline)
     while True:
         async with trio.open_nursery() as nursery:
             for address in addresses:

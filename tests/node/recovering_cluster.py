@@ -78,7 +78,7 @@ class Cluster:
 
     def set_voters(self, voters: Iterable[int]) -> None:
         self.voters = list(voters)
-        self.ports = dict(zip(self.voters, free_ports(len(self.voters)), strict=True))
+        self.ports = dict(zip(self.voters, sorted(free_ports(len(self.voters))), strict=True))
 
     def data(self, number: int) -> Path:
         """Returns the node's directory, which has the name that a supervisor would give it."""

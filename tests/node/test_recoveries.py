@@ -292,7 +292,9 @@ async def test_waiting_nodes_join_the_first_one(
     monkeypatch.setattr(first_start, "LOG_AFTER", 0.5)  # after the timeout
     async with new_cluster_in(tmp_path, VOTERS, is_dynamic=True) as cluster:
         cluster.cluster_id = None
-        cluster.settings = dict.fromkeys(early, SHORT_START)
+        for number in early:  # each node lists itself first
+            servers = ",".join(f"127.0.0.1:{cluster.ports[each]}" for each in sorted(VOTERS, key=number.__ne__))
+            cluster.settings[number] = SHORT_START | {"controller.quorum.bootstrap.servers": servers}
         cluster.launch(*early)
         await run_tasks_until(lambda: "runs alone" in caplog.text or caplog.text.count("Start them") == len(early))
         assert not any(cluster.data(number).exists() for number in early)

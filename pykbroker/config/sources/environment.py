@@ -108,19 +108,26 @@ def settings(environ: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
 def _with_initial_controllers(servers: str, voters: str) -> str:
     """Adds the addresses of several initial voters to the bootstrap servers, so that a new node looks for all of them.
 
-    They come first, so that all nodes have the same first address, which may create the cluster alone.
     The listed directory ids are not used. An emptied node would get its old id back, and be elected as if it had data.
     """
     known = [server.strip() for server in servers.split(",") if server.strip()]
-    entries = [entry.strip() for entry in voters.split(",") if entry.strip()]
+    try:
+        listed = initial_controllers(voters)
+    except ValueError as error:
+        LOG.warning("%s is ignored, because %s", INITIAL_CONTROLLERS, error)
+        return servers
+    return ",".join(dict.fromkeys(listed + known)) if listed else servers
+
+
+def initial_controllers(voters: str) -> list[str]:
+    """Returns the addresses in a value of KAFKA_INITIAL_CONTROLLERS, if it has several. Raises ValueError."""
     listed = []
-    for entry in entries:
+    for entry in filter(None, map(str.strip, voters.split(","))):
         match = re.fullmatch(r"\d+@((?:[\w.-]+|\[[\w:.%]+\]):(\d{1,5}))(:[^:]*)?", entry, re.ASCII)
         if match is None or int(match[2]) > 65535:
-            LOG.warning("%s is ignored, because %r is not ID@HOST:PORT:DIRECTORY_ID", INITIAL_CONTROLLERS, entry)
-            return servers
+            raise ValueError(f"{entry!r} is not ID@HOST:PORT:DIRECTORY_ID")
         listed.append(match[1])
-    return ",".join(dict.fromkeys(listed + known)) if len(listed) > 1 else servers
+    return listed if len(listed) > 1 else []
 
 
 def cluster_id(environ: Mapping[str, str], directories: Sequence[str] = ()) -> str | None:

@@ -193,7 +193,7 @@ class FirstStart(Cluster):
     # Called by the processes
 
     def first_address(self, number: int) -> tuple[str, int]:
-        """Returns the node's own address. That is the worst order of the bootstrap servers, and leads to most logs."""
+        """Returns the node's own address. Only lists with different addresses allow that. It leads to most logs."""
         return HOST, number
 
     def history_of(self, first: BatchHeader | None) -> History:

@@ -86,7 +86,7 @@ def test_higher_epoch_does_not_hide_that_a_node_cannot_join() -> None:
     assert not isinstance(caught.value, KnownLimit)
 
 
-def test_only_the_first_listed_node_creates_a_cluster_without_the_others() -> None:
+def test_only_the_node_with_the_lowest_address_creates_a_cluster_without_the_others() -> None:
     creators = set()
 
     class WithOneList(FirstStart):

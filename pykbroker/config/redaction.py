@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 HIDDEN = "[hidden]"
 # Kafka has no definition of these settings, but they are known to be harmless.
-_HARMLESS_SETTINGS = frozenset(("super.users", "allow.everyone.if.no.acl.found", "config.providers", "create.topics"))
+_HARMLESS_SETTINGS = frozenset(("super.users", "allow.everyone.if.no.acl.found", "config.providers"))
 _HARMLESS_OF_PROVIDERS = r"config\.providers\.[^.]+\.(class|param\.allowed\.paths|param\.allowlist\.pattern)"
 # The bytes fields that may be shown. All other bytes fields are hidden, so a future API cannot leak secrets.
 _HARMLESS_BYTES = frozenset(("metadata", "member_metadata", "assignment", "member_assignment", "user_data", "metrics"))
@@ -24,7 +24,7 @@ def is_secret_setting(name: str) -> bool:
     """Returns whether a setting's value must be hidden. As in Kafka, an unknown setting may be a password too."""
     # Imported here, because loading the config definitions would slow down --help.
     from pykbroker.config.definitions import CLIENT_METRICS, GROUP, TOPIC
-    from pykbroker.config.known_names import definition_of
+    from pykbroker.config.known_names import definition_of, is_own
     from pykbroker.config.types import PASSWORD
 
     definition = TOPIC.get(name) or GROUP.get(name) or CLIENT_METRICS.get(name) or definition_of(name)
@@ -34,7 +34,7 @@ def is_secret_setting(name: str) -> bool:
 
     if name in REMOVED_SYNONYMS:  # the topic configs of earlier releases
         return False
-    return name not in _HARMLESS_SETTINGS and not re.fullmatch(_HARMLESS_OF_PROVIDERS, name)
+    return not (is_own(name) or name in _HARMLESS_SETTINGS or re.fullmatch(_HARMLESS_OF_PROVIDERS, name))
 
 
 def redact_setting(name: str, value: str) -> str:

@@ -67,6 +67,29 @@ def follow_the_steps_for_strays(cluster: Checkout) -> Path:
     return moved
 
 
+def second_directory_is_missing_twice(cluster: Checkout) -> None:
+    """The setting that accepts the loss applies to one start."""
+    second, away = cluster.folder / "second", cluster.folder / "unmounted"
+    cluster.stop()
+    second.rename(away)
+    advice = cluster.refused("up")
+    advice.find("second is missing, empty or new. The broker has only [^ ]*first")
+    [(name, value)] = advice.setting(LOST_DIRECTORIES).items()
+    cluster.up("--set", f"{name}={value}").find(f"{name}={value}")
+    cluster.up("--set", f"{name}={value}").find("is already running")
+    cluster.up().find("is already running")
+    cluster.run("restart")
+    cluster.stop()
+    shutil.rmtree(second)
+    away.rename(second)
+    cluster.up()
+    cluster.check()
+    cluster.stop()
+    second.rename(away)
+    cluster.refused("up").find("second is missing")
+    away.rename(second)
+
+
 def second_directory_is_dropped(cluster: Checkout) -> None:
     return_as_advised(cluster, leave_out_the_second_directory(cluster))
     cluster.check()
@@ -182,6 +205,7 @@ CHANGES = (
     Change(folder_of_the_schemas_is_missing, Way.CONTROLLER, brokers=2),
     Change(only_replica_of_the_schemas_is_lost, Way.CONTROLLER, brokers=1),
     Change(replicas_return_with_their_directory, Way.VOTERS, prepare=with_two_directories_on_broker_2),
+    Change(second_directory_is_missing_twice, Way.UP_1, prepare=with_two_directories),
     Change(second_directory_is_dropped, Way.UP_1, prepare=with_two_directories),
     Change(
         records_are_written_without_the_second_directory,

@@ -16,8 +16,8 @@ from pykbroker.config.redaction import HIDDEN, redact_setting
 from pykbroker.text.files import decode_unchecked
 
 _FILE = "options.json"
-# For each option that may be repeated, the character that ends the name in its value.
 EPHEMERAL = "--ephemeral"  # it applies until the broker stops, so it is never stored
+# For each option that may be repeated, the character that ends the name in its value.
 _REPEATED = {"--set": "=", "--user": ":", "--topic": ":"}
 # Matches an option whose meaning may depend on the working directory. A --config file can have relative paths too.
 _NOT_ABSOLUTE = r"(?![/\\~]|[A-Za-z]:[/\\])"
@@ -52,6 +52,14 @@ class Remembered(NamedTuple):
 
     def without_ports(self) -> "Remembered":
         return self._replace(kafka_ports=(), http_port=None, registry_port=None)
+
+    def for_later_starts(self) -> "Remembered":
+        """Returns these options and variables without the setting that applies to one start."""
+        variables = self.environment and {
+            name: text for name, text in self.environment.items() if not _is_variable_for_one_start(name)
+        }
+        options = [option for option in self.options if not is_for_one_start(option)]
+        return self._replace(options=options, environment=variables)
 
     @property
     def is_ephemeral(self) -> bool:
@@ -121,6 +129,22 @@ class Remembered(NamedTuple):
         return self._replace(options=options, directory=self.directory and with_moved_paths(self.directory, old, new))
 
 
+def is_for_one_start(option: str) -> bool:
+    """Returns whether the option accepts the loss of a data directory, which a later start must not do again."""
+    flag, _, setting = _name(option).partition(" ")
+    return flag == "--set" and setting == _setting_for_one_start()
+
+
+def _is_variable_for_one_start(name: str) -> bool:
+    return name.startswith("KAFKA_") and name.endswith(_setting_for_one_start().upper().replace(".", "_"))
+
+
+def _setting_for_one_start() -> str:
+    from pykbroker.config.known_names import LOST_DIRECTORIES  # it loads the definitions, which takes time
+
+    return LOST_DIRECTORIES
+
+
 def with_moved_paths(text: str, old: str, new: str) -> str:
     return re.sub(rf"(^|(?<=[=,@:])){re.escape(old)}(?=$|[/\\,])", lambda _: new, text)
 
@@ -129,11 +153,11 @@ def load(folder: Folder) -> tuple[Remembered, str | None]:
     """Returns what is remembered, and the original project's folder if this one is a copy. Raises ConfigError.
 
     A copy has no ports, because those belong to the original. A secret that is lost is HIDDEN.
-    Releases up to 0.9.2 have also stored --ephemeral.
+    Releases up to 0.9.2 have also stored --ephemeral, and release 0.10.0 the setting for one start.
     """
     try:
         fields = folder.read(_FILE)
-        remembered = _with_secrets(_from_fields(fields), private.load_secrets(folder))
+        remembered = _with_secrets(_from_fields(fields), private.load_secrets(folder)).for_later_starts()
     except (OSError, ValueError) as error:
         problem = error.strerror if isinstance(error, OSError) and error.errno != errno.EINVAL else "it is damaged"
         raise ConfigError(
@@ -185,6 +209,7 @@ def _with_secrets(public: Remembered, secrets: Mapping[str, Any]) -> Remembered:
 
 def save(folder: Folder, remembered: Remembered) -> None:
     """Stores the secrets and the values of variables outside the checkout. Raises OSError."""
+    remembered = remembered.for_later_starts()
     options, environment = redacted(remembered.options), remembered.environment
     secret = {public: option for public, option in zip(options, remembered.options, strict=True) if public != option}
     private.save_secrets(folder, {"options": secret, "environment": environment or {}})
@@ -193,7 +218,8 @@ def save(folder: Folder, remembered: Remembered) -> None:
 
 def save_without_secrets(folder: Folder, remembered: Remembered) -> None:
     """Stores only what may be in the checkout. A later start reports each secret that it lacks. Raises OSError."""
-    options, environment = redacted(remembered.with_ephemeral(False).options), remembered.environment
+    remembered = remembered.with_ephemeral(False).for_later_starts()
+    options, environment = redacted(remembered.options), remembered.environment
     public = remembered._replace(options=options, environment=environment and dict.fromkeys(environment, HIDDEN))
     folder.write(_FILE, {**public._asdict(), "saved_in": folder.parent})
 

@@ -221,6 +221,10 @@ def _check_unchanged(
     """Raises Failure if the running broker is not the one that this command asks for."""
     flags = {"--upgrade-features": options.upgrade_features, "--new-ports": options.new_ports}
     missing = [flag for flag, is_given in flags.items() if is_given]
+    once = list(filter(remembered.is_for_one_start, state.options or ()))  # the broker has it, but it is not stored
+    known = known._replace(options=[*known.options, *once])
+    if not any(map(remembered.is_for_one_start, given)):
+        wanted = wanted._replace(options=[*wanted.options, *once])
     if state.options is None:
         missing += given
     elif (set(wanted.options), wanted.directory) != (set(known.options), known.directory):

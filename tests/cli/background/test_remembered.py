@@ -66,3 +66,18 @@ def test_paths_in_the_project_follow_a_move_and_a_copy(tmp_path):
     (first / ".pykbroker").mkdir(parents=True)
     remembered.save(Folder(f"{first}/pykbroker.toml"), Remembered(kafka_ports=[8]))
     assert remembered.load(Folder(f"{moved}/pykbroker.toml")) == after_move
+
+
+@pytest.mark.parametrize("is_from_0_10_0", [False, True])
+def test_the_loss_of_a_directory_is_accepted_for_one_start(tmp_path, is_from_0_10_0):
+    (tmp_path / ".pykbroker").mkdir()
+    (tmp_path / ".pykbroker" / "broker.lock").touch()
+    folder, option = Folder(f"{tmp_path}/pykbroker.toml"), "--set=pykbroker.lost.directories="
+    variables = {"KAFKA_PYKBROKER_LOST_DIRECTORIES": "[hidden]"}
+    if is_from_0_10_0:
+        folder.write("options.json", {"options": ["--tls", f"{option}[hidden]"], "environment": variables})
+    else:
+        remembered.save(folder, Remembered(["--tls", f"{option}id"], environment=variables))
+        assert folder.read("options.json")["options"] == ["--tls"]
+    known, _ = remembered.load(folder)
+    assert (known.options, known.environment) == (["--tls"], {})

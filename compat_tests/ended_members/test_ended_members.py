@@ -3,27 +3,21 @@
 import os
 import signal
 import socket
-import subprocess
 import sys
 import threading
-from contextlib import ExitStack
-from pathlib import Path
 
 import psutil
 import pytest
 
-from compat_tests.ended_members.member import TOPIC, authenticate
+from compat_tests.ended_members.member import TOPIC
+from compat_tests.ended_members.scene import DESCRIBE, SESSIONS
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.coordinator.group.ended_members import processes_loop
 from pykbroker.network import sweep
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.messages.consumer_group_describe import ConsumerGroupDescribeRequest
 from pykbroker.protocol.messages.describe_groups import DescribeGroupsRequest
-from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.heartbeat import HeartbeatRequest
 from pykbroker.protocol.messages.list_transactions import ListTransactionsRequest
-from pykbroker.protocol.messages.share_group_describe import ShareGroupDescribeRequest
-from pykbroker.protocol.messages.streams_group_describe import StreamsGroupDescribeRequest
 from pykbroker.system import socket_holders
 from pykbroker.testing import KafkaBroker
 from tests.support.brokers import Served
@@ -32,131 +26,10 @@ from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.unix]
 
-ROOT = Path(__file__).resolve().parents[2]
-SESSIONS = "pykbroker.kafka.sessions"
-DESCRIBE = {
-    "consumer": ConsumerGroupDescribeRequest,
-    "share": ShareGroupDescribeRequest,
-    "streams": StreamsGroupDescribeRequest,
-}
-
-
-class Member:
-    def __init__(self, scene, group):
-        self.scene, self.group, self.kind = scene, group, "classic"
-        self.process = scene.start(sys.executable, "-m", "compat_tests.ended_members.member", group)
-
-    def do(self, *words):
-        print(*words, sep="\t", file=self.process.stdin, flush=True)
-        self.port = int(self.process.stdout.readline())
-
-    def join(self, kind="classic", *instance_id, through=None):
-        self.kind = kind
-        self.do("connect", through or self.scene.address, *self.scene.authority)
-        self._authenticate()
-        self.do("find")
-        if through is None:
-            self.do("follow", *self.scene.authority)
-            self._authenticate()
-        self.do(kind, *instance_id)
-        return self
-
-    def _authenticate(self):
-        if self.scene.user:
-            self.do("authenticate", self.scene.user)
-
-    def found(self):
-        eventually(lambda: self.scene.has_searched(self.port))
-        return self
-
-    def kill(self):
-        self.process.kill()  # nothing waits for it, so it stays a zombie
-
-    def listed(self):
-        with self.scene.client(self.scene.plain) as client:
-            found = client.ask(FindCoordinatorRequest(key=self.group), 3)
-        with self.scene.client(f"{found.host}:{found.port}") as client:
-            if self.kind == "classic":
-                (group,) = client.ask(DescribeGroupsRequest(groups=[self.group]), 5).groups
-            else:
-                version = int(self.kind == "share")
-                (group,) = client.ask(DESCRIBE[self.kind](group_ids=[self.group]), version).groups
-        assert not group.error_code
-        return group.members
-
-    def is_listed(self):
-        return bool(self.listed())
-
-    def await_removal(self):
-        eventually(lambda: not self.is_listed(), seconds=30)
-
-    def is_kept(self):
-        witness = self.scene.member("witness").join().found()
-        witness.kill()
-        witness.await_removal()
-        return self.is_listed()
-
-
-class Scene(ExitStack):
-    authority = ()
-    user = None
-
-    def __init__(self):
-        super().__init__()
-        self.searched = []
-
-    def kit(self, settings=(), **options):
-        self.kafka = self.enter_context(KafkaBroker(settings={SESSIONS: "false", **dict(settings)}, **options))
-        self.kafka.create_topic(TOPIC)
-        self.plain = self.address = self.kafka.bootstrap_servers.split(",")[0]
-        return self.kafka
-
-    def client(self, address):
-        client = RawClient(address)
-        if self.user:
-            authenticate(client, self.user)
-        return client
-
-    def has_searched(self, port):
-        return port in self.searched
-
-    def start(self, *command):
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-        process = self.enter_context(subprocess.Popen(command, cwd=ROOT, encoding="utf-8", **pipes))
-        self.callback(process.kill)
-        return process
-
-    def member(self, group="billing"):
-        return Member(self, group)
-
-    def relay(self, *options, program=sys.executable):
-        process = self.start(program, Path(__file__).with_name("relay.py"), self.address.rsplit(":", 1)[1], *options)
-        return process, f"127.0.0.1:{int(process.stdout.readline())}"
-
 
 def cut(relay):
     print(file=relay.stdin, flush=True)
     assert relay.stdout.readline() == "cut\n"
-
-
-@pytest.fixture
-def scene(monkeypatch):
-    find = processes_loop.find_holders
-
-    def find_and_record(connections, *others):
-        try:
-            return find(connections, *others)
-        finally:
-            scene.searched.extend(connection[3] for connection in connections)
-
-    monkeypatch.setattr(processes_loop, "find_holders", find_and_record)
-    with Scene() as scene:
-        yield scene
-
-
-@pytest.fixture(params=[pytest.param("ProcSearch", marks=pytest.mark.linux), "PsutilSearch"])
-def each_search(request, monkeypatch):
-    monkeypatch.setattr(socket_holders, "Search", getattr(socket_holders, request.param))
 
 
 @pytest.fixture

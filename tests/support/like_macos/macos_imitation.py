@@ -48,6 +48,19 @@ def imitate_flushes(monkeypatch, fsync, control):
     monkeypatch.setattr(os, "fsync", fsync)
 
 
+def imitate_socket_addresses(monkeypatch):
+    """Makes psutil report an IPv4 address in an IPv6 socket as ::127.0.0.1 for one test, as it does on macOS."""
+    import psutil
+
+    def unmapped(address):
+        return address and address._replace(ip=address.ip.replace("::ffff:", "::"))
+
+    def net_connections(process, kind, real=psutil.Process.net_connections):
+        return [each._replace(laddr=unmapped(each.laddr), raddr=unmapped(each.raddr)) for each in real(process, kind)]
+
+    monkeypatch.setattr(psutil.Process, "net_connections", net_connections)
+
+
 def imitate_process():
     for module, names in MISSING_NAMES.items():
         for name in names.split():

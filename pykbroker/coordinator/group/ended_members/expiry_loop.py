@@ -10,6 +10,7 @@ import trio
 from pykbroker.coordinator.group.ended_members.containers_loop import Containers
 from pykbroker.coordinator.group.ended_members.evidence import Connection, Evidence, Member, Verdict
 from pykbroker.coordinator.group.ended_members.processes_loop import LocalProcesses
+from pykbroker.coordinator.group.ended_members.remembered_loop import RememberedProcesses
 from pykbroker.coordinator.group.ended_members.streams_threads import RestartedThreads
 from pykbroker.coordinator.group.member_timers import session_timer
 from pykbroker.coordinator.shard import Outcome
@@ -45,6 +46,9 @@ class EndedMembers:
             RestartedThreads(broker, self._changed, processes, self._find),
             Containers(broker, self._changed),
         ]
+        self._processes = processes
+        self._remembered = RememberedProcesses(broker, processes, self._members, self._changed)
+        self._ended_absent: set[tuple[str, str]] = set()  # the absent members whose end has been reported
 
     def _changed(self) -> None:
         self._has_changed.set()
@@ -70,6 +74,11 @@ class EndedMembers:
         member.connection, member.has_ended, member.heard_at = connection, False, ctx.received_at
         for evidence in self._evidence:
             evidence.moved(member, earlier)
+        self._remembered.moved(member)
+
+    def loaded(self, shard: "GroupShard") -> None:
+        """Checks the members of a loaded shard by their remembered processes, until they reconnect."""
+        self._remembered.loaded((group.group_id, member_id) for group in shard.groups for member_id in group.members)
 
     def disconnected(self, addresses: object) -> None:
         if (connection := self._connections.pop(addresses, None)) is not None:
@@ -81,9 +90,10 @@ class EndedMembers:
         async with trio.open_nursery() as nursery:
             for evidence in self._evidence:
                 nursery.start_soon(evidence.run)
+            nursery.start_soon(self._remembered.run)
             interval = 0.0
             while True:
-                with trio.move_on_after(interval if self._members else inf):
+                with trio.move_on_after(interval if self._members or self._remembered.absent else inf):
                     await self._has_changed.wait()
                     self._has_changed, interval = trio.Event(), 0.0
                 is_urgent = self._check()
@@ -98,19 +108,33 @@ class EndedMembers:
         for key, member in list(self._members.items()):
             if (listed := self._find(*key)) is None:
                 del self._members[key]
+                self._remembered.left(key)
             elif getattr(listed, "instance_id", None) is None and not member.connection.is_open:
                 verdict = max(evidence.verdict(member) for evidence in self._evidence)
                 is_urgent |= verdict != Verdict.UNKNOWN
-                if verdict != Verdict.ENDED:
-                    continue
-                if not member.has_ended:
+                if verdict == Verdict.ENDED:
+                    self._end(*key, is_reported=member.has_ended)
                     member.has_ended = True
-                    note(MemberEnded(*key))
-                    logger.info("Member %s of group %s has ended without leaving", key[1], key[0])
-                # Repeat this until the member is gone, because a classic session does not expire during JoinGroup.
-                with suppress(KafkaError):
-                    self._groups.runtime.begin(self._groups.partition_for(key[0]), partial(self._expire, *key))
-        return is_urgent
+        return self._check_absent() or is_urgent
+
+    def _check_absent(self) -> bool:
+        """Does the same for the members that have not reconnected since their group was loaded."""
+        reported, self._ended_absent = self._ended_absent, set()
+        for key, holders in list(self._remembered.absent.items()):
+            if (listed := self._find(*key)) is None or getattr(listed, "instance_id", None) is not None:
+                self._remembered.left(key)
+            elif self._processes.verdict_on(holders) == Verdict.ENDED:
+                self._end(*key, is_reported=key in reported)
+                self._ended_absent.add(key)
+        return bool(self._remembered.absent)
+
+    def _end(self, group_id: str, member_id: str, *, is_reported: bool) -> None:
+        """Call this until the member is gone, because a classic session does not expire during JoinGroup."""
+        if not is_reported:
+            note(MemberEnded(group_id, member_id))
+            logger.info("Member %s of group %s has ended without leaving", member_id, group_id)
+        with suppress(KafkaError):
+            self._groups.runtime.begin(self._groups.partition_for(group_id), partial(self._expire, group_id, member_id))
 
     def _find(self, group_id: str, member_id: str) -> object | None:
         """Returns the member, or None if it has left or this broker is no longer its coordinator."""

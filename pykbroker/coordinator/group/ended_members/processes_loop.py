@@ -5,7 +5,7 @@ container, or that is behind a relay, whose end is not the member's end.
 """
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import cache
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
@@ -40,6 +40,7 @@ class LocalProcesses(Evidence):
         self._in_search: set[Connection] = set()
         self._has_sought = trio.Event()
         self._is_ended = cache(has_ended)
+        self.on_found: Callable[[], None] = lambda: None  # is called after each search
 
     def opened(self, connection: Connection) -> None:
         if self._is_direct(connection.ctx):
@@ -47,7 +48,11 @@ class LocalProcesses(Evidence):
 
     def moved(self, member: Member, earlier: Connection | None) -> None:
         if earlier is not None:
-            self._earlier.setdefault(member, set()).update(self._holders.get(earlier, ()))
+            self.add_earlier(member, self._holders.get(earlier, ()))
+
+    def add_earlier(self, member: Member, holders: Collection[Holder]) -> None:
+        if holders:
+            self._earlier.setdefault(member, set()).update(holders)
 
     def closed(self, connection: Connection) -> None:
         self._sought.pop(_addresses(connection), None)  # another process may get its port
@@ -61,7 +66,10 @@ class LocalProcesses(Evidence):
                 self._seek(connection)  # a child may have inherited the socket
 
     def verdict(self, member: Member) -> Verdict:
-        if not (holders := self.holders_of(member)):
+        return self.verdict_on(self.holders_of(member))
+
+    def verdict_on(self, holders: Collection[Holder]) -> Verdict:
+        if not holders:
             return Verdict.UNKNOWN
         return Verdict.ENDED if all(map(self._is_ended, holders)) else Verdict.RUNNING
 
@@ -98,11 +106,12 @@ class LocalProcesses(Evidence):
             self._in_search = set()
             for addresses, connection in sought.items():
                 if holders := found.get(addresses):
-                    is_tunnel = any(holder.name.removesuffix(".exe") in TUNNELS for holder in holders)
+                    is_tunnel = any(holder.name.lower().removesuffix(".exe") in TUNNELS for holder in holders)
                     self._holders[connection] = set() if is_tunnel else holders
                     logger.debug("Port %d of a group member belongs to %s", addresses[3], holders)
                 if self._holders.get(connection) and not connection.is_open:
                     self._changed()
+            self.on_found()
             likely = {holder.pid for holders in found.values() for holder in holders} or likely
             await trio.sleep(min(seconds * SEARCH_PAUSE, MAX_SEARCH_PAUSE))
 

@@ -1,0 +1,105 @@
+"""Stores each member's processes in a file of the user's runtime folder.
+
+That folder is not copied with a data directory, and all brokers of a local cluster share it. The files are not synced,
+because no process survives a power failure. Any doubt about a file means that the member's processes are unknown.
+"""
+
+import json
+import stat
+import time
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from hashlib import sha256
+from typing import Final
+
+from pykbroker.isolation.kit import get_logger
+from pykbroker.isolation.unpatched import real_open, real_os
+from pykbroker.system.runtime import runtime_folder
+from pykbroker.system.socket_holders import Holder, PidScope, is_replaced, pid_scope
+
+logger = get_logger(__name__)
+
+MemberKey = tuple[str, str]  # the group id and the member id
+MAX_AGE_SECONDS: Final = 2 * 24 * 3600  # an older file is left over, because a broker renews its files
+MAX_FILE_BYTES: Final = 65536
+MAX_WRITE_SECONDS: Final = 2.0  # a file that has changed later than this after it was written is a restored copy
+
+
+class ProcessFiles:
+    """The files of one cluster. The methods block, and log their errors instead of raising them."""
+
+    def __init__(self, cluster_id: str) -> None:
+        self._cluster_id = cluster_id
+
+    def write(self, entries: Mapping[MemberKey, frozenset[Holder]]) -> None:
+        """Replaces the members' files. A member without processes has none."""
+        for key, holders in entries.items():
+            try:
+                folder, name = _folder(), self._name(key)
+                with suppress(FileNotFoundError):  # first, so that a full disk leaves no outdated file
+                    real_os.unlink(f"{folder}/{name}")
+                if holders:
+                    self._create(folder, name, holders)
+            except OSError as error:
+                logger.debug("Cannot store the processes of a group member: %r", error)
+
+    def read(self, keys: Iterable[MemberKey]) -> dict[MemberKey, frozenset[Holder]]:
+        """Returns the processes of the members whose files can be trusted."""
+        entries = {}
+        try:
+            folder, scope = _folder(), pid_scope()
+            for key in keys:
+                if holders := _read(folder, self._name(key), scope):
+                    entries[key] = holders
+        except OSError as error:
+            logger.debug("Cannot read the stored processes of group members: %r", error)
+        return entries
+
+    @staticmethod
+    def prune() -> None:
+        """Deletes the files that any cluster has left over."""
+        with suppress(OSError):  # write() logs a folder that cannot be used
+            for entry in list(real_os.scandir(_folder())):
+                with suppress(OSError):  # another broker has deleted it
+                    if entry.stat(follow_symlinks=False).st_mtime < time.time() - MAX_AGE_SECONDS:
+                        real_os.unlink(entry.path)
+
+    def _name(self, key: MemberKey) -> str:
+        return _digest(json.dumps([self._cluster_id, *key]).encode())
+
+    @staticmethod
+    def _create(folder: str, name: str, holders: frozenset[Holder]) -> None:
+        scope = pid_scope()
+        with suppress(FileExistsError):
+            real_os.mkdir(folder, 0o700)
+        with real_open(f"{folder}/{name}", "xb") as file:
+            inode = real_os.fstat(file.fileno()).st_ino
+            content = json.dumps([name, inode, time.time(), scope, sorted(holders)]).encode()
+            file.write(b"%b %b" % (_digest(content).encode(), content))
+
+
+def _folder() -> str:
+    return f"{runtime_folder()}/members"
+
+
+def _digest(content: bytes) -> str:
+    return sha256(content).hexdigest()[:32]
+
+
+def _read(folder: str, name: str, scope: PidScope) -> frozenset[Holder]:
+    """Returns no processes if the file is missing, damaged or a copy, or if its pids now mean other processes."""
+    try:
+        status = real_os.lstat(path := f"{folder}/{name}")
+        if not stat.S_ISREG(status.st_mode):
+            return frozenset()
+        with real_open(path, "rb") as file:
+            digest, _, content = file.read(MAX_FILE_BYTES).partition(b" ")
+        if digest != _digest(content).encode():
+            return frozenset()
+        stored_name, inode, written, stored_scope, processes = json.loads(content)
+        is_original = (stored_name, inode) == (name, status.st_ino) and status.st_ctime < written + MAX_WRITE_SECONDS
+        holders = frozenset(Holder(*fields) for fields in processes)
+        is_trusted = is_original and scope.matches(PidScope(*stored_scope)) and not any(map(is_replaced, holders))
+    except (OSError, ValueError, TypeError):  # the last two are from another release's format
+        return frozenset()
+    return holders if is_trusted else frozenset()

@@ -7,7 +7,7 @@ from pykbroker.system import socket_holders
 
 @pytest.fixture
 def scene(monkeypatch, tmp_path):
-    find = processes_loop.find_holders
+    find = processes_loop._timed_search
 
     def find_and_record(connections, *others):
         try:
@@ -15,7 +15,7 @@ def scene(monkeypatch, tmp_path):
         finally:
             scene.searched.extend(connection[3] for connection in connections)
 
-    monkeypatch.setattr(processes_loop, "find_holders", find_and_record)
+    monkeypatch.setattr(processes_loop, "_timed_search", find_and_record)
     monkeypatch.setenv("PYKBROKER_RUNTIME_DIR", str(tmp_path / "runtime"))
     with Scene(tmp_path / "runtime") as scene:
         yield scene

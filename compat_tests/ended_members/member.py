@@ -3,6 +3,7 @@
 import ctypes
 import os
 import signal
+import socket
 import ssl
 import subprocess
 import sys
@@ -50,6 +51,23 @@ class Member:
             context = ssl.create_default_context(cafile=authority)
             self.client.socket = context.wrap_socket(self.client.socket, server_hostname="localhost")
         self.port = self.client.socket.getsockname()[1]
+
+    def greet_socks(self, port: str) -> None:
+        for request, reply_size in ((b"\5\1\0", 2), (b"\5\1\0\1\x7f\0\0\1" + int(port).to_bytes(2, "big"), 10)):
+            self.client.socket.sendall(request)
+            self.client.socket.recv(reply_size, socket.MSG_WAITALL)
+
+    def greet_opaque(self, _: str) -> None:
+        self.client.socket.sendall(bytes(4096))
+
+    def listen(self) -> None:
+        self.server = socket.create_server(("127.0.0.1", 0))
+        self.port = self.server.getsockname()[1]
+
+    def serve_page(self) -> None:
+        self.browser = self.server.accept()[0]
+        self.browser.recv(4096)
+        self.browser.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
 
     def authenticate(self, user: str) -> None:
         authenticate(self.client, user)

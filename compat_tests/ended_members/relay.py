@@ -1,6 +1,7 @@
 """Prints a free port, and forwards its first connection to the local port in the first argument.
 
 A line on stdin cuts the connection. With the further argument `fork`, a child forwards it, and then ends.
+With `socks`, a SOCKS5 handshake comes first. With `opaque`, it gets many more bytes than it forwards.
 """
 
 import os
@@ -19,6 +20,12 @@ if __name__ == "__main__":
     server = socket.create_server(("127.0.0.1", 0))
     print(server.getsockname()[1], flush=True)
     accepted, forks = server.accept()[0], "fork" in sys.argv[2:]
+    if "socks" in sys.argv[2:]:
+        for request_size, reply in ((3, b"\5\0"), (10, b"\5\0\0\1" + bytes(6))):
+            accepted.recv(request_size, socket.MSG_WAITALL)
+            accepted.sendall(reply)
+    if "opaque" in sys.argv[2:]:
+        accepted.recv(4096, socket.MSG_WAITALL)
     if not forks:
         forward(accepted, int(sys.argv[1]))
     elif os.fork():

@@ -237,16 +237,40 @@ def test_member_is_kept_when_a_process_of_its_advertised_proxy_ends(scene, forks
 
 
 @pytest.mark.linux
-@pytest.mark.parametrize(("name", "is_kept"), [("ssh", True), ("unknown", False)])
-def test_end_of_a_tunnel_removes_its_member_only_if_the_tunnel_is_unknown(scene, tmp_path, name, is_kept):
+@pytest.mark.parametrize(
+    ("name", "kind", "is_kept"),
+    [
+        ("unknown", "socks", True),
+        pytest.param("unknown", "plain", True, marks=pytest.mark.full),
+        ("ssh", "opaque", True),
+        ("unknown", "opaque", False),
+    ],
+)
+def test_end_of_a_relay_removes_its_member_only_if_name_and_traffic_are_unknown(scene, tmp_path, name, kind, is_kept):
     scene.kit()
     (tmp_path / name).symlink_to(os.path.realpath(sys.executable))
-    tunnel, address = scene.relay(program=tmp_path / name)
-    member = scene.member().join(through=address)
+    relay, address = scene.relay(kind, program=tmp_path / name)
+    member = scene.member()
+    member.do("connect", address)
+    if kind != "plain":
+        member.do(f"greet_{kind}", scene.address.rsplit(":", 1)[1])
+    member.do("find")
+    member.do("classic")
     eventually(lambda: scene.searched)
-    tunnel.kill()
-    tunnel.wait()
+    relay.kill()
+    relay.wait()
     assert member.is_kept() is is_kept
+
+
+def test_killed_web_application_is_removed_although_its_browser_runs(scene):
+    scene.kit()
+    member = scene.member()
+    member.do("listen")
+    browser = scene.enter_context(socket.create_connection(("127.0.0.1", member.port)))
+    browser.sendall(b"GET / HTTP/1.1\r\n\r\n")
+    member.do("serve_page")
+    member.join().found().kill()
+    member.await_removal()
 
 
 @pytest.mark.usefixtures("each_search")

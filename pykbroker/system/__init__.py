@@ -17,6 +17,7 @@ paths           long paths and reserved names on Windows
 process_tree    finds and signals the descendants of a process, on Linux and macOS
 processes       starts another Python, and creates private files
 ports           the rules for binding TCP ports
+relays          recognizes a local proxy by its traffic, on Linux
 runtime         the folder in which a user's processes find each other
 scratch         the fastest location for temporary data
 signal_pipe     reports a signal while the main thread is in C code, on Linux and macOS

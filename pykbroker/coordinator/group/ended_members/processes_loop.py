@@ -15,6 +15,7 @@ import trio
 from pykbroker.coordinator.group.ended_members.evidence import Connection, Evidence, Member, Verdict
 from pykbroker.errors import KafkaError
 from pykbroker.isolation.kit import get_logger
+from pykbroker.system.relays import relayed
 from pykbroker.system.socket_holders import Addresses, Holder, find_holders, has_ended
 
 if TYPE_CHECKING:
@@ -105,7 +106,7 @@ class LocalProcesses(Evidence):
             found, seconds = await trio.to_thread.run_sync(_timed_search, sought, likely, abandon_on_cancel=True)
             self._in_search = set()
             for addresses, connection in sought.items():
-                if holders := found.get(addresses):
+                if (holders := found.get(addresses)) is not None:
                     is_tunnel = any(holder.name.lower().removesuffix(".exe") in TUNNELS for holder in holders)
                     self._holders[connection] = set() if is_tunnel else holders
                     logger.debug("Port %d of a group member belongs to %s", addresses[3], holders)
@@ -122,10 +123,11 @@ def _addresses(connection: Connection) -> Addresses:
 
 
 def _timed_search(sought: dict[Addresses, Connection], likely: set[int]) -> tuple[dict[Addresses, set[Holder]], float]:
-    """Returns the holders of the connections, and the CPU seconds that the search took."""
+    """Returns the holders of the connections, which are none for a proxy's, and the CPU seconds of the search."""
     began = time.thread_time()
     try:
         found = find_holders(sought, likely, lambda addresses: sought[addresses].is_open)
+        found.update((addresses, set()) for addresses in relayed(found))
     except Exception as error:  # such as a sandbox that hides the processes
         logger.debug("Cannot find the processes of group members: %r", error)
         found = {}

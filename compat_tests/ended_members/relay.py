@@ -2,16 +2,20 @@
 
 A line on stdin cuts the connection. With the further argument `fork`, a child forwards it, and then ends.
 With `socks`, a SOCKS5 handshake comes first. With `opaque`, it gets many more bytes than it forwards.
+With `reset`, a cut is a TCP reset.
 """
 
 import os
 import select
 import socket
+import struct
 import sys
 
 
 def forward(client: socket.socket, port: int) -> None:
     with client, socket.create_connection(("127.0.0.1", port)) as broker:
+        if "reset" in sys.argv[2:]:
+            broker.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         while (source := select.select([client, broker, 0], [], [])[0][0]) and (data := source.recv(65536)):
             (broker if source is client else client).sendall(data)
 

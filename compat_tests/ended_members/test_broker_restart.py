@@ -69,6 +69,17 @@ def test_absent_member_is_kept_until_its_process_ends(scene):
     await_removal(member)
 
 
+@pytest.mark.full
+def test_fork_during_the_outage_is_a_known_hole(scene):
+    kafka = scene.kit()
+    member = scene.member().join()
+    scene.await_files(1)
+    kafka.kill()
+    member.do("continue_in_child")
+    kafka.start()
+    await_removal(member)
+
+
 def test_static_member_that_ends_while_the_broker_is_down_is_kept(scene):
     member, witness = remembered_pair(scene, "classic", "one")
     scene.kafka.kill()

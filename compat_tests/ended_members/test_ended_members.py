@@ -103,6 +103,16 @@ def test_killed_member_is_removed_with_tls(scene):
     eventually(lambda: [each for each in kafka.events() if "Kafka would keep" in each.text], seconds=30)
 
 
+def test_disconnected_member_is_kept_with_tls(scene):
+    kafka = scene.kit(tls=True)
+    scene.authority = (kafka.client_config()["ssl.ca.location"],)
+    kafka.events()
+    scene.member().join().found().do("close")
+    scene.member("witness").join().found().kill()
+    (text,) = eventually(lambda: [each.text for each in kafka.events() if "Kafka would keep" in each.text], seconds=30)
+    assert "group witness" in text
+
+
 @pytest.mark.parametrize(
     ("settings", "expected"),
     [
@@ -209,13 +219,17 @@ def test_member_is_kept_when_its_coordinator_is_killed(scene):
     assert member.is_kept()
 
 
-def test_member_is_kept_while_a_proxy_cuts_its_connection(scene):
-    scene.kit()
-    proxy, address = scene.relay()
-    member = scene.member().join(through=address)
+@pytest.mark.parametrize("kind", ["close", pytest.param("reset", marks=pytest.mark.full)])
+def test_member_is_kept_while_a_proxy_cuts_its_connection_and_a_twin_joins(scene, kind):
+    kafka = scene.kit({"group.consumer.session.timeout.ms": "60000"})
+    proxy, address = scene.relay(kind)
+    member = scene.member().join("consumer", through=address)
     eventually(lambda: scene.searched)
     cut(proxy)
+    scene.member().join("consumer").found()
+    kafka.clock.advance(seconds=20)
     assert member.is_kept()
+    assert len(member.listed()) == 2
 
 
 @pytest.mark.parametrize("forks", [False, True], ids=["killed", "forks"])

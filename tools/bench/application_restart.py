@@ -1,15 +1,17 @@
-"""Measures the time from an application's start to its first record: at its first start, and after SIGKILL."""
+"""Measures the time from an application's start to its first record: at its first start, and after a restart."""
 
 import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from compat_tests.diagnostics.every_client.programs import build
+from compat_tests.ended_members.streams_restarter import streams_restarter
 from tools.bench import loads
 from tools.bench.processes import PROCESS_TIMEOUT, Broker, Kafka
 from tools.bench.wire import Wire, batch_of, produce_error, produce_frame
@@ -20,17 +22,42 @@ CLIENTS: Final = ("confluent-kafka", "KIP-848", "kafka-python", "aiokafka", "jav
 RUN_SECONDS: Final = 1.0  # how long an application runs after its first record
 PAUSE_SECONDS: Final = 1.0  # between a kill and a start by hand
 FIRST, KILLED, RELOADED = "first start, s", "kill adds, s", "reload adds, s"
-TARGETS: Final = {f"{NAME}: {client} {figure}": "≤ 0.5 s" for client in CLIENTS for figure in (KILLED, RELOADED)}
+RESTARTED: Final = "restart adds, s"
+STREAMS_IN_JVM: Final = "Kafka Streams with a store, restarted in its JVM"
+TARGETS: Final = {
+    **{f"{NAME}: {client} {figure}": "≤ 0.5 s" for client in CLIENTS for figure in (KILLED, RELOADED)},
+    f"{NAME}: {STREAMS_IN_JVM} {RESTARTED}": "≤ 1 s",
+}
 Command = Sequence[str | Path]
+Row = Callable[[Broker, Path], dict[str, float]]  # gets a temporary folder, and returns its figures by name
 
 
-def restart(broker: Broker, clients: Sequence[str] = CLIENTS) -> dict[str, float]:
+def restart(broker: Broker, only: Sequence[str] = ()) -> dict[str, float]:
+    rows: dict[str, Row] = {
+        **{client: partial(_killed_client, client) for client in CLIENTS},
+        STREAMS_IN_JVM: _streams_in_its_jvm,
+    }
     figures: dict[str, float] = {}
-    for client in clients:
+    for name in only or rows:
         with tempfile.TemporaryDirectory(prefix="pykbroker-bench-") as folder:
-            measured = _measure(broker, _build(client, Path(folder)))
-        figures |= {f"{NAME}: {client} {figure}": value for figure, value in measured.items()}
+            measured = rows[name](broker, Path(folder))
+        figures |= {f"{NAME}: {name} {figure}": value for figure, value in measured.items()}
     return figures
+
+
+def _streams_in_its_jvm(broker: Broker, folder: Path) -> dict[str, float]:
+    warmup, topic = (loads.new_topic(broker.address, 1) for _ in range(2))
+    seconds = []
+    with streams_restarter(broker.bootstrap, folder) as application:
+        for name in (warmup, topic, topic):
+            _produce(broker, name)
+            started = time.monotonic()
+            application.read_one(name)
+            seconds.append(time.monotonic() - started)
+            time.sleep(RUN_SECONDS)
+            application.close()
+    _, first, restarted = seconds
+    return {FIRST: first, RESTARTED: restarted - first}
 
 
 def _build(client: str, folder: Path) -> Command:
@@ -44,7 +71,8 @@ def _build(client: str, folder: Path) -> Command:
     return [*build("confluent-kafka", folder), "consumer"] if client == "KIP-848" else build(client, folder)
 
 
-def _measure(broker: Broker, command: Command) -> dict[str, float]:
+def _killed_client(client: str, broker: Broker, folder: Path) -> dict[str, float]:
+    command = _build(client, folder)
     with _application(broker, command, loads.new_topic(broker.address, 1)):
         pass  # fills the file cache, and creates the offsets topic
     topic = loads.new_topic(broker.address, 1)
@@ -60,12 +88,16 @@ def _measure(broker: Broker, command: Command) -> dict[str, float]:
             return figures | {RELOADED: after_reload - first}
 
 
+def _produce(broker: Broker, topic: str) -> None:
+    with Wire(broker.address) as wire:
+        if error := produce_error(wire.ask(produce_frame(topic, 0, batch_of(1, 10)))):
+            raise RuntimeError(f"the record was rejected: error {error}")
+
+
 @contextmanager
 def _application(broker: Broker, command: Command, topic: str) -> Iterator[tuple["subprocess.Popen[bytes]", float]]:
     """Runs a consumer in the group named `topic`. Yields its process, and the seconds to its first record."""
-    with Wire(broker.address) as wire:  # Kafka Streams may have committed the earlier records
-        if error := produce_error(wire.ask(produce_frame(topic, 0, batch_of(1, 10)))):
-            raise RuntimeError(f"the record was rejected: error {error}")
+    _produce(broker, topic)  # Kafka Streams may have committed the earlier records
     started = time.monotonic()
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as process:
         assert process.stdin is not None

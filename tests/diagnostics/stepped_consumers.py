@@ -1,14 +1,19 @@
 """Consumers that a test runs step by step, so that it can advance the kit's clock between their requests."""
 
+from contextlib import suppress
 from uuid import uuid4
 
-from pykbroker.client import Client
+from confluent_kafka import Consumer
+
 from pykbroker.coordinator.group import ended_members_loop
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import fetch, list_offsets, offset_commit, offset_fetch
 from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest, TopicPartitions
-from pykbroker.protocol.sentinels import EARLIEST
+from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
+from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
+from pykbroker.protocol.sentinels import EARLIEST, LATEST
 from pykbroker.system.socket_holders import Holder
+from tests.support.raw_client import ConnectionClosed, RawClient
 from tests.support.waiting import eventually
 
 
@@ -27,88 +32,189 @@ class Processes:
         return {addresses: {Holder(port, "app")} for addresses, port in ports.items()}
 
 
-class SteppedConsumer:
-    """A member with the consumer protocol and auto.offset.reset=earliest."""
+class _Unavailable(Exception):
+    """A request has failed, and the next step repeats it."""
 
-    def __init__(self, kafka, group, client_id, *topics, fetches=True, commits=True):
+
+def _checked(response):
+    if response.error_code:
+        raise _Unavailable
+    return response
+
+
+class SteppedConsumer:
+    """A member with the consumer protocol. With `lists_ends`, it asks for the end before each fetch, as for a metric.
+
+    `read` has the partition and offset of everything that it has fetched.
+    """
+
+    def __init__(self, kafka, group, client_id, topic, *, reset=EARLIEST, fetches=True, commits=True, lists_ends=False):
         self.group, self.client_id, self.fetches, self.commits = group, client_id, fetches, commits
-        self._kafka, self._topics = kafka, list(topics)
-        self._client = Client(kafka.bootstrap_servers.split(","), {"client.id": client_id})
-        self._id, self._epoch, self._owned = uuid4().hex, 0, []
-        self._positions = {}
+        self.read, self.owned, self.expulsions = set(), [], 0
+        self._topic, self._reset, self._lists_ends = topic, reset, lists_ends
+        self._addresses, self._connections = kafka.bootstrap_servers.split(","), {}
+        self._id, self._epoch, self._assigned = uuid4().hex, 0, []
+        self._coordinator, self._leaders, self._positions, self._committed = None, {}, {}, {}
 
     def step(self):
-        self._heartbeat()
-        if self.fetches and self._owned:
-            topics = {topic.topic_id: topic for topic in self._client.metadata(self._topics).topics}
-            leaders = {
-                (topics[entry.topic_id].name, partition.partition_index): partition.leader_id
-                for entry in self._owned
-                for partition in topics[entry.topic_id].partitions
-                if partition.partition_index in entry.partitions
-            }
-            self._positions = {key: offset for key, offset in self._positions.items() if key in leaders}
-            for key, leader in leaders.items():
-                self._read(*key, leader)
+        """Sends a heartbeat, fetches and commits. Returns whether all requests have succeeded."""
+        if not self._stay_in_group():
+            return False
+        if not self.fetches:
+            return True
+        leaders, failed = {number: self._leaders.get(number) for number in self.owned}, False
+        for leader in set(leaders.values()):
+            try:
+                self._read(leader, [number for number in leaders if leaders[number] == leader])
+            except _Unavailable:
+                self._leaders, failed = {}, True
+        return not failed
+
+    def _stay_in_group(self):
+        for _ in range(2):  # the coordinator may have moved, or may not exist before the first request
+            try:
+                self._heartbeat()
+                if self.fetches and not (self._leaders and self._leaders.keys() >= set(self.owned)):
+                    self._find_leaders()
+            except _Unavailable:
+                self._coordinator = None
+            else:
+                return True
+        return False
 
     def leave(self):
-        self._ask(ConsumerGroupHeartbeatRequest(self.group, self._id, -1))
+        self._ask_coordinator(ConsumerGroupHeartbeatRequest(self.group, self._id, -1), 1)
         self.close()
 
     def close(self):
-        self._client.close()
+        """Disconnects without leaving the group. A further step connects again."""
+        while self._connections:
+            self._connections.popitem()[1].close()
 
     def kill(self, processes):
         """Ends the consumer so that its coordinator sees the end of the process."""
-        self._heartbeat()
-        port = self._client.connection(self._client.coordinator(self.group))._socket.getsockname()[1]
+        eventually(self._stay_in_group)
+        port = self._connections[self._coordinator, "group"].socket.getsockname()[1]
         eventually(lambda: port in processes.searched)
         processes.ended.add(port)
         self.close()
 
-    def _ask(self, request, **options):
-        return self._client.send_to_coordinator(request, self.group, **options)
+    def _ask(self, broker, request, version, purpose="data"):
+        if broker is None or broker < 0:
+            raise _Unavailable
+        try:
+            if (key := (broker, purpose)) not in self._connections:
+                self._connections[key] = RawClient(self._addresses[broker - 1], self.client_id)
+            return self._connections[key].ask(request, version)
+        except (ConnectionClosed, ConnectionError) as error:
+            if connection := self._connections.pop(key, None):
+                connection.close()
+            raise _Unavailable from error
+
+    def _ask_coordinator(self, request, version):
+        return self._ask(self._coordinator, request, version, "group")
+
+    def _ask_any(self, request, version):
+        for broker in range(1, len(self._addresses) + 1):
+            with suppress(_Unavailable):  # the next broker may be running
+                return self._ask(broker, request, version)
+        raise _Unavailable
+
+    def _find_leaders(self):
+        request = MetadataRequest([MetadataRequestTopic(name=self._topic)], allow_auto_topic_creation=False)
+        self._leaders = {
+            each.partition_index: each.leader_id for each in self._ask_any(request, 9).topics[0].partitions
+        }
 
     def _heartbeat(self):
         """Also acknowledges a new assignment."""
+        if self._coordinator is None:
+            self._coordinator = _checked(self._ask_any(FindCoordinatorRequest(self.group), 3)).node_id
         while True:
+            fields = {"rebalance_timeout_ms": 300_000, "subscribed_topic_names": [self._topic]}
             request = ConsumerGroupHeartbeatRequest(
-                self.group, self._id, self._epoch, None, None, 300_000, self._topics, topic_partitions=self._owned
+                self.group, self._id, self._epoch, topic_partitions=self._assigned, **fields
             )
-            response = self._ask(request)
-            assert not response.error_code, ErrorCode(response.error_code)
-            self._epoch, before = response.member_epoch, self._owned
+            response = self._ask_coordinator(request, 1)
+            if response.error_code in (ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH):
+                self._epoch, self.expulsions = 0, self.expulsions + 1
+                self._assign([])
+            self._epoch, before = _checked(response).member_epoch, self._assigned
             if response.assignment is not None:
-                entries = response.assignment.topic_partitions
-                self._owned = [TopicPartitions(entry.topic_id, sorted(entry.partitions)) for entry in entries]
-            if self._owned == before:
+                self._assign(response.assignment.topic_partitions)
+            if self._assigned == before:
                 return
 
-    def _read(self, topic, number, leader):
-        if (topic, number) not in self._positions:
-            self._positions[topic, number] = self._start(topic, number, leader)
-        offset = self._positions[topic, number]
-        entries = [fetch.FetchPartition(number, fetch_offset=offset, partition_max_bytes=1 << 20)]
-        request = fetch.FetchRequest(topics=[fetch.FetchTopic(topic, partitions=entries)])
-        [entry] = self._client.send(request, leader, max_version=11).responses[0].partitions
-        if not entry.error_code and entry.high_watermark > offset:
-            self._positions[topic, number] = entry.high_watermark
-            if self.commits:
-                self._commit(topic, number, entry.high_watermark)
+    def _assign(self, entries):
+        self._assigned = [TopicPartitions(entry.topic_id, sorted(entry.partitions)) for entry in entries]
+        self.owned = [number for entry in self._assigned for number in entry.partitions]
+        self._positions = {number: at for number, at in self._positions.items() if number in self.owned}
 
-    def _start(self, topic, number, leader):
-        request = offset_fetch.OffsetFetchRequest(self.group, [offset_fetch.OffsetFetchRequestTopic(topic, [number])])
-        if (committed := self._ask(request, max_version=7).topics[0].partitions[0].committed_offset) >= 0:
-            return committed
-        entries = [list_offsets.ListOffsetsPartition(number, timestamp=EARLIEST)]
-        request = list_offsets.ListOffsetsRequest(-1, topics=[list_offsets.ListOffsetsTopic(topic, entries)])
-        return max(self._client.send(request, leader, max_version=5).topics[0].partitions[0].offset, 0)
+    def _read(self, leader, numbers):
+        if new := [number for number in numbers if number not in self._positions]:
+            self._start(leader, new)
+        if self._lists_ends:
+            self._list(leader, numbers, LATEST)
+        entries = [
+            fetch.FetchPartition(number, fetch_offset=self._positions[number], partition_max_bytes=1 << 20)
+            for number in numbers
+        ]
+        request = fetch.FetchRequest(topics=[fetch.FetchTopic(self._topic, partitions=entries)])
+        for entry in map(_checked, self._ask(leader, request, 12).responses[0].partitions):
+            if entry.records:
+                number, end = entry.partition_index, entry.high_watermark
+                self.read.update((number, offset) for offset in range(self._positions[number], end))
+                self._positions[number] = end
+        moved = [number for number in numbers if self._positions[number] != self._committed[number]]
+        if moved and self.commits:
+            self._commit({number: self._positions[number] for number in moved})
 
-    def _commit(self, topic, number, offset):
-        def error_of(response):
-            return response.topics[0].partitions[0].error_code
+    def _start(self, leader, numbers):
+        request = offset_fetch.OffsetFetchRequest(
+            self.group, [offset_fetch.OffsetFetchRequestTopic(self._topic, numbers)]
+        )
+        entries = map(_checked, _checked(self._ask_coordinator(request, 5)).topics[0].partitions)
+        starts = {entry.partition_index: entry.committed_offset for entry in entries}
+        if missing := [number for number in numbers if starts[number] < 0]:
+            starts |= self._list(leader, missing, self._reset)
+        self._positions |= starts
+        self._committed |= starts
 
-        entries = [offset_commit.OffsetCommitRequestPartition(number, offset)]
-        topics = [offset_commit.OffsetCommitRequestTopic(name=topic, partitions=entries)]
+    def _list(self, leader, numbers, timestamp):
+        entries = [list_offsets.ListOffsetsPartition(number, timestamp=timestamp) for number in numbers]
+        request = list_offsets.ListOffsetsRequest(-1, topics=[list_offsets.ListOffsetsTopic(self._topic, entries)])
+        listed = map(_checked, self._ask(leader, request, 5).topics[0].partitions)
+        return {entry.partition_index: entry.offset for entry in listed}
+
+    def _commit(self, offsets):
+        entries = [offset_commit.OffsetCommitRequestPartition(*entry) for entry in offsets.items()]
+        topics = [offset_commit.OffsetCommitRequestTopic(name=self._topic, partitions=entries)]
         request = offset_commit.OffsetCommitRequest(self.group, self._epoch, self._id, topics=topics)
-        assert not error_of(self._ask(request, error_code=error_of, max_version=9))
+        for entry in self._ask_coordinator(request, 9).topics[0].partitions:
+            _checked(entry)
+        self._committed |= offsets
+
+
+class RealConsumer:
+    """The same with confluent-kafka, which keeps fetching and sending heartbeats between the steps."""
+
+    def __init__(self, kafka, group, client_id, topic, *, reset=EARLIEST, lists_ends=False):
+        settings = {"group.id": group, "client.id": client_id, "log_level": 0, "auto.commit.interval.ms": 100}
+        settings |= {"auto.offset.reset": "earliest" if reset == EARLIEST else "latest", "heartbeat.interval.ms": 200}
+        settings |= {"topic.metadata.refresh.interval.ms": 500, "reconnect.backoff.max.ms": 200}
+        self.read, self._consumer = set(), Consumer(kafka.client_config() | settings)
+        self._consumer.subscribe([topic])
+
+    @property
+    def owned(self):
+        return [each.partition for each in self._consumer.assignment()]
+
+    def step(self):
+        messages = self._consumer.consume(100, 0.05)
+        self.read.update((each.partition(), each.offset()) for each in messages if not each.error())
+        return not messages
+
+    def close(self):
+        self._consumer.close()
+
+    leave = close

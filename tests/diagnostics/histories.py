@@ -23,7 +23,7 @@ class History:
         self.partitions, self.written, self.steps = random.randint(1, 2), set(), []
         self.consumers, self.paused, self.true_rules = [], [], set()
         self.started = []  # also those that have ended
-        self._type, self._lists_ends = consumer_type, random.random() < 0.5
+        self._type, self._lists_ends = consumer_type, random.random() < 0.3
         self._addresses = kafka.bootstrap_servers.split(",")
         kafka.create_topic(self.topic, partitions=self.partitions, replicas=len(self._addresses))
         self.write()
@@ -157,7 +157,7 @@ def move_leader(history):
         history.kafka.move_leader(history.topic, number, first)
 
 
-# Planted problems. Each yields what the front ends must report next.
+# Planted problems. Each yields what the front ends must report next, or None to let some seconds pass.
 
 
 class Expected(NamedTuple):
@@ -165,18 +165,19 @@ class Expected(NamedTuple):
     words: str
     group: str = "billing"
     level: str = "warning"
-    writes: bool = True  # whether records arrive in the meantime
+    writes: bool = False  # whether records arrive in the meantime
 
 
 def skipped_records(history):
     history.start("audit", "auditor", reset=LATEST)
-    yield Expected("starts_at_end", f"began at the end of {history.topic}", "audit", writes=False)
+    yield Expected("starts_at_end", f"began at the end of {history.topic}", "audit")
 
 
 def idle_member(history):
     while len(history.consumers) <= history.partitions:
         history.start()
-    yield Expected("idle_member", f"has {len(history.consumers)} members for {history.partitions} partition")
+    words = f"has {len(history.consumers)} members for {history.partitions} partition"
+    yield Expected("idle_member", words, writes=True)
 
 
 def shared_group_id(history):
@@ -188,6 +189,7 @@ def shared_group_id(history):
 
 def stalled_member(history):
     history.random.choice([each for each in history.consumers if each.owned]).fetches = False
+    history.write()
     yield Expected("stalled_member", f"holds {history.topic}-")
 
 

@@ -258,7 +258,7 @@ class World:
         """Yields what it expects after the next tick, and is sent the result of missing()."""
         for expected in problem(history):
             for _ in range(self.clients.max_ticks):
-                if expected is None or expected.writes:
+                if expected and expected.writes:
                     history.write()
                 history.poll()
                 if not (gap := (yield expected)):
@@ -313,13 +313,13 @@ def run(seed, brokers, clients, monkeypatch, capsys):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seeds(16))
+@pytest.mark.parametrize("seed", seeds(17))
 def test_ten_histories_on_one_broker(seed, monkeypatch, capsys):
     run(seed, 1, SIMULATED, monkeypatch, capsys)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seeds(4))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_ten_histories_on_three_brokers(seed, monkeypatch, capsys):
     run(seed, 3, SIMULATED, monkeypatch, capsys)
 

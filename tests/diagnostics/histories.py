@@ -1,5 +1,6 @@
 """One application's history: harmless steps while its consumers read everything, and then a planted problem."""
 
+import time
 from typing import NamedTuple
 
 from pykbroker.client import Client, admin
@@ -141,7 +142,7 @@ def abort_transaction(history):
         producer = TransactionalProducer(coordinator, name)
         assert producer.init() == 0
         producer.asker = leader
-        assert producer.produce(topic, number).error_code == 0
+        assert producer.produce(topic, number, timestamp=time.time_ns() // 1_000_000).error_code == 0
         producer.asker = coordinator
         assert producer.end(commit=False) == 0
         assert producer.ended().transaction_state == "CompleteAbort"

@@ -130,6 +130,7 @@ def add_partition(history):
     with history.client() as client:
         admin.add_partitions(client, {history.topic: admin.NewPartitions(history.partitions)})
     eventually(lambda: history.kafka.describe_topic(history.topic).partitions == history.partitions)
+    history.catch_up()  # a real client needs real time to notice it, and would otherwise be late after the clock's jump
 
 
 def abort_transaction(history):

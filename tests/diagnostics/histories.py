@@ -189,16 +189,23 @@ def shared_group_id(history):
     yield Expected("shared_group_id", f"mailer{history.tag}")
 
 
+def _lead_from_coordinator(history):
+    """Moves partition 0 to the broker that coordinates all of the kit's groups."""
+    kafka = history.kafka
+    if kafka.leader(history.topic) != (coordinator := kafka.coordinator(history.group)):
+        kafka.move_leader(history.topic, 0, coordinator)
+
+
 def stalled_member(history):
-    history.random.choice([each for each in history.consumers if each.owned]).fetches = False
+    _lead_from_coordinator(history)  # another leader can miss this problem after leaders and the coordinator have moved
+    history.catch_up()
+    next(each for each in history.consumers if 0 in each.owned).fetches = False
     history.write()
     yield Expected("stalled_member", f"holds {history.topic}-")
 
 
 def member_that_never_fetches(history):
-    kafka = history.kafka
-    if kafka.leader(history.topic) != (coordinator := kafka.coordinator(history.group)):  # of all groups
-        kafka.move_leader(history.topic, 0, coordinator)  # only then can one broker see this
+    _lead_from_coordinator(history)  # only then can one broker see this
     auditor = history.start("audit", "auditor", fetches=False)
     yield Expected("stalled_member", "has fetched none of its partitions", "audit", "info")
     auditor.fetches = True

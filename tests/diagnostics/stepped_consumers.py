@@ -27,7 +27,6 @@ class Processes:
 
     def _find(self, sought, *_):
         ports = {addresses: addresses[3] for addresses in sought}
-        self.ended.difference_update(ports.values())  # the system may reuse a port
         self.searched.update(ports.values())
         return {addresses: {Holder(port, "app")} for addresses, port in ports.items()}
 

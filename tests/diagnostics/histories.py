@@ -199,6 +199,8 @@ def _lead_from_coordinator(history):
 def stalled_member(history):
     _lead_from_coordinator(history)  # another leader can miss this problem after leaders and the coordinator have moved
     history.catch_up()
+    yield None
+    history.poll()  # the broker samples only a few fetches in a second, and may have missed those before
     next(each for each in history.consumers if 0 in each.owned).fetches = False
     history.write()
     yield Expected("stalled_member", f"holds {history.topic}-")

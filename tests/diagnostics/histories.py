@@ -197,7 +197,7 @@ def _lead_from_coordinator(history):
 
 
 def stalled_member(history):
-    _lead_from_coordinator(history)  # another leader can miss this problem after leaders and the coordinator have moved
+    _lead_from_coordinator(history)
     history.catch_up()
     yield None
     history.poll()  # the broker samples only a few fetches in a second, and may have missed those before

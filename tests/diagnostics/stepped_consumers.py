@@ -53,7 +53,8 @@ class SteppedConsumer:
         self._topic, self._reset, self._lists_ends = topic, reset, lists_ends
         self._addresses, self._connections = kafka.bootstrap_servers.split(","), {}
         self._id, self._epoch, self._assigned = uuid4().hex, 0, []
-        self._coordinator, self._leaders, self._positions, self._committed = None, {}, {}, {}
+        self._coordinator, self._leaders, self._leader_epochs = None, {}, {}
+        self._positions, self._committed = {}, {}
 
     def step(self):
         """Sends a heartbeat, fetches and commits. Returns whether all requests have succeeded."""
@@ -121,9 +122,10 @@ class SteppedConsumer:
 
     def _find_leaders(self):
         request = MetadataRequest([MetadataRequestTopic(name=self._topic)], allow_auto_topic_creation=False)
-        self._leaders = {
-            each.partition_index: each.leader_id for each in self._ask_any(request, 9).topics[0].partitions
-        }
+        partitions = self._ask_any(request, 9).topics[0].partitions
+        self._leaders = {each.partition_index: each.leader_id for each in partitions}
+        # Without the epoch, a former leader would keep answering fetches as a follower.
+        self._leader_epochs = {each.partition_index: each.leader_epoch for each in partitions}
 
     def _heartbeat(self):
         """Also acknowledges a new assignment."""
@@ -150,12 +152,16 @@ class SteppedConsumer:
         self._positions = {number: at for number, at in self._positions.items() if number in self.owned}
 
     def _read(self, leader, numbers):
+        if leader is None:
+            raise _Unavailable
         if new := [number for number in numbers if number not in self._positions]:
             self._start(leader, new)
         if self._lists_ends:
             self._list(leader, numbers, LATEST)
         entries = [
-            fetch.FetchPartition(number, fetch_offset=self._positions[number], partition_max_bytes=1 << 20)
+            fetch.FetchPartition(
+                number, self._leader_epochs[number], self._positions[number], partition_max_bytes=1 << 20
+            )
             for number in numbers
         ]
         request = fetch.FetchRequest(topics=[fetch.FetchTopic(self._topic, partitions=entries)])

@@ -24,7 +24,10 @@ from tests.diagnostics.histories import History
 from tests.diagnostics.stepped_consumers import Processes, RealConsumer, SteppedConsumer
 from tests.support.seeds import seeds
 
-SETTINGS = {"pykbroker.kafka.sessions": False}  # a member whose process has ended is removed immediately
+SETTINGS = {
+    "pykbroker.kafka.sessions": False,  # a member whose process has ended is removed immediately
+    "auto.leader.rebalance.enable": False,  # some planted problems need the leader to stay with the coordinator
+}
 FALSE_CLAIMS = re.compile(
     r"\bskip|\blos[est]\b|(began|started) at the end|past.the.end|past_end|beyond.end|starts_at_end"
     r"|[Rr]eset (its|the)|groups (reset|delete)|topics delete|broker-\d-why"

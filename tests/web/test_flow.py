@@ -1,12 +1,16 @@
 """Rates and group health in the flow view, computed from one simulated sample per second."""
 
+from types import SimpleNamespace
+
 import pytest
 from trio.testing import assert_checkpoints, assert_no_checkpoints
 
+from pykbroker.cli.main import main
 from pykbroker.state.model import Count, Group, Member, Offsets
+from pykbroker.testing import KafkaBroker
 from pykbroker.web.api.flow import steps
 from pykbroker.web.api.flow.picture import Picture
-from pykbroker.web.api.flow.scan import Changes, Trouble
+from pykbroker.web.api.flow.scan import Changes, Trouble, _Scan
 
 MEMBER = Member("m", "reader", "host", frozenset("t"), frozenset([("t", 0)]))
 
@@ -178,3 +182,23 @@ def test_the_rate_of_a_group_leaves_out_aborted_records():
         topics = {"t": ("a", 1, {0: Offsets(0, end, end, end, counts={0: Count(5 * second)})}, {0: 2 * second})}
         group = sample(picture, second, 0, end, topics=topics)
     assert (picture.topics["t"].rate, group.rates) == (10, {"t": 5})
+
+
+@pytest.mark.slow
+def test_a_partition_that_is_added_during_a_sample_is_counted():
+    async def begin(cluster):
+        [node] = cluster.nodes.serving()
+        scan = _Scan(SimpleNamespace(broker=node.broker, client=None, nursery=None))
+        next(steps := scan._scan_topics())
+        return scan, steps
+
+    async def finish(_):
+        list(steps)
+        return scan._topics.known["t"]
+
+    with KafkaBroker(topics={"t": 1}) as kafka:
+        scan, steps = kafka._call(begin)
+        assert main(["topics", "alter", "t", "-p", "2", "-b", kafka.bootstrap_servers]) == 0
+        kafka.produce("t", "v", partition=1)
+        _, count, led, _ = kafka._call(finish)
+    assert (count, set(led)) == (2, {0, 1})

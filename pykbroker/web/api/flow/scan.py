@@ -163,7 +163,8 @@ class _Scan:
                 if number not in earlier:
                     log.close_files()  # otherwise sampling would keep a file open for every idle partition
                 yield
-            self._topics.put(name, (topic_id.hex(), len(partitions), led, markers))
+            count = max(len(partitions), max(led, default=-1) + 1)  # partitions can be added between the steps
+            self._topics.put(name, (topic_id.hex(), count, led, markers))
             yield
         if len(self._topics.known) > len(topics):
             self._topics.keep(topics.names())

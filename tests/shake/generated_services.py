@@ -13,6 +13,7 @@ CHOICES = {
     "reset": ("earliest", "latest"),
     "has_offset": (False, True),  # The group has committed before this start.
 }
+INVALID = b"invalid"  # an order that always becomes a dead letter
 
 
 class Rejected(Exception):
@@ -71,7 +72,7 @@ class Design(NamedTuple):
         """Returns whether all orders were billed."""
         while orders:
             try:
-                await client.write("bills", orders[0])
+                await client.write("dead" if orders[0] == INVALID else "bills", orders[0])
                 orders = orders[1:]
             except Rejected:
                 if self.reaction == "stop":

@@ -36,7 +36,7 @@ from pykbroker.shake.runs.operations import mishap_state, watch_for_mishaps
 from pykbroker.shake.runs.run import end_shaken_run, prepare_shaken_run
 from pykbroker.shake.runs.service import declare_service
 from pykbroker.shake.runs.tally import tally_of
-from tests.shake.generated_services import Design, Rejected, can_lose, draw_design
+from tests.shake.generated_services import INVALID, Design, Rejected, can_lose, draw_design
 from tests.support import kit_client
 from tests.support.seeds import seeds
 from tests.testing.test_shake_judge import Run
@@ -49,6 +49,8 @@ FAMILIES = {
     "batch": {"try_around": "batch", "reaction": "dead letter"},
     "stop": {"reaction": "stop", "commit": "after"},
     "restart": {"reaction": "stop", "commit": "after", "reset": "latest", "has_offset": False},
+    # The test begins with an invalid order. These services survive an outage of the dead letters too.
+    "invalid": {"reaction": "dead letter", "commit": "after", "reset": "earliest", "batch_size": 100},
     "any": {},
 }
 
@@ -58,6 +60,7 @@ class Feeding(NamedTuple):
 
     bursts: tuple[int, ...]
     between: str
+    begins_invalid: bool
 
 
 class Client(LocalClient):
@@ -151,6 +154,8 @@ async def run_test(kit, design, feeding):
         nursery.start_soon(serve)
         await client.is_fetching.wait()
         with suppress(TimeoutError):  # The check ends the waits of a run with an outage.
+            if feeding.begins_invalid:
+                await produce(kit, "orders", INVALID)
             for burst in feeding.bursts:
                 if sent and feeding.between == "output":
                     await wait_for_records(kit, "bills", sent, timeout=30)
@@ -198,7 +203,7 @@ async def test_a_faulty_service_never_holds_and_a_correct_one_holds_with_a_good_
     random = Random(f"{seed} {family}")
     design = draw_design(random, **FAMILIES[family])
     bursts = tuple(random.choice((1, 1, 2, 3)) for _ in range(random.randint(1, 3)))
-    feeding = Feeding(bursts, random.choice(("output", "commit", "0.3", "1.5")))
+    feeding = Feeding(bursts, random.choice(("output", "commit", "0.3", "1.5")), begins_invalid=family == "invalid")
     summary = await check(design, feeding)
     if await can_lose(design):
         assert " 0 held, 0 not applicable, 0 not checked" in summary, (design, feeding, summary)

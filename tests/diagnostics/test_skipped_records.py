@@ -5,9 +5,12 @@ import shlex
 from contextlib import closing, contextmanager
 
 import pytest
-from confluent_kafka import Consumer
+from confluent_kafka import Consumer, Producer
 
 from pykbroker.cli.main import main
+from pykbroker.client import Client
+from pykbroker.client.admin import delete_records
+from pykbroker.ids import TopicPartition
 from pykbroker.testing import KafkaBroker
 from tests.support.waiting import eventually
 
@@ -106,3 +109,42 @@ def test_a_group_that_is_newer_than_the_partition_may_intend_its_start():
             assert read(client, 1) == ["new"]
             client.commit(asynchronous=False)
             assert not skips(kafka)
+
+
+def test_an_aborted_transaction_in_a_new_partition_is_no_skip():
+    with KafkaBroker(topics=["t"]) as kafka:
+        begin(kafka, "consumer")
+        run(kafka, "topics", "alter", "t", "-p", "2")
+        producer = Producer(kafka.client_config() | {"transactional.id": "shop", "retry.backoff.ms": 10})
+        producer.list_topics("t", 60)
+        producer.init_transactions(60)
+        producer.begin_transaction()
+        producer.produce("t", "aborted", partition=1)
+        assert producer.flush(60) == 0
+        producer.abort_transaction(60)
+        with consumer(kafka, "consumer", "latest") as client:
+            assert read(client, 2) == []
+            assert not skips(kafka)
+
+
+def test_a_group_that_starts_at_the_end_of_all_partitions_each_time_intends_that():
+    with KafkaBroker(topics=["t"]) as kafka:
+        kafka.produce("t", "old")
+        with consumer(kafka, "consumer", "latest") as client:
+            assert read(client, 1) == []
+        run(kafka, "topics", "alter", "t", "-p", "2")
+        kafka.produce("t", "old", partition=1)
+        with consumer(kafka, "consumer", "latest") as client:
+            assert read(client, 2) == []
+            assert not [event for event in skips(kafka) if "skipped the records" in event.text]
+
+
+def test_records_that_an_earlier_consumer_has_only_fetched_can_be_skipped():
+    with KafkaBroker(topics=["t"]) as kafka, Client([kafka.bootstrap_servers], {}) as client:
+        for value in ("first", "purged", "waiting"):
+            kafka.produce("t", value)
+        with consumer(kafka, "consumer", "earliest") as earlier:
+            assert read(earlier, 1) == ["first", "purged", "waiting"]
+        run(kafka, "groups", "reset", "g", "t", "--to", "1", "--yes")
+        delete_records(client, {TopicPartition("t", 0): 2})
+        check(kafka, "consumer", "latest", 1, "The records at its offset had been deleted")

@@ -4,8 +4,10 @@ A consumer that has read everything also fetches from the end, when it comes bac
 So a start counts as a reset only if the brokers have seen the requests that make one.
 """
 
+from collections import defaultdict
 from collections.abc import Callable
 from math import inf
+from operator import attrgetter
 
 from pykbroker.diagnostics.clients.identity import Client
 from pykbroker.diagnostics.clients.model import BrokerClients, Origin, PartitionFacts
@@ -20,12 +22,11 @@ class Origins:
         # certain while a broker is missing, because the client may have read from that one.
         connections = [connection for part in parts for connection in part.connections if is_complete]
         self._listed = {(each.client, each.host, *end[:3]) for each in connections for end in each.listed_ends}
-        self._sent_up_to = {
-            (each.client, each.host, read.topic, read.partition, read.sent_end)
-            for each in connections
-            for read in each.reads
-            if read.has_responses
-        }
+        # The times of the first fetches on the connections that were sent a partition up to an offset.
+        self._sent_up_to: dict[tuple[str, str, str, int, int], list[float]] = defaultdict(list)
+        for each in connections:
+            for read in filter(attrgetter("has_responses"), each.reads):
+                self._sent_up_to[each.client, each.host, read.topic, read.partition, read.sent_end].append(read.time)
 
     def of(self, client: Client, *, has_no_group: bool) -> Callable[[PartitionFacts], Origin]:
         """Returns a function that gives the origin of each of the client's reads."""
@@ -40,8 +41,11 @@ class Origins:
                 return "committed"
             # Some consumers list the end all the time, to compute their lag. One that starts asks its group first.
             # Without a group, it lists the end only before its first fetch.
-            may_continue = self.has_unseen_reads or (*client.name, *start) in self._sent_up_to
-            is_new = not may_continue or (listed_at if has_no_group else looked_up_at).get(start[:2], inf) <= read.time
+            # Another connection that has read up to here since then has already used that request.
+            asked_at = (listed_at if has_no_group else looked_up_at).get(start[:2], inf)
+            earlier = self._sent_up_to.get((*client.name, *start), ())
+            has_asked = asked_at <= read.time and not any(asked_at <= time < read.time for time in earlier)
+            is_new = has_asked or not (self.has_unseen_reads or earlier)
             if read.at_end and is_new and (*client.name, *start) in self._listed:
                 return "end"
             return "beginning" if read.at_beginning else "offset"

@@ -142,9 +142,10 @@ def _explained(start: Start, stranger: _Stranger, committed: int) -> Start | Non
     group, member, _ = stranger.claim
     if stranger.has_reconnected and committed >= 0:
         return start._replace(group=group, reset=None, member=member, committed=committed, has_reconnected=True)
-    if committed < 0 and (start.reset is None or stranger.has_reconnected):
+    # Without a recent assignment, the consumer may only continue here, and have listed the end for its lag.
+    reset = start.reset if stranger.is_new and not 0 <= committed <= start.offset else None
+    if committed < 0 and reset is None:
         return None
     if 0 <= committed < start.offset and stranger.is_new:
         return None
-    reset = None if 0 <= committed <= start.offset else start.reset
     return start._replace(group=group, reset=reset, member=member, committed=committed)

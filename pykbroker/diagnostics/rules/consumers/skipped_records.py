@@ -17,11 +17,13 @@ from pykbroker.diagnostics.view import View
 from pykbroker.events.topics import PartitionsAdded
 from pykbroker.ids import Uuid
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.state.topics import RecordCounter
 from pykbroker.text import words
 
 _REPORTED_SECONDS = 600.0
 _MAX_SKIPS = 500
 _MAX_POSITIONS = 5000
+_MAX_HEADERS = 2000  # batch headers that one check may read
 
 _Key = tuple[str, Uuid, int]  # group, topic and partition
 
@@ -44,7 +46,7 @@ class _Skip(NamedTuple):
 class SkippedRecords:
     def __init__(self) -> None:
         self._growths: Recent[Uuid, list[_Growth]] = Recent(100)
-        self._first_start: Recent[tuple[str, Uuid], float] = Recent()
+        self._latest_start: Recent[_Key, float] = Recent(_MAX_POSITIONS)
         self._began_at_end: Recent[_Key, None] = Recent(_MAX_POSITIONS)  # by the latest start
         self._reached: Recent[_Key, int] = Recent(_MAX_POSITIONS)
         self._failed_at: Recent[_Key, float] = Recent(_MAX_SKIPS)  # when a fetch was below the log's start
@@ -62,8 +64,7 @@ class SkippedRecords:
 
     def started(self, start: Start, positions: Positions, view: View) -> None:
         key = _key(start)
-        if key[:2] not in self._first_start:
-            self._first_start[key[:2]] = view.now
+        self._latest_start[key] = view.now
         if start.reset == LATEST:
             self._began_at_end[key] = None
         else:
@@ -82,6 +83,7 @@ class SkippedRecords:
         if fetched.error == ErrorCode.OFFSET_OUT_OF_RANGE:
             if (ends := view.offsets(start.partition)) and offset < ends[0]:
                 self._failed_at[key] = view.now
+                self._reached[key] = offset  # an earlier consumer may have fetched more than it has handled
         elif not fetched.error:
             is_reset = positions.listed_end(start, since=self._failed_at.pop(key, inf)) == offset
             if is_reset and self._has_unread(start, offset, positions, view):
@@ -96,9 +98,11 @@ class SkippedRecords:
             self._reached[key] = offset
 
     def _has_unread(self, start: Start, end: int, positions: Positions, view: View) -> bool:
-        """Returns whether the log has offsets before `end`, and the group has not been seen to fetch any of them."""
+        """Returns whether the log has records before `end`, and the group has not been seen to fetch any of them."""
         ends, read = view.offsets(start.partition), positions.read_of(start)
         if ends is None or read is None or not self._reached.get(_key(start), 0) <= ends[0] < end:
+            return False
+        if not _has_records_before(end, start, view):
             return False
         # The samples may lack the fetches that got the records, but the connection's history has them.
         ranges = [*(read.earlier or {}).items(), *([(read.first, read.latest)] if read.latest else [])]
@@ -124,11 +128,11 @@ class SkippedRecords:
         yield from (_finding(subject, skips, view) for subject, skips in by_subject.items())
 
     def _check_suspects(self, view: View) -> None:
-        """Keeps those whose group is older than the partition. A new group usually intends to start at the end."""
+        """Keeps those whose group has kept its position in an older partition. Others intend to start at the end."""
         for key, skip in list(self._suspects.items()):
             assert skip.growth is not None
             count, grown_at = skip.growth
-            is_older = self._first_start.get(key[:2], inf) < grown_at
+            is_older = any(self._latest_start.get((*key[:2], number), inf) < grown_at for number in range(count))
             if not is_older:
                 if (offsets := group_offsets(key[0], skip.at, view)) is None:
                     continue
@@ -141,6 +145,15 @@ class SkippedRecords:
 
 def _key(start: Start) -> _Key:
     return start.group, start.topic_id, start.partition.partition
+
+
+def _has_records_before(end: int, start: Start, view: View) -> bool:
+    """Returns whether the offsets before `end` certainly have a record that was not aborted."""
+    if (replica := view.broker.replicas.find(*start.partition)) is None:
+        return False
+    log = replica.log
+    every, later = RecordCounter(view.broker, _MAX_HEADERS).blocked(log, [log.log_start_offset, end])
+    return every.is_exact and every.records > later.records
 
 
 def _finding(subject: tuple[str, str, bool], skips: list[_Skip], view: View) -> Finding:

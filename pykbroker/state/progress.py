@@ -5,6 +5,7 @@ Only the share coordinators know which records those are.
 """
 
 from collections.abc import Iterable, Mapping
+from itertools import takewhile
 from typing import Any, NamedTuple
 
 from pykbroker.state.model import Count
@@ -39,6 +40,20 @@ class Progress(NamedTuple):
     @property
     def finished_offsets(self) -> int:
         return sum(end - start for start, end in self.finished)
+
+    @property
+    def gaps(self) -> list[Range]:
+        """The unfinished range before each finished one."""
+        starts = (self.offset or 0, *(end for _, end in self.finished))
+        return [(start, end) for start, (end, _) in zip(starts, self.finished, strict=False)]
+
+    def past_empty_gaps(self, counts: Iterable[Count]) -> "Progress":
+        """Moves the offset past the leading gaps that have no record. `counts` has the records in each of `gaps`.
+
+        A leader skips aborted records and markers without reporting that to the share coordinator.
+        """
+        empty = len(list(takewhile(lambda count: not count.records, counts)))
+        return self._replace(offset=self.finished[empty - 1][1], finished=self.finished[empty:]) if empty else self
 
     def finished_around(self, new: int, log_start: int) -> list[Range]:
         """Returns the finished ranges without their deleted records. A range that contains `new` is split there."""

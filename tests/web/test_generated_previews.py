@@ -10,7 +10,7 @@ from itertools import count
 from random import Random
 
 import pytest
-from confluent_kafka import Consumer, KafkaError
+from confluent_kafka import Consumer, KafkaError, Producer
 from confluent_kafka import TopicPartition as Assigned
 
 from pykbroker.cli.client import groups, topics
@@ -18,6 +18,7 @@ from pykbroker.cli.client.changing import topics as changing_topics
 from pykbroker.cli.main import main
 from pykbroker.client import Client, admin, offsets
 from pykbroker.ids import TopicPartition
+from pykbroker.protocol.enums import ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import alter_share_group_offsets as alter
 from pykbroker.protocol.messages import share_acknowledge, share_fetch
@@ -244,6 +245,27 @@ def test_a_group_reads_what_the_preview_of_a_move_has_shown(kit, history, comman
     elif change != "recreate":
         expected = history.unread  # read() may add a record
         assert history.read() == expected
+
+
+def test_a_share_group_has_finished_the_aborted_records_that_its_leader_has_skipped(kit, history, command):
+    name = history.name
+    history.write(2)
+    history.create_group("share")
+    admin.alter_configs(history.client, ConfigResourceType.GROUP, name, {"share.isolation.level": "read_committed"})
+    history.finish([0, 1])
+    producer = Producer({"bootstrap.servers": kit.bootstrap_servers, "transactional.id": name, "retry.backoff.ms": 10})
+    producer.list_topics(name, 60)
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    producer.produce(name, "aborted")
+    assert producer.flush(60) == 0
+    producer.abort_transaction(60)
+    kit.records(name)  # waits for the marker
+    history.write(3)
+    history.finish([3, 4, 5])
+    assert "1 record would be skipped\n" in command(f"groups reset {name} --shift-by=1 --dry-run")[1]
+    [move] = kit._call(changing.plan_shift, name, 1).moves
+    assert (move.old, move.new, move.again, move.skipped) == (6, 7, 0, 1)
 
 
 @pytest.mark.parametrize("seed", seeds(9))

@@ -28,7 +28,8 @@ def progress_of(kafka: Client, group: Group, partitions: Collection[TopicPartiti
     describe = partial(_describe, kafka, group.name, partitions)
     known = topic_facts.if_available(kafka, lambda: _read_states(kafka, group.name, describe()), "share group states")
     if known is not None:
-        return {key: known[key] for key in partitions}
+        counts = topic_facts.counts_between(kafka, [(key, *gap) for key in partitions for gap in known[key].gaps])
+        return {key: known[key].past_empty_gaps(counts[key, *gap] for gap in known[key].gaps) for key in partitions}
     starts = _start_offsets(kafka.retry(describe))
     return {key: starts[key]._replace(is_known=False) for key in partitions}
 

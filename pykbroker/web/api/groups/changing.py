@@ -10,7 +10,6 @@ from pykbroker.admin.operation import broker_call
 from pykbroker.admin.recent_clients import assigned_by_group, assigned_partitions
 from pykbroker.admin.records.reader import ABORTED, PartitionReader
 from pykbroker.admin.records.scanner import Scanner
-from pykbroker.admin.topics import count_records
 from pykbroker.coordinator.group.group_types import SHARE
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
@@ -22,7 +21,6 @@ from pykbroker.protocol.messages import offset_commit as commit
 from pykbroker.protocol.messages.delete_groups import DeleteGroupsRequest
 from pykbroker.replica.list_offsets import CONSUMER, offset_for
 from pykbroker.serde import position as moments
-from pykbroker.state.model import Count
 from pykbroker.state.previews import MoveBasis, outdated_move
 from pykbroker.state.progress import Effect, Progress, finished_warnings
 from pykbroker.state.shift import MAX_COUNTED, Shift, Shifted, overwrite_problem, reset_warnings, shift_warnings
@@ -33,11 +31,10 @@ from pykbroker.web.api.flow.group import Group
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.flow.topic import Partition
 from pykbroker.web.api.groups.detail import find
-from pykbroker.web.api.groups.progress import progress_of
+from pykbroker.web.api.groups.progress import count_spans, progress_of
 
 Offsets = dict[str, dict[int, int]]  # by topic and partition
 Partitions = dict[tuple[str, int], Partition]
-Span = tuple[str, int, int, int]  # a topic, a partition, and the start and end of a range of offsets
 _COMMIT_BY_NAME = 9  # later versions of OffsetCommit take topic ids
 _MAX_PARTITIONS = 2000
 
@@ -245,25 +242,6 @@ async def _targets(
     return targets
 
 
-def _between(low: Count | None, high: Count | None, offsets: int) -> Count:
-    """Returns the records between two offsets, given the records from each of them on."""
-    if low is None or high is None:
-        return Count(offsets, not offsets)
-    held_back = low.held_back - high.held_back
-    records = min(offsets, low.records - (high.records if high.is_exact else 0) + held_back)
-    return Count(records, not records or (low.is_exact and high.is_exact and not held_back))
-
-
-async def _count_spans(cluster: Cluster, spans: list[Span]) -> dict[Span, Count]:
-    counts = await count_records(cluster, [(topic, number, at) for topic, number, *span in spans for at in span])
-    return {
-        (topic, number, low, high): _between(
-            counts.get((topic, number, low)), counts.get((topic, number, high)), high - low
-        )
-        for topic, number, low, high in spans
-    }
-
-
 async def _add_finished(cluster: Cluster, plan: OffsetPlan, standings: dict[TopicPartition, _Standing]) -> None:
     """Corrects a plan for the records that a share group has finished out of order."""
     ranges = {
@@ -272,7 +250,7 @@ async def _add_finished(cluster: Cluster, plan: OffsetPlan, standings: dict[Topi
         if move.partition in plan.offsets.get(move.topic, ())
     }
     spans = [(*plan.moves[index][:2], *part) for index, own in ranges.items() for part in own]
-    counts = await _count_spans(cluster, spans)
+    counts = await count_spans(cluster, spans)
     for index, own in ranges.items():
         move = plan.moves[index]
         finished = {(start, end): counts[move.topic, move.partition, start, end] for start, end in own}
@@ -310,7 +288,7 @@ async def plan_offsets(
     bases = {key: standing.basis for key, standing in standings.items()}
     begins = {key: min(max(basis.offset or 0, basis.start), basis.end) for key, basis in bases.items()}
     spans = {key: (*key, min(begins[key], new), max(begins[key], new)) for key, new in targets.items()}
-    counts = await _count_spans(cluster, list(spans.values()))
+    counts = await count_spans(cluster, list(spans.values()))
     for key, new in targets.items():
         records, is_exact, _ = counts[spans[key]]
         again, skipped = (records, 0) if new < begins[key] else (0, records)

@@ -21,7 +21,7 @@ class Processes:
     """Replaces the search for processes. Each client port counts as a process, which a test can declare ended."""
 
     def __init__(self, monkeypatch):
-        self.searched, self.ended = set(), set()
+        self.searched, self.ended, self._connections = set(), set(), set()
         monkeypatch.setattr(processes_loop, "find_holders", self._find)
         monkeypatch.setattr(processes_loop, "has_ended", lambda holder: holder.pid in self.ended)
 
@@ -55,6 +55,7 @@ class SteppedConsumer:
         self._id, self._epoch, self._assigned = uuid4().hex, 0, []
         self._coordinator, self._leaders, self._leader_epochs = None, {}, {}
         self._positions, self._committed = {}, {}
+        self._ports = set()  # each counts as a process, and a new coordinator remembers the earlier ones
 
     def step(self):
         """Sends a heartbeat, fetches and commits. Returns whether all requests have succeeded."""
@@ -96,7 +97,7 @@ class SteppedConsumer:
         eventually(self._stay_in_group)
         port = self._connections[self._coordinator, "group"].socket.getsockname()[1]
         eventually(lambda: port in processes.searched)
-        processes.ended.add(port)
+        processes.ended.update(self._ports)
         self.close()
 
     def _ask(self, broker, request, version, purpose="data"):
@@ -105,6 +106,8 @@ class SteppedConsumer:
         try:
             if (key := (broker, purpose)) not in self._connections:
                 self._connections[key] = RawClient(self._addresses[broker - 1], self.client_id)
+                if purpose == "group":
+                    self._ports.add(self._connections[key].socket.getsockname()[1])
             return self._connections[key].ask(request, version)
         except (ConnectionClosed, ConnectionError) as error:
             if connection := self._connections.pop(key, None):

@@ -12,7 +12,7 @@ from typing import Final
 
 from compat_tests.diagnostics.every_client.programs import build
 from compat_tests.ended_members.streams_restarter import streams_restarter
-from tools.bench import loads
+from tools.bench import broker_outage, loads
 from tools.bench.processes import PROCESS_TIMEOUT, Broker, Kafka
 from tools.bench.wire import Wire, batch_of, produce_error, produce_frame
 from tools.oracle.jars import SMALL, brief, jars
@@ -27,6 +27,7 @@ STREAMS_IN_JVM: Final = "Kafka Streams with a store, restarted in its JVM"
 TARGETS: Final = {
     **{f"{NAME}: {client} {figure}": "≤ 0.5 s" for client in CLIENTS for figure in (KILLED, RELOADED)},
     f"{NAME}: {STREAMS_IN_JVM} {RESTARTED}": "≤ 1 s",
+    f"{NAME}: {broker_outage.NAME} {RESTARTED}": "≤ 1 s",
 }
 Command = Sequence[str | Path]
 Row = Callable[[Broker, Path], dict[str, float]]  # gets a temporary folder, and returns its figures by name
@@ -36,6 +37,7 @@ def restart(broker: Broker, only: Sequence[str] = ()) -> dict[str, float]:
     rows: dict[str, Row] = {
         **{client: partial(_killed_client, client) for client in CLIENTS},
         STREAMS_IN_JVM: _streams_in_its_jvm,
+        broker_outage.NAME: _ended_during_outage,
     }
     figures: dict[str, float] = {}
     for name in only or rows:
@@ -43,6 +45,12 @@ def restart(broker: Broker, only: Sequence[str] = ()) -> dict[str, float]:
             measured = rows[name](broker, Path(folder))
         figures |= {f"{NAME}: {name} {figure}": value for figure, value in measured.items()}
     return figures
+
+
+def _ended_during_outage(broker: Broker, folder: Path) -> dict[str, float]:
+    command = _build("confluent-kafka", folder)
+    first, restarted = broker_outage.measure(broker, folder, lambda own, topic: _application(own, command, topic))
+    return {FIRST: first, RESTARTED: restarted - first}
 
 
 def _streams_in_its_jvm(broker: Broker, folder: Path) -> dict[str, float]:

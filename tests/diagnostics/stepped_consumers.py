@@ -1,6 +1,7 @@
 """Consumers that a test runs step by step, so that it can advance the kit's clock between their requests."""
 
 from contextlib import suppress
+from itertools import count
 from uuid import uuid4
 
 from confluent_kafka import Consumer
@@ -16,19 +17,24 @@ from pykbroker.system.socket_holders import Holder
 from tests.support.raw_client import ConnectionClosed, RawClient
 from tests.support.waiting import eventually
 
+_PIDS = count(2**22 + 1)  # above any real one
+_OTHER_PID = next(_PIDS)
+_pid_by_port = {}
+
 
 class Processes:
-    """Replaces the search for processes. Each client port counts as a process, which a test can declare ended."""
+    """Replaces the search for processes. Each SteppedConsumer counts as a process, which a test can declare ended."""
 
     def __init__(self, monkeypatch):
-        self.searched, self.ended, self._connections = set(), set(), set()
+        self.searched, self.ended = set(), set()
+        _pid_by_port.clear()
         monkeypatch.setattr(processes_loop, "find_holders", self._find)
         monkeypatch.setattr(processes_loop, "has_ended", lambda holder: holder.pid in self.ended)
 
     def _find(self, sought, *_):
-        ports = {addresses: addresses[3] for addresses in sought}
-        self.searched.update(ports.values())
-        return {addresses: {Holder(port, "app")} for addresses, port in ports.items()}
+        pids = {addresses: _pid_by_port.get(addresses[3], _OTHER_PID) for addresses in sought}
+        self.searched.update((pid, addresses[3]) for addresses, pid in pids.items())
+        return {addresses: {Holder(pid, "app")} for addresses, pid in pids.items()}
 
 
 class _Unavailable(Exception):
@@ -55,7 +61,7 @@ class SteppedConsumer:
         self._id, self._epoch, self._assigned = uuid4().hex, 0, []
         self._coordinator, self._leaders, self._leader_epochs = None, {}, {}
         self._positions, self._committed = {}, {}
-        self._ports = set()  # each counts as a process, and a new coordinator remembers the earlier ones
+        self._pid = next(_PIDS)
 
     def step(self):
         """Sends a heartbeat, fetches and commits. Returns whether all requests have succeeded."""
@@ -96,8 +102,8 @@ class SteppedConsumer:
         """Ends the consumer so that its coordinator sees the end of the process."""
         eventually(self._stay_in_group)
         port = self._connections[self._coordinator, "group"].socket.getsockname()[1]
-        eventually(lambda: port in processes.searched)
-        processes.ended.update(self._ports)
+        eventually(lambda: (self._pid, port) in processes.searched)
+        processes.ended.add(self._pid)
         self.close()
 
     def _ask(self, broker, request, version, purpose="data"):
@@ -106,8 +112,7 @@ class SteppedConsumer:
         try:
             if (key := (broker, purpose)) not in self._connections:
                 self._connections[key] = RawClient(self._addresses[broker - 1], self.client_id)
-                if purpose == "group":
-                    self._ports.add(self._connections[key].socket.getsockname()[1])
+                _pid_by_port[self._connections[key].socket.getsockname()[1]] = self._pid
             return self._connections[key].ask(request, version)
         except (ConnectionClosed, ConnectionError) as error:
             if connection := self._connections.pop(key, None):

@@ -52,10 +52,6 @@ def refused_edit(project: Project, cause: str, **variables: str) -> str:
     return log_of(project.container("kafka"))
 
 
-def advised_command(log: str) -> list[str]:
-    return re.search("`docker compose ([^`]*SERVICE[^`]*)`", log)[1].replace("SERVICE", "kafka").split()
-
-
 def down_and_up(project: Project) -> None:
     project.compose("down")
     project.up()
@@ -71,34 +67,13 @@ def test_editing_variables_keeps_the_records_without_a_named_volume(with_record)
 
 
 @pytest.mark.full
-def test_another_user_gets_a_command_that_discards_the_anonymous_volume(with_record):
-    project = with_record()
-    project.services[0].entry["user"] = "4711:4711"
-    project.compose(*advised_command(refused_edit(project, "it belongs to the user 1000")), "--detach")
-    project.up()
-    assert "orders" not in metadata(ADDRESS).topics
-
-
-@pytest.mark.full
-def test_an_unwritable_volume_gets_the_records_after_the_advised_command(with_record):
-    project = with_record()
-    # With nocopy, the volume belongs to root, like a folder that Docker creates on the host.
-    volume = {"type": "volume", "source": "data", "target": "/kafka", "volume": {"nocopy": True}}
-    project.services[0].entry["volumes"] = [volume]
-    project._document["volumes"] = {"data": {}}
-    project.compose(*advised_command(refused_edit(project, "cannot write to /kafka")))
-    project.up()
-    down_and_up(project)
-    assert consume(ADDRESS) == b"kept"
-
-
-@pytest.mark.full
 def test_a_new_container_without_an_id_or_a_host_name_continues_wurstmeisters_volume(with_record):
     project = with_record(volumes=["data:/kafka"], environment=SETTINGS | {"KAFKA_BROKER_ID": ""})
     down_and_up(project)
     assert "orders" in metadata(ADDRESS).topics
     project.services[0].entry["user"] = "4711:4711"
-    project.compose(*advised_command(refused_edit(project, "cannot write to /kafka/kafka-logs-")))
+    log = refused_edit(project, "cannot write to /kafka/kafka-logs-")
+    project.services[0].entry["user"] = re.search(r'user: "(\d+)"', log)[1]
     project.up()
     assert consume(ADDRESS) == b"kept"
 

@@ -2,6 +2,8 @@
 
 A volume that the user has mounted comes first. Next is the image's anonymous volume, which Compose keeps when it
 recreates a container. The container's own /tmp is last. If the volume that comes first cannot be used, the start fails.
+
+A container knows neither its service nor its compose file, so no message here advises a `docker compose` command.
 """
 
 import os
@@ -17,8 +19,8 @@ from pykbroker import system
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.properties import parse_properties
 from pykbroker.config.sources.environment import settings as broker_settings
-from pykbroker.image.mounts import is_read_only, mount_points
-from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError
+from pykbroker.image.mounts import anonymous_volumes, is_read_only, mount_point_of, mount_points
+from pykbroker.log.directory.log_dir import LOCK, DirectoryLock, LogDirError, has_zookeeper_data
 
 VOLUME = Path("/var/lib/kafka/data")  # see the Dockerfile
 WURSTMEISTERS = Path("/kafka")
@@ -27,6 +29,7 @@ _DOCKERS_MARK = Path("/.dockerenv")
 META = "meta.properties"
 _ROLES_FILE = ".pykbroker-roles"
 _GENERATED_HOST_NAME = "[0-9a-f]" * 12
+_SINGLE_NODE = "a broker and controller that was the only voter"  # a result of _roles()
 
 
 def choose(default: str) -> str:
@@ -43,36 +46,62 @@ def choose(default: str) -> str:
     return str(chosen)
 
 
+def check_named(names: str, *, has_options: bool) -> None:
+    """Warns of each unusable directory in a value of log.dirs. Raises ConfigError if the broker has no other one."""
+    directories = [Path(name.strip()) for name in names.split(",") if name.strip()]
+    problems = [problem for path in directories if path.is_absolute() and (problem := _describe_unusable(path))]
+    # The broker would exit too, but with advice for a host. An option may name another directory.
+    if problems and len(problems) == len(directories) and not has_options:
+        raise ConfigError("; ".join(dict.fromkeys(problems)))
+    for problem in problems:
+        warn(problem)
+
+
 def _choose(default: Path) -> Path:
     mounts, ids = mount_points(), _wanted_ids()
     mounted = _on_users_volumes(default, mounts, ids)
     # Existing data is never left behind.
     for directory in (default, *mounted):
         if has_data(directory) and not _is_our_link(directory):
-            if problem := describe_unwritable(str(directory)):
+            if problem := _describe_unusable(directory):
                 raise ConfigError(problem)
             return directory
-    has_volume = mounts.get(VOLUME) is False and (default not in mounts or has_data(VOLUME))
+    has_volume = mounts.get(VOLUME) is False and (default not in mounts or is_read_only(default) or has_data(VOLUME))
+    if has_volume and (problem := _describe_zookeeper_data(VOLUME)):
+        raise ConfigError(problem)
     if has_volume and is_inherited(VOLUME) and (conflict := _conflict(VOLUME, ids) or _changed_roles()):
         raise ConfigError(
             f"the anonymous volume at {VOLUME} has the data of an earlier container, which does not fit because "
-            f"{conflict}. To keep the data, undo that change. To discard it, run "
-            "`docker compose up --force-recreate --renew-anon-volumes SERVICE`"
+            f"{conflict}. To keep the data, undo that change. {_how_to_discard()}"
         )
     if not mounted:
         return VOLUME if has_volume else default
-    if problem := describe_unwritable(str(mounted[0])):
+    if problem := _describe_unwritable(mounted[0]):
         raise ConfigError(f"{problem}. If that mount is not meant for the data, move it to another path")
     if has_volume and has_data(VOLUME):
         _move(VOLUME, mounted[0])
     return mounted[0]
 
 
+def _how_to_discard() -> str:
+    if _roles() != _SINGLE_NODE:
+        # If only this node started empty, the controller would keep partitions that no broker has.
+        return (
+            "To discard it, the whole cluster must start empty: remove the containers of all its brokers, controllers "
+            "and ZooKeeper servers, and any volumes that you have mounted for their data"
+        )
+    # The volume identifies the container. With network_mode, the host name and its id can be another container's.
+    command = f"docker rm --force $(docker ps --all --quiet --filter volume={anonymous_volumes()[VOLUME]})"
+    return (
+        f"To discard it, remove this container with `{command}`, and start the service again. If the cluster has "
+        "other brokers, they must start empty too"
+    )
+
+
 def _use_anonymous_volume(usual: Path) -> None:
     """Records the node's roles, and links `usual` to the volume for scripts that look there. Raises OSError."""
     if is_inherited(VOLUME):
-        advice = "To start empty, run `docker compose up --force-recreate --renew-anon-volumes`"
-        print(f"pykbroker: this container continues with the data of an earlier one. {advice}", file=sys.stderr)
+        print("pykbroker: this container continues with the data of an earlier one", file=sys.stderr)
     # There may be several lines, because kafka-storage may run with other variables than the broker.
     if _roles() not in (recorded := _recorded_roles()):
         (VOLUME / _ROLES_FILE).write_text("\n".join([*recorded, _roles()]))
@@ -133,18 +162,37 @@ def _changed_roles() -> str | None:
     return f"it was written by {recorded[-1]}" if recorded and _roles() not in recorded else None
 
 
-def describe_unwritable(directory: str) -> str | None:
-    """Returns a message if this user can neither write to `directory` nor create it."""
-    existing = next(path for path in (Path(directory), *Path(directory).parents) if os.path.exists(path))
-    if not directory.startswith("/") or os.access(existing, os.W_OK | os.X_OK):
+def _describe_unusable(directory: Path) -> str | None:
+    return _describe_zookeeper_data(directory) or _describe_unwritable(directory)
+
+
+def _describe_zookeeper_data(directory: Path) -> str | None:
+    if not has_zookeeper_data(str(directory)):
         return None
-    if is_read_only(existing):
-        return f"this user cannot write to {existing}, because it is mounted read-only. Mount it read-write"
-    # A folder above the data directory may have the user's other files.
-    chown = f"chown {'-R ' * (existing == Path(directory))}{system.user()} {existing}"
+    point = mount_point_of(directory.resolve())
     return (
-        f"this user cannot write to {existing}. Run `docker compose run --rm --no-deps --user 0 SERVICE {chown}`, or "
-        f'run the container as that directory\'s owner with user: "{existing.stat().st_uid}"'
+        f"Kafka wrote {directory} in ZooKeeper mode. pykbroker cannot use it, because the topics' metadata is in "
+        "ZooKeeper. To start empty without deleting that data, mount a new volume at "
+        f"{directory if point == Path('/') else point} in place of the current one. In Compose, write a new volume "
+        "name with that path in this service's volumes, and add the name to the top-level volumes"
+    )
+
+
+def _describe_unwritable(directory: Path) -> str | None:
+    """Returns a message if this user cannot create `directory`, write to it or lock it."""
+    existing = next(path for path in (directory, *directory.parents) if os.path.exists(path))
+    # Every user may write to a new volume, but not to the files that an earlier user has left there.
+    blocked = directory / LOCK if os.access(existing, os.W_OK | os.X_OK) else existing
+    if blocked != existing and (not os.path.exists(blocked) or os.access(blocked, os.W_OK)):
+        return None
+    if is_read_only(blocked):
+        return f"this user cannot write to {blocked}, because it is mounted read-only. Mount it read-write"
+    if existing != directory and mount_point_of(existing) == Path("/"):
+        return f"this user cannot write to {existing}, so it cannot create {directory}. Set KAFKA_LOG_DIRS={VOLUME}"
+    files = " and its files" if existing == directory else ""  # a folder above may have the user's other files
+    return (
+        f'this user cannot write to {blocked}. Run the container as its owner with user: "{blocked.stat().st_uid}", '
+        f"or make user {system.user()} the owner of {existing}{files}"
     )
 
 
@@ -173,7 +221,12 @@ def _on_users_volumes(default: Path, mounts: dict[Path, bool], ids: dict[str, st
         directory
         for directory, top in candidates
         if any(directory.is_relative_to(mount) and mount.is_relative_to(top) for mount in users)
+        if not is_read_only(directory) or _may_have_data(directory)
     ]
+
+
+def _may_have_data(directory: Path) -> bool:
+    return has_data(directory) or (os.path.isdir(directory) and not os.access(directory, os.X_OK))
 
 
 def _wurstmeisters(ids: dict[str, str]) -> Path:
@@ -187,11 +240,11 @@ def _wurstmeisters(ids: dict[str, str]) -> Path:
         if not os.access(directory, os.X_OK):  # it may be this node's, so the start must fail
             return directory
         stored = stored_ids(directory)
+        if not has_data(directory) or has_zookeeper_data(str(directory)) or _other_id(stored, ids):
+            continue
         if "node.id" in ids:
-            if has_data(directory) and not _other_id(stored, ids):
-                return directory
-        # Apache Kafka's directories from ZooKeeper mode have no node.id. Of each node, only the newest one counts.
-        elif "node.id" in stored and stored["node.id"] not in seen and not _other_id(stored, ids):
+            return directory
+        if "node.id" in stored and stored["node.id"] not in seen:  # of each node, only the newest directory counts
             seen.add(stored["node.id"])
             if _claim(directory):
                 return directory

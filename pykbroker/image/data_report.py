@@ -14,6 +14,7 @@ from pathlib import Path
 from pykbroker.config.errors import ConfigError
 from pykbroker.image import data_directory, mounts
 from pykbroker.image.data_directory import META, has_data, warn
+from pykbroker.log.directory.log_dir import has_zookeeper_data
 
 _EDIT, _DOWN = "`docker compose up` after an edit", "`docker compose down`"
 
@@ -23,7 +24,7 @@ def report(settings: Mapping[str, str], *, has_options: bool = False) -> list[st
     names = f"{settings.get('log.dirs') or settings.get('log.dir', '')},{settings.get('metadata.log.dir', '')}"
     paths = (Path(os.path.realpath(name.strip())) for name in names.split(",") if name.strip())
     points = mounts.mount_points()
-    holders = {path: max(filter(path.is_relative_to, points), default=Path("/")) for path in paths}
+    holders = {path: mounts.mount_point_of(path) for path in paths}
     unused = [volume for volume in mounts.volumes() if points.get(volume) and volume not in holders.values()]
     warnings = []
     for directory, holder in holders.items():
@@ -66,7 +67,7 @@ def _name_other_data(empty: list[Path]) -> None:
     places = {place for place in places if any(map(place.is_relative_to, mounts.volumes()))}
     patterns = (META, f"*/{META}", f"*/*/{META}")
     files = {place / name for place in places for pattern in patterns for name in glob(pattern, root_dir=place)}
-    for other in sorted(file.parent for file in files):
+    for other in sorted(file.parent for file in files if not has_zookeeper_data(str(file.parent))):
         node = data_directory.stored_ids(other).get("node.id", "unknown")
         advice = f"To use that data, set KAFKA_LOG_DIRS={other}, with the node id and the other settings that it had"
         # The broker would take this directory for a partition of the topic "data", and set it aside.

@@ -10,7 +10,18 @@ _OF_THE_SYSTEM = ("/proc", "/sys", "/dev", "/run")
 
 def mount_points() -> dict[Path, bool]:
     """Returns for each mount point whether it is the user's. If not, it is an anonymous volume."""
-    return {point: not re.search(r"/[0-9a-f]{64}(/_data)?$", fields[3]) for point, fields in _entries().items()}
+    anonymous = anonymous_volumes()
+    return {point: point not in anonymous for point in _entries()}
+
+
+def anonymous_volumes() -> dict[Path, str]:
+    """Returns Docker's name for each anonymous volume, by mount point."""
+    matches = {point: re.search(r"/([0-9a-f]{64})(/_data)?$", fields[3]) for point, fields in _entries().items()}
+    return {point: match[1] for point, match in matches.items() if match}
+
+
+def mount_point_of(path: Path) -> Path:
+    return max(filter(path.is_relative_to, _entries()), default=Path("/"))
 
 
 def in_memory() -> set[Path]:
@@ -29,9 +40,8 @@ def volumes() -> list[Path]:
 
 
 def is_read_only(path: Path) -> bool:
-    entries = _entries()
-    point = max(filter(path.is_relative_to, entries), default=None)
-    return point is not None and entries[point][5].startswith("ro")
+    fields = _entries().get(mount_point_of(path))
+    return fields is not None and fields[5].startswith("ro")
 
 
 def _entries() -> dict[Path, list[str]]:

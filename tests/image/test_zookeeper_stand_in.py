@@ -8,12 +8,19 @@ from pathlib import Path
 import pytest
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.config.sources.environment import ALONE_REASON_VARIABLE
+from pykbroker.ids import Uuid
 from pykbroker.image import zookeeper
 from pykbroker.image.zookeeper import member, settings
 from pykbroker.image.zookeeper.broker_ids import BrokerIds
 from pykbroker.image.zookeeper.health import admin_handler
 from pykbroker.image.zookeeper.link import parse_connect
 from pykbroker.image.zookeeper.metadata_copy import History
+from pykbroker.log.directory.log_dir import METADATA_DIRECTORY, MetaProperties, write_meta_properties
+from pykbroker.log.files import Files
+from pykbroker.raft import control
+from pykbroker.raft.quorum import quorum_state
+from pykbroker.raft.quorum.voter_set import VoterNode, to_record
 
 
 @pytest.mark.parametrize(
@@ -195,6 +202,29 @@ def test_a_new_broker_without_zookeeper_exits_and_writes_nothing(
         with pytest.raises(ConfigError, match=cause):
             member.join({}, written | {"zookeeper.connection.timeout.ms": "0"})
     assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("is_dynamic", [False, True])
+@pytest.mark.parametrize("voters", [(1,), (9,), (1, 2)])
+def test_only_the_only_voter_was_its_own_controller(
+    voters: tuple[int, ...], is_dynamic: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(member, "configure", lambda: None)
+    monkeypatch.setattr(member._Session, "_keep_open", lambda *_: None)
+    write_meta_properties(Files(), str(tmp_path), MetaProperties("cluster", 1, Uuid.random()))
+    (log := tmp_path / METADATA_DIRECTORY).mkdir()
+    records = [(control.LEADER_CHANGE, control.leader_change(voters[0], voters))]
+    records += control.voters_change(1, to_record(map(VoterNode, voters))) if is_dynamic else []
+    (log / f"{0:020}.log").write_bytes(control.control_batch(records, base_offset=0, epoch=1, timestamp=0))
+    quorum_state.write(str(log), quorum_state.QuorumState(voters[0], 1, voters=voters, version=int(is_dynamic)))
+    environ: dict[str, str] = {}
+    written = {"zookeeper.connect": "127.0.0.1", "log.dirs": str(tmp_path)}
+    if voters == (1,):
+        member.join(environ, written)
+        assert "was its own controller" in environ[ALONE_REASON_VARIABLE]
+    else:
+        with pytest.raises(ConfigError, match=f"KRaft cluster with controllers? {', '.join(map(str, voters))}, and"):
+            member.join(environ, written)
 
 
 @pytest.mark.parametrize(("command", "status"), [("ruok", b"200"), ("other", b"404")])

@@ -9,10 +9,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.image.zookeeper.link import Link
-from pykbroker.raft.snapshots.snapshot import find_snapshots
+from pykbroker.raft import control
+from pykbroker.raft.snapshots.snapshot import find_snapshots, read_quorum
 from pykbroker.record.batch import iterate_batches
+from pykbroker.record.reader import iterate_records
 
 # The epoch of a log's last batch, and the offset after that batch. A newer copy has a greater position.
 CopyPosition = tuple[int, int]
@@ -49,6 +51,20 @@ def read_history(log: Path) -> History:
                 epoch = header.partition_leader_epoch
                 ends[epoch] = max(header.next_offset, ends.get(epoch, 0))
     return History(ends, is_trimmed=bool(segments) and int(segments[0].stem) > 0)
+
+
+def dynamic_voters(log: Path) -> tuple[int, ...]:
+    """Returns the ids of the last voters in a metadata log. A static quorum stores none there. Raises OSError."""
+    quorum = control.Quorum()
+    with suppress(FileNotFoundError, KafkaError, MalformedFrame):  # the broker reports damage when it opens the log
+        for snapshot in find_snapshots(str(log))[-1:]:
+            quorum = read_quorum(str(log / snapshot.file_name))
+        for segment in sorted(log.glob("*.log")):
+            data = segment.read_bytes()
+            for header, position in iterate_batches(data):
+                for record in iterate_records(data, position) if header.is_control else ():
+                    quorum = control.quorum_after(quorum, control.control_type(record.key), record.value or b"")
+    return () if quorum.voters is None else tuple(quorum.voter_set)
 
 
 def duplicate(log: Path, target: Path) -> None:

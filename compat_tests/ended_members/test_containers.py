@@ -233,7 +233,7 @@ def test_a_member_that_has_reconnected_is_not_judged_by_its_earlier_connection(a
     assert app.is_kept()
 
 
-@pytest.mark.parametrize("reply", [None, "SERVFAIL", "REFUSED", "GARBAGE"])
+@pytest.mark.parametrize("reply", [pytest.param(None, marks=pytest.mark.full), "SERVFAIL", "REFUSED", "GARBAGE"])
 def test_a_member_is_kept_until_the_hosts_name_server_gives_a_result(app, reply):
     app.names.host_replies[app.address] = reply
     app.stop()

@@ -112,20 +112,20 @@ def stack(request, engine, stacks):
 on_one_and_three = pytest.mark.parametrize("stack", [1, 3], indirect=True)
 
 
-@pytest.mark.parametrize("stack", [1, pytest.param(3, marks=full)], indirect=True)
+@full
+@on_one_and_three
 def test_restart(stack):
     app = Application(stack)
     with app.replaced():
         app.compose("restart")
 
 
-@full
-@on_one_and_three
+@pytest.mark.parametrize("stack", [1, pytest.param(3, marks=full)], indirect=True)
 def test_kill(stack):
-    app = Application(stack)
-    with app.replaced():
-        app.compose("kill")
-        app.compose("start")
+    app = Application(stack).identified()
+    assert app.members()
+    app.compose("kill")
+    eventually(app.members, set().__eq__, seconds=30)
 
 
 @full
@@ -229,3 +229,15 @@ def test_a_member_behind_an_unknown_relay_is_kept_only_while_that_relay_runs(sta
         app.close_connection()
     stack.compose("stop", "relay")
     eventually(app.members, set().__eq__, seconds=30)  # the manual names this case
+
+
+@full
+def test_a_member_is_removed_on_each_network_of_its_broker(engine, tmp_path):
+    with closing(Stack(engine, tmp_path, **VARIABLES)) as stack:
+        stack.networks["second"] = {}
+        stack.services["kafka1"]["networks"] = ["default", "second"]
+        stack.start()
+        for network in ("default", "second"):
+            app = Application(stack, networks=[network]).identified()
+            app.compose("kill")
+            eventually(app.members, set().__eq__, seconds=30)

@@ -10,11 +10,14 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+import psutil
+
 from compat_tests.diagnostics.every_client.programs import build
 from compat_tests.ended_members.streams_restarter import streams_restarter
-from tools.bench import broker_outage, loads
-from tools.bench.processes import PROCESS_TIMEOUT, Broker, Kafka
+from tools.bench import broker_outage, compose_restart, loads
+from tools.bench.processes import PROCESS_TIMEOUT, ROOT, Broker, Kafka
 from tools.bench.wire import Wire, batch_of, produce_error, produce_frame
+from tools.image.trial import programs
 from tools.oracle.jars import SMALL, brief, jars
 
 NAME: Final = "restart"
@@ -24,10 +27,12 @@ PAUSE_SECONDS: Final = 1.0  # between a kill and a start by hand
 FIRST, KILLED, RELOADED = "first start, s", "kill adds, s", "reload adds, s"
 RESTARTED: Final = "restart adds, s"
 STREAMS_IN_JVM: Final = "Kafka Streams with a store, restarted in its JVM"
+COMPOSE: Final = "docker compose"
 TARGETS: Final = {
     **{f"{NAME}: {client} {figure}": "≤ 0.5 s" for client in CLIENTS for figure in (KILLED, RELOADED)},
     f"{NAME}: {STREAMS_IN_JVM} {RESTARTED}": "≤ 1 s",
     f"{NAME}: {broker_outage.NAME} {RESTARTED}": "≤ 1 s",
+    f"{NAME}: {COMPOSE} {RESTARTED}": "≤ 1 s",
 }
 Command = Sequence[str | Path]
 Row = Callable[[Broker, Path], dict[str, float]]  # gets a temporary folder, and returns its figures by name
@@ -38,6 +43,7 @@ def restart(broker: Broker, only: Sequence[str] = ()) -> dict[str, float]:
         **{client: partial(_killed_client, client) for client in CLIENTS},
         STREAMS_IN_JVM: _streams_in_its_jvm,
         broker_outage.NAME: _ended_during_outage,
+        COMPOSE: _in_compose,
     }
     figures: dict[str, float] = {}
     for name in only or rows:
@@ -65,6 +71,14 @@ def _streams_in_its_jvm(broker: Broker, folder: Path) -> dict[str, float]:
             time.sleep(RUN_SECONDS)
             application.close()
     _, first, restarted = seconds
+    return {FIRST: first, RESTARTED: restarted - first}
+
+
+def _in_compose(broker: Broker, folder: Path) -> dict[str, float]:
+    """Has figures only for this checkout, and only after `tools/dev.py image --prepare`."""
+    if isinstance(broker, Kafka) or Path(psutil.Process(broker.pid).cwd()) != ROOT or not programs.are_there():
+        return {}
+    first, restarted = compose_restart.first_and_restarted(folder)
     return {FIRST: first, RESTARTED: restarted - first}
 
 

@@ -1,32 +1,22 @@
-"""Measures what `docker compose restart` adds to a consumer's time to its first record, on a private Docker engine."""
+"""Measures a consumer's time to its first record in Compose, on a private Docker engine with this checkout's image."""
 
-import tempfile
 from contextlib import closing
 from pathlib import Path
-from typing import Final
 
 from compat_tests.image.application.stack import BOOTSTRAP, Stack, await_line
-from tools.image.trial import engine, programs
-
-FIGURE: Final = "docker compose restart adds, s"
+from tools.image.trial import engine
 
 
-def measure() -> dict[str, float]:
-    """Runs the image of this checkout. Returns no figure unless `tools/dev.py image --prepare` has been run."""
-    if not programs.are_there():
-        return {}
-    with (
-        engine.private() as docker,
-        tempfile.TemporaryDirectory(prefix="pykbroker-bench-") as folder,
-        closing(Stack(docker, Path(folder))) as stack,
-    ):
+def first_and_restarted(folder: Path) -> tuple[float, float]:
+    """Returns the seconds from the consumer's creation, at its first start and after `docker compose restart`."""
+    with engine.private() as docker, closing(Stack(docker, folder)) as stack:
         stack.start()
         for service in ("warm-up", "app"):  # the first one creates the offsets topic
             stack.add(service, "reader", service, BOOTSTRAP)
             stack.compose("up", "--detach", service)
             first = _first_record(stack, service)
         stack.compose("restart", "app")
-        return {FIGURE: _first_record(stack, "app") - first}
+        return first, _first_record(stack, "app")
 
 
 def _first_record(stack: Stack, service: str) -> float:

@@ -39,6 +39,7 @@ class Stack:
     def __init__(self, engine: Engine, folder: Path, brokers: int = 1, **variables: str) -> None:
         self.engine, self.folder, self.name = engine, folder, unique_name()
         self.brokers = [f"kafka{number}" for number in range(1, brokers + 1)]
+        self.networks: dict[str, Any] = {}  # besides the default one
         self._copy_sources()
         self.services = {name: self._broker(name, variables) for name in self.brokers}
 
@@ -62,7 +63,8 @@ class Stack:
 
     def compose(self, *arguments: str) -> None:
         file = self.folder / "compose.json"
-        file.write_text(json.dumps({"name": self.name, "services": self.services}), encoding="utf-8")
+        document = {"name": self.name, "services": self.services, "networks": self.networks}
+        file.write_text(json.dumps(document), encoding="utf-8")
         done = self.engine.run("docker", "compose", f"--file={file}", *arguments)
         assert done.returncode == 0, done.stdout + done.stderr
 

@@ -80,6 +80,7 @@ def test_fork_during_the_outage_is_a_known_hole(scene):
     await_removal(member)
 
 
+@pytest.mark.full
 def test_static_member_that_ends_while_the_broker_is_down_is_kept(scene):
     member, witness = remembered_pair(scene, "classic", "one")
     scene.kafka.kill()

@@ -103,6 +103,7 @@ def test_killed_member_is_removed_with_tls(scene):
     eventually(lambda: [each for each in kafka.events() if "Kafka would keep" in each.text], seconds=30)
 
 
+@pytest.mark.full
 def test_disconnected_member_is_kept_with_tls(scene):
     kafka = scene.kit(tls=True)
     scene.authority = (kafka.client_config()["ssl.ca.location"],)

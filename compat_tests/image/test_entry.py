@@ -76,7 +76,7 @@ def test_the_container_starts_from_a_mounted_project(container: Container) -> No
         assert "pykbroker up" not in message
     edit = ["sh", "-c", "echo [topics.refunds] >> /etc/pykbroker/project/pykbroker.toml"]
     assert container.docker.exec_run(edit, user="root").exit_code == 0
-    assert "`docker restart CONTAINER`" in container.run("cd /etc/pykbroker/project && pykbroker apply", 1)
+    assert "restart the container" in container.run("cd /etc/pykbroker/project && pykbroker apply", 1)
     container.docker.restart(timeout=100)
     assert "refunds" in container.run("kafka-topics --bootstrap-server localhost:9092 --list")
     container.run("pykbroker topics alter bills -c retention.ms=-1 && pykbroker why")

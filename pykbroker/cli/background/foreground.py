@@ -46,15 +46,14 @@ def _describe(broker: BrokerProcess) -> str:
 
 
 def _in_container(broker: BrokerProcess, command: str) -> str:
-    restart = "`docker restart CONTAINER` on the host"
-    edits = f"To add the project's new topics, schemas and settings, run {restart}. {_ALTER}"
+    edits = f"To add the project's new topics, schemas and settings, restart the container. {_ALTER}"
     return {
         "status": f"{_CHECK} {edits}" if broker.folder else _CHECK,
         "apply": edits if broker.folder else "It has no project: `pykbroker help containers` shows how to mount one.",
-        "logs": "To see its log, run `docker logs CONTAINER` on the host.",
-        "restart": f"To restart it, run {restart}.",
+        "logs": "Its log is the container's log, which you can read on the host.",
+        "restart": "To restart it, restart the container.",
         "reset": "To start over, replace the container, and delete the volume or mounted folder that has this data.",
-        "down": "To stop it, run `docker stop CONTAINER` on the host.",
+        "down": "To stop it, stop the container.",
         "env": "Give that address to the clients in this container.",
     }[command]
 

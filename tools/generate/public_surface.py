@@ -156,7 +156,8 @@ def _settings() -> Iterator[str]:
     for table, annotation in inspect.get_annotations(definitions).items():
         if annotation == Final[dict[str, definitions.Row]]:
             yield from (f"setting {table.lower()} {name}" for name in getattr(definitions, table))
-    without_definition = (known_names.CREATE_TOPICS, *known_names.EMULATION_SETTINGS, *known_names._OF_AUTHORIZER)
+    own = known_names.CREATE_TOPICS, known_names.LOST_DIRECTORIES, *known_names.EMULATION_SETTINGS
+    without_definition = (*own, *known_names._OF_AUTHORIZER)
     yield from (f"setting broker {name}" for name in without_definition)
 
 

@@ -252,7 +252,6 @@ def test_a_share_group_has_finished_the_aborted_records_that_its_leader_has_skip
     history.write(2)
     history.create_group("share")
     admin.alter_configs(history.client, ConfigResourceType.GROUP, name, {"share.isolation.level": "read_committed"})
-    history.finish([0, 1])
     producer = Producer({"bootstrap.servers": kit.bootstrap_servers, "transactional.id": name, "retry.backoff.ms": 10})
     producer.list_topics(name, 60)
     producer.init_transactions(60)
@@ -262,7 +261,7 @@ def test_a_share_group_has_finished_the_aborted_records_that_its_leader_has_skip
     producer.abort_transaction(60)
     kit.records(name)  # waits for the marker
     history.write(3)
-    history.finish([3, 4, 5])
+    history.finish([0, 1, 3, 4, 5])  # in one fetch, so that the stored start offset stays before the aborted record
     assert "1 record would be skipped\n" in command(f"groups reset {name} --shift-by=1 --dry-run")[1]
     [move] = kit._call(changing.plan_shift, name, 1).moves
     assert (move.old, move.new, move.again, move.skipped) == (6, 7, 0, 1)

@@ -4,6 +4,7 @@ from typing import NamedTuple
 
 from pykbroker.diagnostics.requests import Peer
 from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.protocol.sentinels import LATEST
 
 
 class Start(NamedTuple):
@@ -12,6 +13,7 @@ class Start(NamedTuple):
     `reset` is LATEST or EARLIEST, or None if the consumer started at a committed offset. `member` is the member id if
     another broker coordinates the group. `committed` is the group's offset soon after the start, in that case or if
     the consumer `has_reconnected`. Some clients reconnect at each seek, to cancel the fetch that is waiting.
+    `log_start` is the partition's first offset. `is_ambiguous`: it has listed both ends of an empty partition.
     """
 
     group: str
@@ -23,6 +25,12 @@ class Start(NamedTuple):
     member: str = ""
     committed: int = -1
     has_reconnected: bool = False
+    log_start: int = 0
+    is_ambiguous: bool = False
+
+    def leaves_deleted(self, committed: int) -> bool:
+        """Returns whether the consumer has gone to the end, because the records at `committed` have been deleted."""
+        return self.reset == LATEST and 0 <= committed < self.log_start
 
 
 class Identified(NamedTuple):

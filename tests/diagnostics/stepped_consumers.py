@@ -31,13 +31,13 @@ class Processes:
         return {addresses: {Holder(port, "app")} for addresses, port in ports.items()}
 
 
-class _Unavailable(Exception):
+class Unavailable(Exception):
     """A request has failed, and the next step repeats it."""
 
 
 def _checked(response):
     if response.error_code:
-        raise _Unavailable
+        raise Unavailable
     return response
 
 
@@ -66,7 +66,7 @@ class SteppedConsumer:
         for leader in set(leaders.values()):
             try:
                 self._read(leader, [number for number in leaders if leaders[number] == leader])
-            except _Unavailable:
+            except Unavailable:
                 self._leaders, failed = {}, True
         return not failed
 
@@ -76,7 +76,7 @@ class SteppedConsumer:
                 self._heartbeat()
                 if self.fetches and not (self._leaders and self._leaders.keys() >= set(self.owned)):
                     self._find_leaders()
-            except _Unavailable:
+            except Unavailable:
                 self._coordinator = None
             else:
                 return True
@@ -101,7 +101,7 @@ class SteppedConsumer:
 
     def _ask(self, broker, request, version, purpose="data"):
         if broker is None or broker < 0:
-            raise _Unavailable
+            raise Unavailable
         try:
             if (key := (broker, purpose)) not in self._connections:
                 self._connections[key] = RawClient(self._addresses[broker - 1], self.client_id)
@@ -109,16 +109,16 @@ class SteppedConsumer:
         except (ConnectionClosed, ConnectionError) as error:
             if connection := self._connections.pop(key, None):
                 connection.close()
-            raise _Unavailable from error
+            raise Unavailable from error
 
     def _ask_coordinator(self, request, version):
         return self._ask(self._coordinator, request, version, "group")
 
     def _ask_any(self, request, version):
         for broker in range(1, len(self._addresses) + 1):
-            with suppress(_Unavailable):  # the next broker may be running
+            with suppress(Unavailable):  # the next broker may be running
                 return self._ask(broker, request, version)
-        raise _Unavailable
+        raise Unavailable
 
     def _find_leaders(self):
         request = MetadataRequest([MetadataRequestTopic(name=self._topic)], allow_auto_topic_creation=False)
@@ -153,7 +153,7 @@ class SteppedConsumer:
 
     def _read(self, leader, numbers):
         if leader is None:
-            raise _Unavailable
+            raise Unavailable
         if new := [number for number in numbers if number not in self._positions]:
             self._start(leader, new)
         if self._lists_ends:

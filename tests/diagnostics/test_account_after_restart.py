@@ -5,7 +5,7 @@ from math import inf
 import pytest
 
 from pykbroker.diagnostics.clients.combining import account_of
-from pykbroker.diagnostics.clients.model import BrokerClients, Figure
+from pykbroker.diagnostics.clients.model import BrokerClients, Failure, Figure
 from tests.diagnostics.test_identity import connection, member, membership, reader
 
 RESTART = 100
@@ -61,3 +61,16 @@ def test_the_skip_of_one_group_is_not_counted_for_another_in_its_entry():
 def test_a_consumer_without_a_group_starts_at_the_end_if_it_lists_it_only_before(earlier, listed_at, is_reset):
     found = entries(*earlier, at_end(110, listed_at=listed_at), has_restarted=not earlier)
     assert found[0].text.startswith("no group: started at the end of t, after 3 records") == is_reset
+
+
+def test_a_member_whose_fetches_have_all_failed_is_not_said_not_to_fetch():
+    joined = connection(1, groups=[membership("g", 1)._replace(assigned=[("t", 0)])])
+    failing = reader(2)._replace(reads=[], errors=[Failure("Fetch", "OFFSET_OUT_OF_RANGE", "t", False)])
+    assert not [each.text for each in entries(joined, failing, has_restarted=False) if "did not fetch" in each.text]
+
+
+@pytest.mark.parametrize(("assignments", "claim"), [(0, "before it had partitions"), (1, "without leaving")])
+def test_nothing_is_denied_of_a_member_that_was_here_before_the_restart(assignments, claim):
+    left = connection(50, 150, groups=[membership("g", 50)._replace(assignments=assignments)])
+    assert claim in entries(left, has_restarted=False)[0].text
+    assert claim not in entries(left)[0].text

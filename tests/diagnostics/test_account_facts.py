@@ -111,7 +111,7 @@ def test_a_member_may_leave_on_the_connection_of_its_transactions(kafka, connect
     assert producer.end(commit=True) == 0
     (text,) = (text for text in texts(kafka) if "the group" in text)
     assert text.endswith("left the group, but is still connected")
-    assert "committed no transaction" not in text
+    assert "worked with" not in text
 
 
 def test_a_subscription_is_named_if_the_client_or_its_group_knows_other_topics(kafka, connect):

@@ -8,11 +8,15 @@ import pytest
 
 from pykbroker.cli.main import main
 from pykbroker.client import Client, admin
+from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from pykbroker.protocol.messages.leave_group import LeaveGroupRequest
+from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
+from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchRequestTopic
 from pykbroker.protocol.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
+from pykbroker.protocol.sentinels import EARLIEST, LATEST
 from pykbroker.testing import KafkaBroker
 from tests.coordinator.group.classic.test_adaptive_delay import DELAY, assignment, subscription
 from tests.diagnostics.stepped_consumers import Processes, SteppedConsumer
@@ -55,6 +59,21 @@ def test_the_advised_reset_moves_only_the_unnoticed_partitions():
         advised = shlex.split(re.findall(r"`pykbroker (.*?)`", event.text)[0])
         assert main([*advised, "--yes", "-b", kafka.bootstrap_servers]) == 0
         assert kafka.committed("g", "t") == {1: 0, 2: 0}
+
+
+@pytest.mark.parametrize(("listed", "is_advised"), [([EARLIEST], False), ([LATEST], True), ([EARLIEST, LATEST], True)])
+def test_a_group_that_has_started_at_the_beginning_is_not_advised_to_reset(listed, is_advised):
+    with KafkaBroker(topics=["t"], settings={DELAY: 0}) as kafka, RawClient(kafka.bootstrap_servers) as client:
+        form_group(client, assignment("t"))
+        client.ask(OffsetFetchRequest("g", [OffsetFetchRequestTopic("t", [0])]), 5)
+        for timestamp in listed:
+            topic = ListOffsetsTopic("t", [ListOffsetsPartition(0, timestamp=timestamp)])
+            client.ask(ListOffsetsRequest(-1, topics=[topic]), 5)
+        client.ask(FetchRequest(topics=[FetchTopic("t", partitions=[FetchPartition(0, fetch_offset=0)])]), 12)
+        add_partitions(kafka, "t", 2)
+        kafka.produce("t", "x", partition=1)
+        [event] = open_events_after(kafka, 6)
+    assert ("groups reset" in event.text, "skips" in event.text) == (is_advised, is_advised)
 
 
 @pytest.mark.parametrize(

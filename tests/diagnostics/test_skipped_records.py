@@ -11,7 +11,9 @@ from pykbroker.cli.main import main
 from pykbroker.client import Client
 from pykbroker.client.admin import delete_records
 from pykbroker.ids import TopicPartition
+from pykbroker.protocol.sentinels import EARLIEST, LATEST
 from pykbroker.testing import KafkaBroker
+from tests.diagnostics.stepped_consumers import SteppedConsumer, Unavailable
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -97,6 +99,61 @@ def test_the_skip_after_a_purge_has_a_reset_that_works(brokers, protocol, reset)
         if brokers > 1:
             kafka.move_coordinator("g", kafka.leader("t") % brokers + 1)
         check(kafka, protocol, reset, 1, "The records at its offset had been deleted")
+
+
+class ResettingConsumer(SteppedConsumer):
+    """Leaves an offset that has been deleted with the requests of the client that its id names."""
+
+    def _start(self, leader, numbers):
+        super()._start(leader, numbers)
+        if self.client_id == "sarama":
+            self._list(leader, numbers, EARLIEST)
+        else:
+            with pytest.raises(Unavailable):
+                self._read(leader, numbers)
+        if self.client_id == "kafkajs":
+            self._commit(dict.fromkeys(numbers, -1))
+            super()._start(leader, numbers)
+        self._positions |= self._list(leader, numbers, self._reset)
+
+
+@pytest.mark.parametrize("client", ["sarama", "franz-go", "kafkajs"])
+@pytest.mark.parametrize("brokers", [1, pytest.param(3, marks=pytest.mark.full)])
+def test_each_way_to_leave_a_deleted_offset_gets_a_reset_of_all_skipped_partitions(brokers, client):
+    with KafkaBroker(brokers=brokers) as kafka:
+        kafka.create_topic("t", partitions=brokers)
+        run(kafka, "groups", "reset", "g", "t", "--to", "end", "--yes")
+        for value in ("purged", "waiting"):
+            run(kafka, "topics", "purge", "t", "--yes")
+            for number in range(brokers):
+                kafka.produce("t", value, partition=number)
+        with closing(ResettingConsumer(kafka, "g", client, "t", reset=LATEST, commits=False)) as member:
+            eventually(lambda: member.step() and member.owned)
+            [event] = eventually(lambda: member.step() and skips(kafka), describe=kafka.report)
+            assert "The records at its offset had been deleted" in event.text
+            assert f"groups reset g t -p {','.join(map(str, range(brokers)))} --to start" in event.text
+            assert "did not fetch" not in kafka.report()
+            # The fetches after the failed one are in the account.
+            eventually(lambda: member.step() and "started at the end of t" in kafka.report(), describe=kafka.report)
+
+
+def test_markers_and_aborted_records_are_not_counted_as_skipped():
+    with KafkaBroker(topics=["t"]) as kafka:
+        producer = Producer(kafka.client_config() | {"transactional.id": "shop", "retry.backoff.ms": 10})
+        producer.list_topics("t", 60)
+        producer.init_transactions(60)
+        for end in (producer.commit_transaction, producer.abort_transaction, producer.commit_transaction):
+            producer.begin_transaction()
+            producer.produce("t", "v")
+            assert producer.flush(60) == 0
+            end(60)
+        eventually(lambda: len(kafka.records("t")) == 2)
+        with closing(SteppedConsumer(kafka, "g", "app", "t", reset=LATEST)) as member:
+            eventually(lambda: member.step() and member.owned)
+            kafka.events()
+            kafka.clock.advance(seconds=6)
+            [event] = eventually(lambda: skips(kafka), describe=kafka.report)
+    assert "skips 2 older records" in event.text
 
 
 def test_a_group_that_is_newer_than_the_partition_may_intend_its_start():

@@ -225,11 +225,10 @@ def test_an_unknown_name_is_reported_as_possibly_known_to_a_stopped_broker():
     assert "has not responded may know it" in _unknown("other", "The cluster", report, is_remembered=False)
 
 
-def test_a_transaction_is_not_called_uncommitted_if_its_coordinator_may_be_the_stopped_broker():
+def test_a_transaction_is_not_called_uncommitted_because_its_coordinator_may_have_restarted():
     transactions = Transactions("x", committed=0, aborted=0, is_open=False)
-    assert [*text._transactions(transactions, "")] == ["committed no transaction with transactional.id x"]
-    assert [*text._transactions(transactions, " at this broker")] == ["worked with transactional.id x"]
-    [clause] = text._transactions(transactions._replace(committed=2), " at this broker", has_absent=True)
+    assert [*text._transactions(transactions, is_partial=False)] == ["worked with transactional.id x"]
+    [clause] = text._transactions(transactions._replace(committed=2), is_partial=True)
     assert clause == "committed at least 2 transactions with transactional.id x"
 
 

@@ -48,6 +48,8 @@ def note_sample(sampled: SampledResponse, view: View) -> None:
     for entry in error_rows(sampled):
         if (key, entry.code) not in _STEPS:
             history.on_error(key, entry.code, entry.topic(view))
+        if entry.code == ErrorCode.OFFSET_OUT_OF_RANGE:
+            history.max_fetched = 0  # so that the next fetch is searched for the partition's start
     if key == ApiKey.LIST_OFFSETS:
         _note_times(history, sampled)
     elif key in (ApiKey.METADATA, ApiKey.FIND_COORDINATOR) and sampled.response is not None:

@@ -142,6 +142,9 @@ def _explained(start: Start, stranger: _Stranger, committed: int) -> Start | Non
     group, member, _ = stranger.claim
     if stranger.has_reconnected and committed >= 0:
         return start._replace(group=group, reset=None, member=member, committed=committed, has_reconnected=True)
+    if stranger.is_new and (start.offset < start.log_start or start.leaves_deleted(committed)):
+        # KafkaJS removes an offset that is out of range, so `committed` may be negative by now.
+        return start._replace(group=group, member=member, committed=committed)
     # Without a recent assignment, the consumer may only continue here, and have listed the end for its lag.
     reset = start.reset if stranger.is_new and not 0 <= committed <= start.offset else None
     if committed < 0 and reset is None:

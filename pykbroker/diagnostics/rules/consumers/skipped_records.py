@@ -76,6 +76,11 @@ class SkippedRecords:
         is_suspect = growth and start.reset == LATEST and is_first_leader
         if is_suspect and self._has_unread(start, start.offset, positions, view):
             self._suspects[key] = _Skip(start, start.offset, view.now, view.time_of_day, growth)
+        if start.leaves_deleted(start.committed):
+            self._reached[key] = start.committed
+            if self._has_unread(start, start.offset, positions, view):
+                self._skips[key] = _Skip(start, start.offset, view.now, view.time_of_day, None)
+                self._suspects.pop(key, None)
         self._reach(key, start.offset)
 
     def fetched(self, start: Start, fetched: Fetched, positions: Positions, view: View) -> None:
@@ -99,14 +104,11 @@ class SkippedRecords:
 
     def _has_unread(self, start: Start, end: int, positions: Positions, view: View) -> bool:
         """Returns whether the log has records before `end`, and the group has not been seen to fetch any of them."""
-        ends, read = view.offsets(start.partition), positions.read_of(start)
-        if ends is None or read is None or not self._reached.get(_key(start), 0) <= ends[0] < end:
-            return False
-        if not _has_records_before(end, start, view):
+        ends = view.offsets(start.partition)
+        if ends is None or not self._reached.get(_key(start), 0) <= ends[0] < end:
             return False
         # The samples may lack the fetches that got the records, but the connection's history has them.
-        ranges = [*(read.earlier or {}).items(), *([(read.first, read.latest)] if read.latest else [])]
-        return not any(first < end and readable_end > ends[0] for first, (_, _, readable_end) in ranges)
+        return not positions.has_been_sent(start, ends[0], end) and _has_records_before(end, start, view)
 
     def findings(self, view: View) -> Findings:
         self._check_suspects(view)
@@ -161,13 +163,18 @@ def _finding(subject: tuple[str, str, bool], skips: list[_Skip], view: View) -> 
     numbers = sorted(skip.start.partition.partition for skip in skips)
     where = words.names(f"{topic}-{number}" for number in numbers)
     cause = "The records at its offset had been deleted" if was_deleted else "It had no offset in a new partition"
+    # `why` shows only one broker's diagnosis, so its reset must cover what the other leaders may have seen.
+    first = min(skip.growth.earlier_count if skip.growth else 0 for skip in skips)
+    partitions = view.broker.image.topics.by_name[topic].partitions
+    elsewhere = {
+        number for number, each in partitions.items() if number >= first and each.leader != view.broker.node_id
+    }
     text = (
         f"Group {words.name(group)} skipped the records that were in {where} at {skips[0].time_of_day}. {cause}, and "
         "it moved to the end, as it does with auto.offset.reset=latest. To read them, and the later records again, "
-        f"{reset_to_start_advice(group, topic, numbers)}."
+        f"{reset_to_start_advice(group, topic, sorted({*numbers, *elsewhere}))}."
     )
-    # `why` shows only one broker's diagnosis for a group and a topic.
-    if any(each.leader != view.broker.node_id for each in view.broker.image.topics.by_name[topic].partitions.values()):
-        text += " Then check again, because other brokers may have seen it skip further partitions."
+    if elsewhere.difference(numbers):
+        text += " The command includes other brokers' partitions, because the group may have skipped those too."
     text += " To prevent this, set auto.offset.reset=earliest."
     return Finding(subject, text, "warning", group, topic, skips[0].start.peer.client, may_be_cause=False)

@@ -19,12 +19,14 @@ from pykbroker.diagnostics.starts import Start
 from pykbroker.diagnostics.view import View
 from pykbroker.events.topics import PartitionsAdded
 from pykbroker.ids import Uuid
-from pykbroker.state.topics import led_logs
+from pykbroker.state.model import Count
+from pykbroker.state.topics import RecordCounter, count_from, led_logs
 from pykbroker.text import words
 
 _QUIET = 5.0  # seconds
 # This limit bounds the periodic check, which reads the end offset of every partition for every waiting group.
 _MAX_WAITING_GROUPS = 20
+_MAX_HEADERS = 2000  # batch headers that one sweep may read
 
 
 @dataclass
@@ -59,7 +61,7 @@ class StartsAtEnd(PositionRule):
     def started(self, start: Start, view: View) -> None:
         name, number = start.partition
         key, topic = (start.group, name), view.broker.image.topics.get(name)
-        if start.committed > start.offset:  # the group has been sent records since, and may have listed the end for lag
+        if _may_continue(start, view):  # it may have listed the end for its lag
             start = start._replace(reset=None)
         self._skipped.started(start, self.positions, view)
         if (waiting := self._waiting.get(key)) and waiting.is_reported:
@@ -89,6 +91,7 @@ class StartsAtEnd(PositionRule):
 
     def sweep(self, view: View) -> Findings:
         yield from self._skipped.findings(view)
+        counter = RecordCounter(view.broker, _MAX_HEADERS)
         for key, waiting in list(self._waiting.items()):
             if not waiting.is_reported and all(map(self._skipped.covers, waiting.starts.values())):
                 del self._waiting[key]
@@ -99,8 +102,10 @@ class StartsAtEnd(PositionRule):
                     del self._waiting[key]
                 yield Over(key)
                 continue
-            starts = waiting.starts.values()
-            skipped = sum(max(0, start.offset - now[0]) for start in starts if (now := view.offsets(start.partition)))
+            for _ in counter.catch_up(key[1]):
+                pass
+            count = Count.total(_records_before(start, view) for start in waiting.starts.values())
+            skipped = count.records
             waiting.has_new_records = waiting.has_new_records or self._has_new_records(key, waiting, skipped, view)
             if (not skipped) if waiting.is_reported else waiting.has_new_records:
                 del self._waiting[key]
@@ -108,7 +113,7 @@ class StartsAtEnd(PositionRule):
             elif skipped:
                 is_checked = not waiting.has_other_leaders or waiting.checked_at >= waiting.since + _QUIET
                 waiting.is_reported |= is_checked and view.now - waiting.since >= _QUIET
-                yield _finding(key, waiting, skipped)
+                yield _finding(key, waiting, count)
 
     def _has_gone(self, waiting: _Waiting, view: View) -> bool:
         return not any(self.is_connected(start.peer, view.now) for start in waiting.starts.values())
@@ -119,6 +124,14 @@ class StartsAtEnd(PositionRule):
             return True
         has_moved = not _own_ends(topic, view).items() <= waiting.ends.items()
         return has_moved or (skipped > 0 and not _is_quiet_elsewhere(group, topic, waiting, view))
+
+
+def _may_continue(start: Start, view: View) -> bool:
+    """Returns whether the group has been sent records since, or may have read those before from an earlier leader."""
+    if start.member and start.leaves_deleted(start.committed):
+        replica = view.broker.replicas.find(*start.partition)
+        return replica is None or replica.epoch_start_offset > start.log_start
+    return start.committed > start.offset
 
 
 def _continue(waiting: _Waiting, start: Start, offset: int) -> None:
@@ -132,12 +145,23 @@ def _continue(waiting: _Waiting, start: Start, offset: int) -> None:
     waiting.starts[number] = start._replace(offset=min(offset, first.offset))
 
 
-def _finding(key: tuple[str, str], waiting: _Waiting, skipped: int) -> Finding:
+def _records_before(start: Start, view: View) -> Count:
+    if (replica := view.broker.replicas.find(*start.partition)) is None or start.offset <= replica.log.log_start_offset:
+        return Count()
+    first = replica.log.log_start_offset
+    every, later = count_from(replica.log, first), count_from(replica.log, start.offset)
+    if every.is_exact and later.is_exact:
+        return Count(every.records - later.records)
+    return Count(start.offset - first, is_exact=False)
+
+
+def _finding(key: tuple[str, str], waiting: _Waiting, skipped: Count) -> Finding:
     group, topic = key
     is_partial = len(waiting.starts) < len(waiting.ends) or waiting.has_other_leaders
+    number = f"{'at least ' if is_partial else ''}{words.count(skipped.records, 'older record')}"
     text = (
         f"Group {words.name(group)} began at the end of {words.name(topic)} and skips "
-        f"{'at least ' if is_partial else ''}{words.count(skipped, 'older record')} "
+        f"{number if skipped.is_exact else 'the older records'} "
         "(auto.offset.reset=latest). To read from the start, stop the group and reset its offsets, "
         "or use a new group.id with auto.offset.reset=earliest."
     )

@@ -8,9 +8,11 @@ Kafka Streams needs more than to notice new partitions, so it gets the note of g
 
 from typing import TYPE_CHECKING
 
+from pykbroker.diagnostics.positions import EARLIEST, PositionRule
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
+from pykbroker.diagnostics.rule import Finding, Findings, Over
 from pykbroker.diagnostics.rules.consumers.grown_inputs import GrownInputs
+from pykbroker.diagnostics.starts import Start
 from pykbroker.diagnostics.view import View
 from pykbroker.errors import MalformedFrame
 from pykbroker.events.topics import PartitionsAdded
@@ -29,20 +31,26 @@ MAX_GROUPS_PER_SWEEP = 10  # groups whose assignments one sweep decodes
 ASSIGNING_ALL = frozenset(("range", "roundrobin", "sticky", "cooperative-sticky", "RoundRobinAssigner"))
 
 
-class UnnoticedTopic(Rule):
-    EVENTS = (PartitionsAdded,)
+class UnnoticedTopic(PositionRule):
+    EVENTS = (*PositionRule.EVENTS, PartitionsAdded)
     CAUSED_BY = ("dead_member",)
 
     def __init__(self) -> None:
+        super().__init__()
+        self._resets: Recent[str, int] = Recent()  # where each group has last started without an offset
         # The key is the group, its generation and the id of one of its members.
         self._known: Recent[tuple[str, int, str], dict[str, int]] = Recent()
         self._open_subjects: list[tuple[str, str]] = []
         self._grown_inputs = GrownInputs()
 
     def on_event(self, event: object, view: View) -> Findings:
-        assert isinstance(event, PartitionsAdded)
-        self._grown_inputs.add(event, view)
-        return ()
+        if isinstance(event, PartitionsAdded):
+            self._grown_inputs.add(event, view)
+        return super().on_event(event, view)
+
+    def started(self, start: Start, view: View) -> None:
+        if start.reset is not None and not start.is_ambiguous:
+            self._resets[start.group] = start.reset
 
     def sweep(self, view: View) -> Findings:
         yield from self._grown_inputs.findings(view)
@@ -81,7 +89,7 @@ class UnnoticedTopic(Rule):
                     "leader's topics. Give each subscription its own group.id. Another cause is old metadata. "
                 )
             text += "Clients look for changes at their start, and every 5 min by default (metadata.max.age.ms)."
-            text += _skip_warning(seen, name, new)
+            text += _outlook(seen, name, new, self._resets.get(group))
             if not known:
                 text += " To avoid this, create the topic before its consumers start."
             if not known and _zookeeper_mode_differs(view):
@@ -91,11 +99,13 @@ class UnnoticedTopic(Rule):
             yield Finding((group, name), text, group=group, topic=name, after=CERTAIN_AFTER, ends_cured=True)
 
 
-def _skip_warning(seen: GroupView, topic: str, new: range) -> str:
+def _outlook(seen: GroupView, topic: str, new: range, last_reset: int | None) -> str:
     """Advises a reset of only the partitions without an offset, because the group would repeat the others' records."""
     numbers = [number for number in new if TopicPartition(topic, number) not in seen.committed]
     if not numbers:
         return " Restart the consumers to end the wait."
+    if last_reset == EARLIEST:  # if its setting has changed since, skipped_records.py gives the reset
+        return " With auto.offset.reset=earliest, which fits its earlier start, the group then reads these records."
     selection = [] if numbers == list(range(new.stop)) else ["-p", ",".join(map(str, numbers))]
     reset = command("groups reset", [seen.name, topic], [*selection, "--to", "start"])
     return (

@@ -9,7 +9,7 @@ const RULES = {
   idle_member: "member without partitions",
   stuck_record: "stuck on a record",
   no_commits: "never commits",
-  unnoticed_topic: "missed a new topic or partition",
+  unnoticed_topic: "has not noticed a new topic or partition",
   open_transaction: "blocked by a transaction",
   dead_member: "member exited without leaving",
   offset_beyond_end: "offset past the end",

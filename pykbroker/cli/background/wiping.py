@@ -27,11 +27,6 @@ _THREADS = 16  # some file systems wait for the disk at each deletion
 # Seconds to wait for a directory's lock. The brokers of a killed supervisor hold theirs for a moment.
 _LOCK_TIMEOUT = 15.0
 _METADATA = "__cluster_metadata-0"
-# The files of a partition or the metadata log. A further suffix marks one that is being written or replaced.
-_LOG_FILES = (
-    r"(\d{20}(-\d{10})?\.(log|index|timeindex|txnindex|snapshot|checkpoint)|saved-\d+-[0-9a-f]{8}\.zip"
-    r"|partition\.metadata|leader-epoch-checkpoint|quorum-state|lost-end|set-aside|acknowledged-end)(\.[\w.-]+)?"
-)
 
 
 def check(folder: Folder, directories: Sequence[str]) -> None:
@@ -92,7 +87,11 @@ def _is_node(directory: str, name: str) -> bool:
 
 
 def _data(directory: str) -> list[str]:
-    names = (name for name in os.listdir(directory) if is_broker_data(directory, name) or _is_partial(directory, name))
+    names = (
+        name
+        for name in os.listdir(directory)
+        if name == log_dir.RESTORED or is_broker_data(directory, name) or _is_partial(directory, name)
+    )
     return [os.path.join(directory, name) for name in names if not _is_node(directory, name)]
 
 
@@ -147,7 +146,7 @@ def _delete(path: str) -> None:
         return
     # A broker takes any folder with a name such as backup-2024 for a partition, so the folder may be the user's.
     names = os.listdir(native(path))
-    own = [name for name in names if re.fullmatch(_LOG_FILES, name) or is_desktop_file(name)]
+    own = [name for name in names if re.fullmatch(log_dir.LOG_FILES, name) or is_desktop_file(name)]
     # The files that identify the folder go last, so that the next reset completes an interrupted one.
     for name in sorted(own, key=lambda name: name in PARTITION_MARKS):
         system.delete(os.path.join(path, name))

@@ -48,6 +48,13 @@ MADE_BY_UP = ".pykbroker_up"
 LAST_START = ".pykbroker_setup"
 # This file names a log's old and new directory while set_aside.py moves its files.
 RENAME_JOURNAL = ".pykbroker_rename"
+# This empty file shows that a snapshot was unpacked here, and that no start has prepared it for clients yet.
+RESTORED = ".pykbroker_restored"
+# The files of a partition or the metadata log. A further suffix marks one that is being written or replaced.
+LOG_FILES = (
+    r"(\d{20}(-\d{10})?\.(log|index|timeindex|txnindex|snapshot|checkpoint)|saved-\d+-[0-9a-f]{8}\.zip"
+    r"|partition\.metadata|leader-epoch-checkpoint|quorum-state|lost-end|set-aside|acknowledged-end)(\.[\w.-]+)?"
+)
 LOCK = ".lock"
 EPHEMERAL_PREFIX = "pykbroker-tmp-"
 DELETE_SUFFIX = "-delete"

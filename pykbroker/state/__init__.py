@@ -8,6 +8,7 @@ shift     moves a group's offset by a number of records
 previews  whether the facts behind a preview still apply when the user confirms it
 deleting  what a glob matches, and the side effects of a purge
 replicas  the advice for a new topic with more replicas than brokers
+trace     the timeline of one id through all topics, with the groups' commits
 topics    reads topics, offsets and record counts from a broker
 groups    reads groups of every type from a broker's coordinator
 

@@ -7,6 +7,7 @@ found     a record as a search returns it
 search    one bounded step of a search through all partitions, by timestamp
 types     the types that a project declares for its topics' keys and values
 decoded   decodes the records of a search with the registry's schemas, and filters them by text and field
+trace     follows one id through all topics
 read      whole topics in order of arrival: records and the waits for records
 sending   encodes batches and sends them to the leaders
 write     produce and fill

@@ -86,6 +86,23 @@ class RecordFilter:
         return False
 
 
+class IdFilter(RecordFilter):
+    """Matches the records that may have an id. The caller decodes and checks them."""
+
+    def __init__(self, text: str) -> None:
+        from pykbroker.serde.filtering.id_matcher import IdMatcher
+
+        super().__init__(None, text)
+        self._matcher = IdMatcher(text)
+
+    def may_match(self, data: bytes) -> bool:
+        return self._matcher.search.may_be_in(data)
+
+    def matches(self, record: BatchRecord) -> bool:
+        parts = [record.key, record.value, *(content for _, content in record.headers)]
+        return any(map(self._matcher.may_be_in_part, filter(None, parts)))
+
+
 def _with_length(key: bytes) -> bytes:
     length = bytearray()
     write_varint(length, len(key))

@@ -11,7 +11,7 @@ from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.records.found import UNCUT, FoundRecord, found_record
 from pykbroker.admin.records.reader import PartitionReader
-from pykbroker.admin.records.scanner import Hit, Query, RecordFilter, Scanner
+from pykbroker.admin.records.scanner import Hit, IdFilter, Query, RecordFilter, Scanner
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.pending import Turn, in_thread
 from pykbroker.serde.filtering.notice import Notice
@@ -39,7 +39,7 @@ class Search(NamedTuple):
     For `schema_signs`, `clue` and `other_key`, see RecordFilter. `where` is a field filter; see Query.
     Only filtered_step() applies `shown_key`, which replaces `key` if it cannot be compared as bytes. It decodes the
     keys if `has_key_schemas`. With `is_limit_per_broker`, a step may have more records than `limit`, and so discards
-    few of those that the brokers have sent.
+    few of those that the brokers have sent. `traced_id` replaces `key` and `text`; see IdFilter.
     """
 
     topic: str
@@ -60,6 +60,7 @@ class Search(NamedTuple):
     shown_key: bytes | None = None
     has_key_schemas: bool = False
     is_limit_per_broker: bool = False
+    traced_id: str = ""
 
 
 class Bounds(NamedTuple):
@@ -280,6 +281,8 @@ async def _merge_partitions(
 ) -> list[Mark]:
     sign = 1 if search.oldest_first else -1
     record_filter = RecordFilter(search.key, search.text, search.schema_signs, search.clue, search.other_key)
+    if search.traced_id:
+        record_filter = IdFilter(search.traced_id)
     queue: list[tuple[int, int]] = []
 
     def enqueue(number: int, cursor: _Cursor) -> None:

@@ -13,6 +13,7 @@ Brokers:
   serve, demo                run a broker (the default); run a shop to play with
   up, down, restart, reset   start in the background; stop; both; delete data
   status, apply, logs, env   its state; apply project edits; its log; variables
+  snapshot                   save its whole state as a file; restore it
   cluster                    control brokers of --brokers N; remove brokers
   run, kits                  run tests on a temporary broker; serve test kits
   sdk                        copy the Java, Go or Node package into a project
@@ -38,6 +39,7 @@ COMMANDS = {
     "restart": "cli.background.commands:restart",
     "apply": "cli.background.commands:apply",
     "reset": "cli.background.commands:reset",
+    "snapshot": "cli.background.commands:snapshot",
     "status": "cli.background.commands:status",
     "logs": "cli.background.commands:logs",
     "env": "cli.background.commands:env",

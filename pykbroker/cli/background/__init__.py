@@ -1,8 +1,9 @@
 """The broker that `pykbroker up` runs in the background, and its folder .pykbroker in the checkout.
 
-commands        the options of up, down, restart, reset, apply, status, logs and env
+commands        the options of up, down, restart, reset, snapshot, apply, status, logs and env
 starting        up, restart and down
 resetting       reset; wiping deletes the data
+snapshots/      snapshot
 status          status, and the report that the other commands share
 differences     shows how the broker differs from its project, and applies the project
 expiring        finds the records that a start with a shorter retention would delete

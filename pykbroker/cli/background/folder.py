@@ -9,6 +9,8 @@ private.json     the path of the folder that has the secrets
 declared.json    the topics, topic configs and subjects that the project has declared
 last-project.json  the settings and ports of the last project file
 last-stop.json   why the last broker has stopped
+last-restore.json  the last restored snapshot, and a hash of the data after that restore
+snapshots/       the files of `pykbroker snapshot`
 broker.log       the log
 """
 
@@ -30,11 +32,14 @@ from pykbroker.text.advice import Target
 
 T = TypeVar("T")
 POLL_INTERVAL = 0.01
-DECLARED, LAST_PROJECT = "declared.json", "last-project.json"
+DECLARED, LAST_PROJECT, SNAPSHOTS = "declared.json", "last-project.json", "snapshots"
 _UNFINISHED_RESET = "last-reset-unfinished.json"
 _HELD_TIMEOUT = 5.0
 _STATE, _COMMAND_LOCK, _IGNORE = "broker.json", "command.lock", ".gitignore"
-_OWN_NAMES = r"data|cluster|broker\..*|command\.lock|\.gitignore|(options|private|declared|last-.*)\.json.*|checkout-.*"
+_OWN_NAMES = (
+    r"data|cluster|snapshots|broker\..*|command\.lock|\.gitignore"
+    r"|(options|private|declared|last-.*)\.json.*|checkout-.*"
+)
 
 
 class State(NamedTuple):
@@ -201,6 +206,26 @@ class Folder:
             os.close(os.open(self.file(_UNFINISHED_RESET), os.O_WRONLY | os.O_CREAT, 0o666))
         elif self.has_unfinished_reset:
             os.unlink(self.file(_UNFINISHED_RESET))
+
+    def note_restore(self, step: str, commands: Mapping[str, str | None]) -> None:
+        """Notes an unfinished restore durably, with the commands that repeat it ("again") and undo it ("back")."""
+        self.write(_UNFINISHED_RESET, {"step": step, **commands})
+        system.sync_directory(self.path)
+
+    def unfinished(self) -> dict[str, Any]:
+        """Returns what note_restore() has stored for a restore that is unfinished."""
+        is_restore = self.has_unfinished_reset and os.path.getsize(self.file(_UNFINISHED_RESET))
+        return self.read(_UNFINISHED_RESET) if is_restore else {}
+
+    def unfinished_change(self) -> str | None:
+        """Returns why the data must not be used, if a reset or a restore was interrupted."""
+        if not self.has_unfinished_reset:
+            return None
+        if not (note := self.unfinished()):
+            reset = self.command("reset")
+            return f"a reset was interrupted, so only a part of the data is left. Run `{reset}` to finish it"
+        back = f", or `{note['back']}` to return to the state before it" if note.get("back") else ""
+        return f"a restore was interrupted while {note.get('step')}. Run `{note.get('again')}` to finish it{back}"
 
     def withdraw(self) -> None:
         with suppress(FileNotFoundError):  # the folder has been moved or deleted

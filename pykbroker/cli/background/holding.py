@@ -83,6 +83,8 @@ class Holder(logging.Handler):
             status, down = map(folder.command, ("status", "down"))
             raise StartError(f"{folder.broker_name} is already running: `{status}` shows it, and `{down}` stops it")
         held.callback(os.close, lock)
+        if problem := folder.unfinished_change():
+            raise StartError(problem)
         self._lock = os.fstat(lock)
         accept_stop_requests(folder.broker_lock)
         self._pulse = held.enter_context(socket.create_server(("127.0.0.1", 0)))

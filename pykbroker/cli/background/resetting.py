@@ -21,7 +21,7 @@ def reset(folder: Folder, options: Namespace) -> None:
         raise Failure(f"{foreground.rejection(folder, 'reset') or unused} Nothing was changed.")
     folder = starting.as_started(folder)
     directories = _directories(folder)
-    _check_expected(folder, directories)
+    check_expected(folder, directories, "reset")
     wiping.check(folder, directories)
     starting.check_start(folder, is_reset=True)
     where = _where(folder, directories)
@@ -40,7 +40,7 @@ def reset(folder: Folder, options: Namespace) -> None:
             control.kill(folder, locks)
         elif state is not None:
             control.stop(folder)
-        had_changelog = _has_changelog(directories)
+        had_changelog = has_changelog(directories)
         wiping.wipe(directories, lambda: folder.note_reset(is_finished=False))
         folder.note_reset(is_finished=True)
         folder.forget_declarations()
@@ -64,12 +64,12 @@ def reset(folder: Folder, options: Namespace) -> None:
     starting.show_started(folder, options, state, condition, is_new=True)
 
 
-def _has_changelog(directories: Sequence[str]) -> bool:
+def has_changelog(directories: Sequence[str]) -> bool:
     """Returns whether a broker, or a cluster's broker in a subfolder, has a changelog topic of Kafka Streams."""
     return any(any(Path(path).glob(f"{below}*-changelog-[0-9]*")) for path in directories for below in ("", "*/"))
 
 
-def _check_expected(folder: Folder, directories: Sequence[str]) -> None:
+def check_expected(folder: Folder, directories: Sequence[str], command: str) -> None:
     """Raises Failure if the command has only fallen back on the default directory, and others' data may be there."""
     if not folder.is_default or folder.is_named or os.environ.get(PROJECT_VARIABLE, "").strip():
         return
@@ -77,7 +77,7 @@ def _check_expected(folder: Folder, directories: Sequence[str]) -> None:
     if is_other_repository or any(map(projects_of, directories)):
         raise Failure(
             f"there is no project file here, so this would delete the shared data {_where(folder, directories)}. "
-            "If you mean that, run `pykbroker reset --no-project`. Nothing was changed."
+            f"If you mean that, run `pykbroker {command} --no-project`. Nothing was changed."
         )
 
 
@@ -85,12 +85,7 @@ def _directories(folder: Folder) -> list[str]:
     """Returns the next start's directories, and the checkout's. Raises Failure, or ConfigError if it would fail."""
     with starting.as_broker(folder, *starting.last_start(folder)) as start:
         directories = [os.path.abspath(path) for path in serve_config.data_directories(start)]
-    state = folder.state()
-    if state is not None and state.pid is not None and directories != list(map(folder.absolute, state.directories)):
-        raise Failure(
-            f"the broker's data is in {status.places(folder, state)}, but its settings now name another place: "
-            f"run `{folder.command('restart')}` first. Nothing was changed."
-        )
+    starting.check_same_place(folder, directories)
     own = [own_directory(folder.checkout, is_cluster=is_cluster) for is_cluster in (False, True)]
     # The checkout's folder can also have data of starts with other options.
     return list(dict.fromkeys([*directories, *(path for path in own if path and os.path.lexists(path))]))

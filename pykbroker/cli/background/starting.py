@@ -277,20 +277,36 @@ def restart(folder: Folder, options: Namespace) -> None:
             raise Failure("another command has started the broker with --ephemeral meanwhile. Nothing was changed.")
         known, environ = last_start(folder)
         stored, _ = remembered.load(folder)
-        check_start(folder)
-        _reject_harmful_differences(folder, state)
-        if topics := _shrinking_topics(folder, known, environ):
-            steps = [f"`{folder.command('down')}`"] * (state is not None) + [f"`{folder.command('up')} --yes`"]
-            raise Failure(
-                f"the retention is shorter than at the last start, so the broker would delete records of "
-                f"{words.names(topics)}. To accept that, run {words.listed(steps)}. Nothing was changed."
-            )
+        check_restart(folder, known, environ)
         if state is not None:
             control.stop(folder)
             _mention_lost_data(state)
         state = control.start_again(folder, known, let_others_in, environ)
     _mention_dropped_ephemeral(folder, stored, known)
     show_started(folder, options, state, "is ready")
+
+
+def check_restart(folder: Folder, known: Remembered, environ: Mapping[str, str]) -> None:
+    """Raises Failure if the same broker would not start again, or would then delete records."""
+    state = folder.state()
+    check_start(folder)
+    _reject_harmful_differences(folder, state)
+    if topics := _shrinking_topics(folder, known, environ):
+        steps = [f"`{folder.command('down')}`"] * (state is not None) + [f"`{folder.command('up')} --yes`"]
+        raise Failure(
+            f"the retention is shorter than at the last start, so the broker would delete records of "
+            f"{words.names(topics)}. To accept that, run {words.listed(steps)}. Nothing was changed."
+        )
+
+
+def check_same_place(folder: Folder, directories: list[str]) -> None:
+    """Raises Failure if a broker runs with other data than `directories`, which are those of the next start."""
+    state = folder.state()
+    if state is not None and state.pid is not None and directories != list(map(folder.absolute, state.directories)):
+        raise Failure(
+            f"the broker's data is in {status.places(folder, state)}, but its settings now name another place: "
+            f"run `{folder.command('restart')}` first. Nothing was changed."
+        )
 
 
 def check_start(folder: Folder, *, is_reset: bool = False) -> None:

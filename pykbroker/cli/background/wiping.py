@@ -1,4 +1,4 @@
-"""Deletes a broker's data for `pykbroker reset`. Certificates, client files and all unknown files stay."""
+"""Deletes a broker's data for a reset or a restore. Certificates, client files and all unknown files stay."""
 
 import os
 import re
@@ -6,7 +6,7 @@ import stat
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 
 from pykbroker import system
 from pykbroker.cli.background.folder import POLL_INTERVAL, Folder, is_locked
@@ -52,15 +52,27 @@ def node_locks(directory: str) -> list[str]:
     return [os.path.join(node, log_dir.LOCK) for node in _nodes(directory)[1:]]
 
 
+def has_data(directory: str) -> bool:
+    """Returns whether wipe() would delete anything. Raises OSError."""
+    return os.path.isdir(directory) and any(map(_data, _nodes(directory)))
+
+
+@contextmanager
+def locked(directories: Sequence[str]) -> Iterator[list[str]]:
+    """Keeps brokers out, and yields the directories and their nodes' folders. Raises Failure or OSError."""
+    nodes = [node for directory in filter(os.path.isdir, directories) for node in _nodes(directory)]
+    with ExitStack() as held:
+        for node in nodes:
+            held.callback(_lock(node).release)
+        yield nodes
+
+
 def wipe(directories: Sequence[str], on_begin: Callable[[], None]) -> None:
     """Deletes the data of a stopped broker, after it has called `on_begin`.
 
     Raises Failure if another broker uses it, or OSError.
     """
-    nodes = [node for directory in filter(os.path.isdir, directories) for node in _nodes(directory)]
-    with ExitStack() as held:
-        for node in nodes:
-            held.callback(_lock(node).release)
+    with locked(directories) as nodes:
         on_begin()
         # The metadata goes first, so that a start rejects the rest of an interrupted reset instead of serving it.
         paths = [path for node in nodes for path in _data(node)]

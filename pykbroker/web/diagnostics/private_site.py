@@ -10,7 +10,7 @@ import trio
 # Imported here, in a worker thread, so that get_cluster() need not import it on the event loop.
 import pykbroker.admin.local.assembly  # noqa: F401
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.recent_clients import assigned_partitions
+from pykbroker.admin.recent_clients import assigned_partitions, whole_account
 from pykbroker.admin.rpc.remote import execute
 from pykbroker.web.api.health import ReadinessChecks
 from pykbroker.web.diagnostics.project_routes import project_routes
@@ -25,6 +25,7 @@ def open_site(token: str, get_cluster: Callable[[], Cluster], accepts_calls: boo
     cluster = get_cluster()
     routes = [*diagnostic_routes(cluster), Route("GET", "/api/unready_brokers", partial(_unready_brokers, cluster))]
     routes += [*project_routes(cluster), Route("GET", "/api/assigned_partitions", partial(_assigned, cluster))]
+    routes.append(Route("GET", "/api/connected_clients", partial(_connected_clients, cluster)))
     if accepts_calls:
         routes.append(Route("POST", "/api/call", partial(_call, cluster)))
     # The body of a broker call has no size limit, because it may carry all records of a topic.
@@ -48,6 +49,12 @@ async def _unready_brokers(cluster: Cluster, request: Request) -> Response:
 async def _assigned(cluster: Cluster, request: Request) -> Response:
     """Returns what a group's consumers read with assign(), for `pykbroker groups reset`."""
     return json_response(await assigned_partitions(cluster, dict(parse_qsl(request.query)).get("group", "")))
+
+
+async def _connected_clients(cluster: Cluster, request: Request) -> Response:
+    """Returns the names of the connected clients, also of idle ones, for `pykbroker snapshot restore`."""
+    clients = (await whole_account(cluster)).clients
+    return json_response(sorted({client.name or client.host for client in clients if client.left_at is None}))
 
 
 async def _call(cluster: Cluster, request: Request) -> Response:

@@ -24,7 +24,7 @@ Topics and records (Kafka's scripts also run, as in pykbroker kafka-topics.sh):
   clone                      write a project with a cluster's topics and schemas
 Debugging:
   open                       open the web page in a browser
-  why, watch                 diagnose problems now, or as they happen
+  why, watch, trace          diagnose problems now, or live; follow one id
   wire                       decode, encode and show frames of Kafka's protocol
 Data directories:
   dump-log, check-dir        show their files; check them for corruption
@@ -56,6 +56,7 @@ COMMANDS = {
     "save": "cli.client.arguments.transfer:save",
     "load": "cli.client.arguments.transfer:load",
     "clone": "cli.client.arguments.transfer:clone",
+    "trace": "cli.client.arguments.records:trace",
     "why": "cli.why:why_main",
     "watch": "cli.why:watch_main",
     "cluster": "cli.cluster:main",

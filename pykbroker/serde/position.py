@@ -11,7 +11,8 @@ from typing import Literal, NamedTuple
 
 from pykbroker.text.duration import milliseconds
 
-FORMS = "start, end, an offset (1200), the last records (-10), an age (5m), a time (14:00) or a date (2026-03-01T14:00)"
+TIME_FORMS = "an age (5m), a time (14:00) or a date (2026-03-01T14:00)"
+FORMS = f"start, end, an offset (1200), the last records (-10), {TIME_FORMS}"
 _NUMBER = r"(-?)([0-9]{1,18}|[0-9]{1,3}(?:[,_][0-9]{3}){1,5})"
 _CLOCK = r"(?:(today|yesterday) ?)?(?:([0-9]{1,2}):([0-9]{2})(?::([0-9]{2})(?:[.,]([0-9]{1,6}))?)? ?(am|pm)?)?"
 _DAY = 86_400

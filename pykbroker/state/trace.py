@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from pykbroker.state.model import Group
-from pykbroker.text import words
+from pykbroker.text import globs, words
 
 if TYPE_CHECKING:
     from pykbroker.serde.filtering.id_matcher import Decode
@@ -14,6 +14,8 @@ if TYPE_CHECKING:
 MAX_RECORDS: Final = 1000
 MAX_VALUE_CHARACTERS: Final = 2000
 _MAX_NAMED_GAPS: Final = 10
+NO_LEADER: Final = "it has no leader"
+NO_COORDINATOR: Final = "a coordinator is not running"
 
 
 class GroupCommit(NamedTuple):
@@ -84,6 +86,13 @@ class Tracer:
         self.is_cut = False
         self._unread: dict[tuple[str, str | None, int | None], Unread] = {}
 
+    def choose_topics(self, glob: str, topics: Iterable[str]) -> list[str]:
+        """Returns the topics that match, and notes each glob that matches none. Raises UnsupportedGlob."""
+        names, unmatched = globs.select(glob, topics, is_for_topics=True)
+        for name in unmatched if glob != "*" else ():
+            self.note(Unread("topic", name, "it does not exist, is internal, or is hidden by ACLs"))
+        return names
+
     def add(self, record: "Record", decode: "Decode", transaction: str | None = None) -> bool:
         """Keeps the record if it has the id. Returns whether it was kept."""
         if self.is_cut:
@@ -147,10 +156,10 @@ def _commit(group: Group, record: TracedRecord) -> GroupCommit:
 
 def start_time(text: str) -> int:
     """Returns the milliseconds since 1970 for an age, a time of day or a date. Raises ValueError."""
-    from pykbroker.serde.position import parse
+    from pykbroker.serde.position import TIME_FORMS, parse
 
     if (position := parse(text, time.time(), None)).kind != "time":
-        raise ValueError(f"{text!r} is not a time: give an age (5m), a time (14:00) or a date (2026-03-01T14:00)")
+        raise ValueError(f"{text!r} is not a time: give {TIME_FORMS}")
     return position.number
 
 

@@ -19,8 +19,7 @@ from pykbroker.pending import in_thread
 from pykbroker.serde.framing import schema_keys
 from pykbroker.serde.record import Record
 from pykbroker.state.model import Group
-from pykbroker.state.trace import Trace, TracedRecord, Tracer, Unread, gaps_of, start_time
-from pykbroker.text import globs
+from pykbroker.state.trace import NO_COORDINATOR, NO_LEADER, Trace, TracedRecord, Tracer, Unread, gaps_of, start_time
 
 _STEP_RECORDS = 4000
 
@@ -76,12 +75,10 @@ async def find_trace(
     at = None if start is None else (f"@{start_time(start):018}", 0.0, 0, ())
     # The commits are read first, so that the search sees all that a group has written before its commit.
     groups = await _groups(cluster, tracer)
-    chosen = globs.select(topics, await cluster.brokers.call_any(topic_names), is_for_topics=True)
-    for glob in chosen.unmatched if topics != "*" else ():
-        tracer.note(Unread("topic", glob, "no topic has such a name"))
-    await wait_for_markers(cluster, chosen.names)
+    chosen = tracer.choose_topics(topics, await cluster.brokers.call_any(topic_names))
+    await wait_for_markers(cluster, chosen)
     first = Search("", at=at, oldest_first=True, limit=_STEP_RECORDS, traced_id=text, is_limit_per_broker=True)
-    unfinished = {topic: first._replace(topic=topic, low={}, high={}) for topic in chosen.names}
+    unfinished = {topic: first._replace(topic=topic, low={}, high={}) for topic in chosen}
     absent: dict[str, list[int]] = {}
     searched = 0
 
@@ -97,7 +94,7 @@ async def find_trace(
             unfinished[topic] = search._replace(low=low, high=high)
             if not (result.left or result.absent):
                 del unfinished[topic]
-            on_progress(Progress(len(chosen.names) - len(unfinished), len(chosen.names), searched, len(tracer.records)))
+            on_progress(Progress(len(chosen) - len(unfinished), len(chosen), searched, len(tracer.records)))
             if not result.left:
                 return
 
@@ -113,7 +110,7 @@ async def find_trace(
     await after_election(cluster, search_all)
     for topic in unfinished:
         for number in absent.get(topic, ()):
-            reason = "it has no leader" + ", or its leader was started separately" * bool(cluster.other_brokers)
+            reason = NO_LEADER + ", or its leader was started separately" * bool(cluster.other_brokers)
             tracer.note(Unread("partition", topic, reason, number))
     return tracer.trace(groups, len(absent), searched)
 
@@ -129,7 +126,7 @@ async def _groups(cluster: Cluster, tracer: Tracer) -> list[Group]:
 
     await wait_for_markers(cluster, [GROUP_METADATA_TOPIC])
     if not await after_election(cluster, read_all):
-        reason = "a coordinator is not running" + ", or was started separately" * bool(cluster.other_brokers)
+        reason = NO_COORDINATOR + ", or was started separately" * bool(cluster.other_brokers)
         tracer.note(Unread("group", None, reason))
     for name in [name for name, group in groups.items() if group.type == "share"]:
         groups[name] = await describe_group(cluster, name) or groups[name]

@@ -15,7 +15,7 @@ records_end                 finds where the records of a partition end, for the 
 topics, groups, produce, consume, saving/   the commands
 clone/                      writes a project from a cluster
 removal/                    cluster remove
-records/                    the bounds of -o, --until and --peek; --repeat and --rate
+records/                    the bounds of -o, --until and --peek; --repeat and --rate; trace, and its id_reader
 reader, writer              consume and produce records
 destination, schema_source  the topic that produce and load write a file to, and its encoders
 source, template, screen    input files; the format of consume -f; tables and prompts

@@ -24,7 +24,14 @@ class Reader:
     or truncated, because the records up to `ends` no longer exist. A subclass may continue after such problems.
     """
 
-    def __init__(self, kafka: Kafka, ends: Offsets | None, isolation: str, reset: str = "earliest") -> None:
+    def __init__(
+        self,
+        kafka: Kafka,
+        ends: Offsets | None,
+        isolation: str,
+        reset: str = "earliest",
+        on_batch: reader.OnBatch | None = None,
+    ) -> None:
         self._client = kafka.clone(kafka.stall_timeout)
         self._reader = Consumer(
             self._client,
@@ -36,6 +43,7 @@ class Reader:
             on_change=self._follow,
             on_error=self._fail,
             on_damage=self._skip_batch,
+            on_batch=on_batch,
         )
         self._reset = reset
         self._has_end = ends is not None

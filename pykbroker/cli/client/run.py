@@ -20,6 +20,7 @@ _ROLES = {
     "produce:run": "producer",
     "saving.load:run": "producer",
     "consume:run": "consumer",
+    "records.trace:run": "consumer",
     "saving.save:run": "consumer",
     "clone.command:run": "consumer",
     "removal.command:run": "removal",

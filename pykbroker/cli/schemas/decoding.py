@@ -132,6 +132,11 @@ class Decoder:
         decoded = self.decoded(record, is_key)
         return decoded[0].encode() if decoded else with_letters((record.key if is_key else record.value) or b"")
 
+    def quietly_decoded(self, record: Record, is_key: bool, as_json: bool) -> Decoded:
+        """Decodes the key or the value, and leaves it to the caller to report a problem."""
+        data, (declared, lookup) = record.key if is_key else record.value, self._part(record, is_key)
+        return decode(data, record.headers, lookup, is_key=is_key, as_json=as_json, declared=declared)
+
     def _for_filter(self, record: Record, is_key: bool) -> Decoded:
         decoded = self._decode(record, is_key, self._part(record, is_key), is_typed=True)
         if decoded.has_schema or (decoded.problem and not self._filter.needs_schema(decoded, is_key=is_key)):

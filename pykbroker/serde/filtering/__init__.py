@@ -1,4 +1,4 @@
-"""The parts of serde/field_filter.py.
+"""The parts of serde/field_filter.py, and the search for an id.
 
 syntax      parses a filter into conditions
 literal     the readings of the text after an operator: a number, a time, a UUID
@@ -6,4 +6,6 @@ plain       decodes data without a schema quickly
 paths       finds the values at a path, and the names near a missing field
 comparison  compares a value with a literal in the value's type
 notice      what a filter reports to the user
+id_matcher  finds an id as the whole value of a key, a header or a field
+byte_search rules out from a batch's bytes that it has a string or an integer
 """

@@ -89,7 +89,9 @@ class IdMatcher:
         inner_keys = _inner_keys(data) if is_key else []
         if decoded.format not in (TEXT, BINARY):
             return list(self._paths(_without_window(decoded.value) if inner_keys else decoded.value)), None
-        if paths := [path for key in inner_keys for path in ([()] if key in self._whole else self._paths(key))]:
+        if not self._whole.isdisjoint(inner_keys):
+            return [()], None
+        if paths := [path for key in filter(_is_text, inner_keys) for path in self._paths(key)]:
             return paths, None
         if decoded.format == TEXT:  # a dead letter is often broken JSON
             if not is_key and self._word.search(decoded.value):
@@ -115,7 +117,7 @@ class IdMatcher:
                 try:
                     stack.append((path, json.loads(value)))
                 except (ValueError, RecursionError):
-                    if self._word.search(value):
+                    if value.lstrip().startswith("{") and self._word.search(value):
                         yield path
 
     def _is_id(self, value: Any) -> bool:

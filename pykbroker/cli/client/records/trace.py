@@ -1,0 +1,135 @@
+"""pykbroker trace."""
+
+from argparse import Namespace
+from contextlib import closing, suppress
+from datetime import datetime
+from typing import Any
+
+from pykbroker.cli.client import group_facts, topic_facts
+from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.records.id_reader import ISOLATION, IdReader, unread_of
+from pykbroker.cli.client.screen import Failure, remark, table
+from pykbroker.cli.common.output import as_json
+from pykbroker.cli.common.progress import shown_if_slow
+from pykbroker.cli.schemas.decoding import Decoder
+from pykbroker.cli.schemas.types import types_of
+from pykbroker.client import ClientError
+from pykbroker.client.offsets import END, START, Offsets, list_available_offsets
+from pykbroker.ids import TopicPartition
+from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, SCHEMAS_TOPIC
+from pykbroker.state.model import Group, Topic
+from pykbroker.state.trace import NO_COORDINATOR, GroupCommit, Trace, TracedRecord, Tracer, Unread, gaps_of
+from pykbroker.text import words
+
+_SHOWN_VALUE_CHARACTERS = 60
+
+
+def run(kafka: Kafka, options: Namespace) -> None:
+    trace = _search(kafka, options)
+    if options.json:
+        print(as_json(_plain(trace)))
+    elif trace.records:
+        table([("TIMESTAMP", "GAP", "RECORD", "FOUND IN", "GROUPS", "VALUE"), *map(_row, trace.records)])
+        if any(commit.is_past for record in trace.records for commit in record.groups):
+            remark('"past" means a commit after the record. The group may have processed it, or skipped it.')
+        if any(record.gap_ms == 0 for record in trace.records):
+            remark('"=" is the same timestamp, so the order is unknown. Kafka Streams copies the time of its input.')
+    searched = f"{words.count(trace.searched_offsets, 'offset')} of {words.count(trace.searched_topics, 'topic')}"
+    if gaps := gaps_of(trace):
+        for gap in gaps:
+            remark(gap)
+        advice = ". Narrow the search with --in, --topics or -o" * trace.is_cut
+        raise Failure(f"the trace is incomplete. It has searched {searched}{advice}")
+    if not trace.records:
+        raise Failure(f"{words.name(options.id)} was not found in {searched}")
+
+
+def _search(kafka: Kafka, options: Namespace) -> Trace:
+    tracer = Tracer(options.id, options.names or ())
+    # The commits are read first, so that the search sees all that a group has written before its commit.
+    groups = _groups(kafka, tracer)
+    known = topic_facts.find(kafka)
+    if any(own.leader < 0 for own in known.get(GROUP_METADATA_TOPIC, Topic("", True, {})).partitions.values()):
+        tracer.note(Unread("group", None, NO_COORDINATOR))
+    visible = [name for name, topic in known.items() if not topic_facts.is_hidden(topic) and name != SCHEMAS_TOPIC]
+    names = tracer.choose_topics(options.topics, visible)
+    partitions = [TopicPartition(name, number) for name in names for number in known[name].partitions]
+    ends = _offsets(kafka, partitions, END, tracer)
+    found = _offsets(kafka, list(ends), START if options.start is None else options.start, tracer)
+    starts = {partition: start for partition, start in found.items() if 0 <= start < ends[partition]}
+    with (
+        closing(Decoder(kafka, options, types_of(kafka, options, names, keys=True, values=True))) as decoder,
+        closing(IdReader(kafka, starts, ends, tracer, decoder.quietly_decoded)) as reader,
+        shown_if_slow("offsets", sum(ends[partition] - start for partition, start in starts.items())) as progress,
+    ):
+        reader.assign(starts)
+        while not reader.is_done:
+            reader.search_more()
+            progress.add(reader.passed)
+        return tracer.trace(groups, len(names), reader.searched_offsets)
+
+
+def _groups(kafka: Kafka, tracer: Tracer) -> list[Group]:
+    kafka.metadata([])  # fails if the whole cluster is unavailable
+    try:
+        groups = group_facts.find(kafka).values()
+    except ClientError as error:
+        tracer.note(Unread("group", None, str(error)))
+        return []
+    for group in groups:
+        if not group_facts.is_described(group):
+            tracer.note(Unread("group", group.name, "ACLs deny describing it"))
+    return list(filter(group_facts.is_described, groups))
+
+
+def _offsets(kafka: Kafka, partitions: list[TopicPartition], timestamp: int, tracer: Tracer) -> Offsets:
+    """Waits for leaders until the timeout, and then notes the partitions that have no offset."""
+    offsets: Offsets = {}
+    errors: dict[TopicPartition, ClientError] = {}
+
+    def attempt() -> None:
+        nonlocal errors
+        new, errors = list_available_offsets(kafka, list(errors) or partitions, timestamp, ISOLATION)
+        offsets.update(new)
+        for error in errors.values():
+            if error.is_retriable:
+                raise error
+
+    if partitions:
+        with suppress(ClientError):  # it is one of `errors`
+            kafka.retry(attempt, purpose="the leaders of the partitions")
+    for partition, error in errors.items():
+        tracer.note(unread_of(partition, error))
+    return offsets
+
+
+def _plain(value: Any) -> Any:
+    if isinstance(value, list):
+        return list(map(_plain, value))
+    return {name: _plain(inner) for name, inner in value._asdict().items()} if hasattr(value, "_asdict") else value
+
+
+def _row(record: TracedRecord) -> tuple[str, ...]:
+    topic, partition, offset, timestamp, gap_ms, found_in, transaction, groups, value = record
+    gap = "" if gap_ms is None else f"+{words.duration(gap_ms / 1000)}" if gap_ms else "="
+    states = [f"transaction {transaction.upper()}"] if transaction and transaction != "committed" else []
+    states += (_state(commit, offset) for commit in groups)
+    shown = "(tombstone)" if value is None else value[:_SHOWN_VALUE_CHARACTERS]
+    shown += "..." * (len(value or "") > _SHOWN_VALUE_CHARACTERS)
+    place = f"{topic}:{partition}:{offset}"
+    return _time(timestamp), gap, place, ",".join(found_in), "; ".join(states) or "no group", shown
+
+
+def _time(timestamp: int) -> str:
+    if timestamp >= 0:
+        with suppress(ValueError, OverflowError, OSError):  # a producer may write any number
+            return datetime.fromtimestamp(timestamp / 1000).isoformat(" ", "milliseconds")
+    return str(timestamp)
+
+
+def _state(commit: GroupCommit, offset: int) -> str:
+    name, is_past, committed, members = commit
+    if is_past:
+        return f"{words.name(name)} past"
+    where = "no commit" if committed is None else "at this record" if committed == offset else f"at {committed}"
+    return f"{words.name(name)} NOT PAST ({where}{'' if members else ', no members'})"

@@ -1,0 +1,202 @@
+"""`pykbroker trace` and the kit's trace(), which must agree."""
+
+import json
+import shlex
+from contextlib import closing
+from random import Random
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import (
+    AclBinding,
+    AclOperation,
+    AclPermissionType,
+    AdminClient,
+    ResourcePatternType,
+    ResourceType,
+)
+
+from pykbroker.cli.main import main
+from pykbroker.state import trace as timeline
+from pykbroker.testing import KafkaBroker
+from tests.support import traced_records
+from tests.support.seeds import seeds
+
+pytestmark = pytest.mark.slow
+CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
+
+
+@pytest.fixture(scope="module")
+def kit():
+    with KafkaBroker() as broker:
+        yield broker
+
+
+@pytest.fixture
+def cli(capfd, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+    def run(kit, line, code=0):
+        try:
+            returned = main(["trace", "-b", kit.bootstrap_servers, *shlex.split(line)])
+        except SystemExit as error:
+            returned = error.code
+        output = capfd.readouterr()
+        assert returned == code, output
+        return output
+
+    return run
+
+
+def producer(kit, **settings):
+    return Producer({"bootstrap.servers": kit.bootstrap_servers, "linger.ms": 100, **settings})
+
+
+def commit(kit, group, topic, offset):
+    with closing(Consumer({"bootstrap.servers": kit.bootstrap_servers, "group.id": group})) as consumer:
+        consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
+
+
+def as_json(records):
+    return [{**record._asdict(), "groups": [each._asdict() for each in record.groups]} for record in records]
+
+
+def write_generated(kit, random, topic, maker):
+    """Returns the places and the transaction of each record that has the id, by partition and offset."""
+    truth = {}
+    kit.create_topic(topic, partitions=3)
+    for outcomes in [None, None], ["committed", "aborted", "committed", "open"]:
+        settings = {"transactional.id": topic} if outcomes[0] else {}
+        writer = producer(kit, **settings, **{"compression.type": random.choice(CODECS)})
+        if settings:
+            writer.init_transactions()
+        for outcome in outcomes:
+            if outcome:
+                writer.begin_transaction()
+            for _ in range(random.randint(10, 25)):
+                key, value, headers, found_in = maker.record(rate=0.1)
+
+                def note(error, message, found=(found_in, outcome)):
+                    assert error is None
+                    if found[0]:
+                        truth[message.partition(), message.offset()] = found
+
+                stamp = random.randint(1, 50) + 4 * 10**12
+                writer.produce(topic, value, key, random.randrange(3), note, timestamp=stamp, headers=headers)
+            assert writer.flush(60) == 0
+            if outcome in ("committed", "aborted"):
+                (writer.commit_transaction if outcome == "committed" else writer.abort_transaction)()
+    return truth
+
+
+@pytest.mark.parametrize("seed", seeds(1))
+@pytest.mark.parametrize(("brokers", "kinds"), [(1, 2), pytest.param(3, 7, marks=pytest.mark.full)])
+def test_the_command_and_the_kit_find_the_generated_records(cli, seed, brokers, kinds):
+    random = Random(seed)
+    with KafkaBroker(brokers=brokers, settings={"log.message.timestamp.after.max.ms": 2**62}) as kit:
+        avro = kit.register_schema("a", traced_records.AVRO)
+        protobuf = kit.register_schema("p", traced_records.PROTOBUF)
+        for number, wanted in enumerate(random.sample(traced_records.ids(random), kinds)):
+            topic = f"t{number}"
+            truth = write_generated(kit, random, topic, traced_records.Maker(random, wanted, avro, protobuf))
+            records = kit.trace(str(wanted), topics=topic)
+            assert {record[1:3]: (record.found_in, record.transaction) for record in records} == truth
+            stamps = [record.timestamp for record in records]
+            assert (len(records), stamps) == (len(truth), sorted(stamps))
+            line = f"--json --registry {kit.schema_registry_url} --topics {topic} -- {shlex.quote(str(wanted))}"
+            assert json.loads(cli(kit, line, 0 if truth else 1).out)["records"] == as_json(records)
+
+
+def test_the_timeline_shows_gaps_and_commits_and_changes_no_group(kit, cli):
+    kit.produce("shop-orders", {"id": 7}, key="7", timestamp=4000)
+    kit.produce("shop-changelog", None, key=(7).to_bytes(8), timestamp=4000)
+    kit.produce("shop-payments", {"orderId": 17}, timestamp=4001)
+    kit.produce("shop-payments", "7 \x1b[2J\n", headers={"\x1b]0;x": "7"}, timestamp=4015)
+    commit(kit, "payment", "shop-orders", 1)
+    commit(kit, "shipping", "shop-payments", 1)
+    before = len(kit.requests())
+    output = cli(kit, "7 --topics shop-*").out
+    assert "\x1b" not in output
+    rows = [line.split("\t")[1:5] for line in output.splitlines()[1:]]
+    assert [row[:2] + row[3:] for row in rows] == [
+        ["", "shop-orders:0:0", "payment past"],
+        ["=", "shop-changelog:0:0", "no group"],
+        ["+15 ms", "shop-payments:0:1", "shipping NOT PAST (at this record, no members)"],
+    ]
+    assert rows[0][2] == "key,id"
+    apis = {request.api for request in kit.requests()[before:]}
+    assert "Fetch" in apis
+    assert not apis & {"JoinGroup", "ConsumerGroupHeartbeat", "OffsetCommit"}
+    assert json.loads(cli(kit, "7 --topics shop-* -J").out)["records"] == as_json(kit.trace("7", topics="shop-*"))
+    assert [record.topic for record in kit.trace("7", ["id"], "shop-*")] == ["shop-orders"]
+    assert "shop-payments:0:1" in cli(kit, "7 --topics shop-* -o @4010").out.splitlines()[1]
+    assert [record.offset for record in kit.trace("7", topics="shop-*", start="@4010")] == [1]
+    assert "8 was not found in 4 offsets of 3 topics" in cli(kit, "8 --topics shop-*", 1).err
+    assert kit.trace("8", topics="shop-*") == []
+    assert "not a time" in cli(kit, "8 -o 12", 2).err
+
+
+def fails_alike(kit, cli, text, topics, sentence):
+    with pytest.raises(LookupError, match=sentence):
+        kit.trace(text, topics=topics)
+    output = cli(kit, f"{text} --topics {topics} --json --timeout 0.3", 1)
+    assert sentence in output.err
+    return json.loads(output.out)
+
+
+def test_undecodable_records_and_unknown_topics_are_named(kit, cli):
+    for value in b"\xffother", b"\xffo-1042", b"\0\0\0\0\x63o-1042":
+        kit.produce("raw", value)
+    fails_alike(kit, cli, "o-1042", "raw", "2 records may have the id, but could not be decoded, first at raw:0:1")
+    fails_alike(kit, cli, "o-1", "raw,nope", "The topic nope could not be read")
+
+
+def test_a_cut_trace_still_knows_how_its_transactions_end(kit, cli, monkeypatch):
+    monkeypatch.setattr(timeline, "MAX_RECORDS", 3)
+    kit.create_topic("many")
+    writer = producer(kit, **{"transactional.id": "many"})
+    writer.init_transactions()
+    writer.begin_transaction()
+    for _ in range(6):  # the marker is in a later fetch
+        writer.produce("many", bytes(600_000), key="k")
+    writer.flush(60)
+    writer.abort_transaction()
+    result = fails_alike(kit, cli, "k", "many", "The search stopped after 3 records")
+    assert (result["is_cut"], [record["transaction"] for record in result["records"]]) == (True, ["aborted"] * 3)
+
+
+def test_topics_and_groups_that_acls_deny_are_named(cli):
+    authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    with KafkaBroker(settings={"authorizer.class.name": authorizer, "allow.everyone.if.no.acl.found": True}) as kit:
+        for topic in "open", "secret":
+            kit.produce(topic, key="k")
+        commit(kit, "hidden", "open", 1)
+        admin = AdminClient({"bootstrap.servers": kit.bootstrap_servers})
+        rules = [
+            (ResourceType.TOPIC, "secret", AclPermissionType.ALLOW),  # which denies all other operations
+            (ResourceType.GROUP, "hidden", AclPermissionType.DENY),
+        ]
+        acls = [
+            AclBinding(kind, name, ResourcePatternType.LITERAL, "User:*", "*", AclOperation.DESCRIBE, permission)
+            for kind, name, permission in rules
+        ]
+        for future in admin.create_acls(acls).values():
+            future.result()
+        output = cli(kit, "k", 1)
+        assert "open:0:0" in output.out
+        assert "The topic secret could not be read: ACLs deny" in output.err
+        assert "The group hidden could not be read: ACLs deny" in output.err
+
+
+@pytest.mark.full
+def test_a_stopped_broker_leaves_partitions_and_groups_unread(cli):
+    with KafkaBroker(brokers=3, settings={"offsets.topic.replication.factor": 1}) as kit:
+        kit.create_topic("spread", partitions=3)
+        for number in range(3):
+            kit.produce("spread", key="k", partition=number)
+        commit(kit, "g", "spread", 1)
+        kit.stop(3)
+        result = fails_alike(kit, cli, "k", "spread", "of spread could not be read: it has no leader")
+        assert (len(result["records"]), [each["kind"] for each in result["unread"]]) == (2, ["group", "partition"])
+        with pytest.raises(LookupError, match="a coordinator is not running"):
+            kit.trace("k")

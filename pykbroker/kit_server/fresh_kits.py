@@ -10,6 +10,7 @@ import secrets
 from collections import deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 import trio
@@ -75,13 +76,16 @@ class KitOptions(NamedTuple):
     `directory`. `pykbroker serve` and `up` search only if `directory` is given. With `partitions_are_default`, the
     project's partition counts take precedence over the given ones. If `project_records` is false, the project's topics
     start empty.
+
+    `snapshot` is the path of a file of `pykbroker snapshot save`, relative to `directory`. The default of `brokers` is
+    the snapshot's number, or else 1.
     """
 
     settings: Mapping[str, str] = {}
     users: Mapping[str, str] = {}
     tls: bool = False
     version: str | None = None
-    brokers: int = 1
+    brokers: int | None = None
     port: int = 0
     topics: Sequence[str] | Mapping[str, int | None] = ()
     test: str | None = None
@@ -91,6 +95,7 @@ class KitOptions(NamedTuple):
     directory: str | None = None
     partitions_are_default: bool = False
     project_records: bool = True
+    snapshot: str | None = None
 
 
 class FreshKit(NamedTuple):
@@ -172,6 +177,12 @@ class FreshKits:
             from pykbroker.admin.local.project import kit_project
 
             loaded = await trio.to_thread.run_sync(kit_project, path, defaults.options.schemas, limiter=self._threads)
+        if options.snapshot is not None:
+            if projects is None:
+                raise HttpError(403, "snapshot: only `pykbroker run`, `kits`, `serve` and `up` read a snapshot")
+            find = partial(projects.find_snapshot, options.snapshot, options.directory)
+            file, saved = await trio.to_thread.run_sync(find, limiter=self._threads)
+            options = options._replace(snapshot=file, brokers=saved if options.brokers is None else options.brokers)
         chosen = _chosen(options, defaults.options, loaded.declared if loaded else None)
         _check_room(len(self._kits) + self._starting)
         self._starting += 1
@@ -279,7 +290,8 @@ def _chosen(options: KitOptions, defaults: Options, project: "Project | None") -
     table = definitions_for(None if version is None else checked_release(version)).broker
     for setting, text in settings.items():
         _check_setting(setting, text, {**BROKER, **table})
-    if not 1 <= options.brokers <= MAX_BROKERS:
+    brokers = 1 if options.brokers is None else options.brokers
+    if not 1 <= brokers <= MAX_BROKERS:
         raise ValueError(f"brokers: a test kit must have 1 to {MAX_BROKERS} brokers")
     if options.test is not None:
         _check_test(options.test)
@@ -301,12 +313,13 @@ def _chosen(options: KitOptions, defaults: Options, project: "Project | None") -
         options.users,
         options.tls,
         version,
-        max(options.brokers, defaults.brokers),
+        brokers if options.snapshot else max(brokers, defaults.brokers),
         options.port,
         topics={**defaults.topics, **topics},
         project=str(project.path) if project else None,
         schemas=defaults.schemas,
         project_records=options.project_records,
+        snapshot=options.snapshot,
     )
 
 

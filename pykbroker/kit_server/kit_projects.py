@@ -1,4 +1,4 @@
-"""Finds the project file for POST /api/kits."""
+"""Finds the project file and the snapshot for POST /api/kits."""
 
 import os
 from collections.abc import Iterable
@@ -39,6 +39,14 @@ class KitProjects:
         nearest = find_project(True, directory, self._note) if directory and self._choice is True else None
         return own if nearest in (None, own) else _allowed(nearest)
 
+    def find_snapshot(self, path: str, directory: str | None) -> tuple[str, int]:
+        """Returns the file, and its number of brokers. Raises ConfigError, HttpError or ValueError."""
+        from pykbroker.admin.local.snapshot import find_snapshot
+
+        path = os.path.abspath(os.path.join(directory or "", os.path.expanduser(path)))
+        _allowed(path, "snapshot", ".zip", "Use a copy of your own, in a folder of your own")
+        return find_snapshot(path)
+
     def unshown(self, notices: Iterable[str] = ()) -> list[str]:
         """Returns the lines of `ignored` and `notices` that no earlier call has returned."""
         new = [line for line in (*self.ignored, *notices) if line not in self._shown]
@@ -73,15 +81,25 @@ class ServedKitProjects(KitProjects):
         # The directory of a test in a container does not exist here.
         return _allowed(find_project(True, directory, self._note)) if os.path.isdir(directory or "") else self._own
 
+    def find_snapshot(self, path: str, directory: str | None) -> tuple[str, int]:
+        if self._has_remote_clients:
+            raise HttpError(403, "snapshot: a broker with --http-host reads no file that a client names")
+        return super().find_snapshot(path, directory)
 
-def _allowed(path: str | None) -> str | None:
+
+def _allowed(
+    path: str | None,
+    option: str = "project",
+    suffix: str = ".toml",
+    advice: str = "Name it with `pykbroker run --project`",
+) -> str | None:
     """Checks a file that the caller has chosen. Any local user can call, and a project can load any other file."""
     if path is None or not os.path.exists(path):  # the reader reports a broken link
         return path
-    if not os.path.realpath(path).lower().endswith(".toml"):
-        raise ValueError(f"project: {path} is not a .toml file")
+    if not os.path.realpath(path).lower().endswith(suffix):
+        raise ValueError(f"{option}: {path} is not a {suffix} file")
     if hasattr(os, "getuid"):
         owners = {os.stat(path).st_uid, os.stat(os.path.dirname(path)).st_uid}
         if owners - {0, os.getuid(), os.stat(".").st_uid}:
-            raise ValueError(f"project: {path} belongs to another user. Name it with `pykbroker run --project`")
+            raise ValueError(f"{option}: {path} belongs to another user. {advice}")
     return path

@@ -2,13 +2,15 @@
 
 from collections.abc import Callable
 from contextlib import ExitStack
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import trio
 
 from pykbroker.clock import Clock, SystemClock
-from pykbroker.config.directories import log_directories
+from pykbroker.config.directories import log_directories, metadata_directory
 from pykbroker.config.listeners import WILDCARDS, controller_listeners
+from pykbroker.log.directory.log_dir import RESTORED
 from pykbroker.log.log_manager import LogManager
 from pykbroker.node.controller_server import ControllerServer
 from pykbroker.node.shared_server import BrokerFailure, SharedServer, StartError, as_start_error
@@ -81,10 +83,16 @@ class ControllerNode:
             with as_start_error():
                 self._shared.open_directories(opened)
                 self.server.open(opened)
+                self._remove_restore_marker()
             await self._serve(on_ready)
             self.server.close()
         if self._failure is not None:
             raise BrokerFailure(self._failure)
+
+    def _remove_restore_marker(self) -> None:
+        """Only the brokers have something to prepare after the restore of a snapshot."""
+        if (marker := Path(metadata_directory(self._shared.config), RESTORED)).exists():
+            marker.unlink()
 
     async def _serve(self, on_ready: Callable[[str, int], None]) -> None:
         rejection: StartError | None = None

@@ -72,10 +72,18 @@ class Nodes:
         """Starts all nodes, and returns when the brokers serve and know each other. Raises ConfigError, StartError."""
         self.nursery, self.clock = nursery, clock
         self.folder = make_scratch_folder("pykbroker-")
-        self._settings = NodeSettings(self._options, self.secured, self.folder)
-        if self._options.brokers > 1:
+        options, is_cluster = self._options, False
+        if options.snapshot is not None:
+            from pykbroker.admin.local.snapshot import unpack
+
+            is_cluster = unpack(options.snapshot, options.brokers, self.folder)
+        self._settings = NodeSettings(options, self.secured, self.folder, is_cluster=is_cluster)
+        if self._settings.is_cluster:
             await nursery.start(self._run_controller)
-        await together(Node.start, [self.add() for _ in range(self._options.brokers)])
+        nodes = [self.add() for _ in range(options.brokers)]
+        for node in nodes if options.snapshot else ():
+            self.fence(node)  # the saved broker may have been killed, and its session would never expire
+        await together(Node.start, nodes)
         await self.spread()
 
     def adopt(

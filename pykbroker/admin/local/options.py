@@ -11,7 +11,7 @@ class Options(NamedTuple):
     """The arguments of KafkaBroker. `settings` are strings, and `topics` maps names to partition counts or None.
 
     `project` is the absolute path of a project file, and `schemas` is a folder that replaces the project's.
-    Without `project_records`, the project's topics start empty.
+    Without `project_records`, the project's topics start empty. `snapshot` is the absolute path of a snapshot.
     """
 
     settings: Mapping[str, str] = {}
@@ -25,6 +25,7 @@ class Options(NamedTuple):
     project: str | None = None
     schemas: str | None = None
     project_records: bool = True
+    snapshot: str | None = None
 
 
 def as_texts(settings: Mapping[str, object] | None) -> dict[str, str]:

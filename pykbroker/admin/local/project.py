@@ -48,7 +48,9 @@ class KitProject:
     def start_of(self, options: Options) -> tuple[Options, StartState]:
         """Adds the project to a kit's options, which take precedence. Raises ConfigError."""
         state, version = self._state_with(options.topics), options.version
-        if not options.project_records:
+        if options.snapshot is not None:  # it decides which of the project's topics exist
+            state = state._replace(topics=prepare(None, options.topics, self._warn).topics)
+        elif not options.project_records:
             state = state._replace(topics={name: _emptied(topic) for name, topic in state.topics.items()})
         if version is None and KAFKA_VERSION not in options.settings:
             version = self.declared.kafka_version

@@ -65,6 +65,12 @@ async def apply(cluster: Cluster, state: StartState, *, is_shared: bool = False)
         raise ConfigError(problem) from error
 
 
+async def add_to_snapshot(cluster: Cluster, state: StartState) -> None:
+    """Declares the types and rules to a kit that has its data from a snapshot, and creates the missing topics."""
+    await apply(cluster, StartState({}, types=state.types, rules=state.rules))
+    await create_missing(cluster, state.topics, lambda message: LOG.warning("%s", message))
+
+
 def declare_subjects(cluster: Cluster, folder: SchemaFolder) -> None:
     """Lets the operations register the folder's subjects again after clear()."""
     from pykbroker.admin.schemas import DeclaredSubjects

@@ -1,4 +1,7 @@
-"""The file in each data directory of a node that has the settings of its last start. It has no secrets."""
+"""The file in each data directory of a node that has the settings of its last start. It has no secrets.
+
+It also keeps what node/restored/ stores about the restore of a snapshot.
+"""
 
 import json
 import logging
@@ -24,6 +27,7 @@ LISTENERS = ("listeners", "advertised.listeners", "listener.security.protocol.ma
 DELETING = (*RETENTION, "log.retention.bytes")
 DIRECTORY_IDS = "directory.ids"  # not a setting: the log directories that may have records, separated by commas
 _STORED = (*MEMBERSHIP, *DIRECTORIES, *LISTENERS, *DELETING, "min.insync.replicas")
+_UNREADABLE = (OSError, ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError)
 
 
 def settings_of(config: BrokerConfig) -> dict[str, str]:
@@ -46,31 +50,52 @@ def load(directories: Sequence[str]) -> dict[str, str]:
 def save(directories: Sequence[str], settings: Mapping[str, str]) -> None:
     """Writes the files that differ. A failure is only logged, because a broker also starts on a full disk."""
     protects_data = bool(kept_settings(BrokerConfig(), settings))
-    # Release 0.9.2 ignores a file without the second key, and overwrites it.
-    content = json.dumps({"settings": settings, "earlier_retention": []}).encode()
     for directory in directories:
         path = os.path.join(directory, LAST_START)
         try:
             if _read(directory) != settings:
-                Files().write_atomically(path, content, sync=protects_data)
+                _write(directory, settings, load_restore(directory), sync=protects_data)
         except OSError as error:
             level = logging.WARNING if protects_data else logging.INFO
             message = "Cannot store this start's settings for the next one: %s: %s"
             get_logger("pykbroker.config").log(level, message, path, error.strerror)
 
 
+def load_restore(directory: str) -> Any:
+    """Returns what save_restore() has stored, or None."""
+    try:
+        return _fields(directory).get("restore")
+    except _UNREADABLE:
+        return None
+
+
+def save_restore(directory: str, restore: object) -> None:
+    """Raises OSError."""
+    _write(directory, _read(directory) or {}, restore, sync=True)
+
+
+def _write(directory: str, settings: Mapping[str, str], restore: object, *, sync: bool) -> None:
+    # Release 0.9.2 ignores a file without the second key, and overwrites it.
+    fields = {"settings": settings, "earlier_retention": [], **({"restore": restore} if restore else {})}
+    path = os.path.join(directory, LAST_START)
+    Files().write_atomically(path, json.dumps(fields).encode(), sync=sync or bool(restore))
+
+
+def _fields(directory: str) -> Any:
+    path = newest(os.path.join(directory, LAST_START))
+    return json.loads(Files().read_bytes(path)) if os.path.isfile(path) else {}
+
+
 def _read(directory: str) -> dict[str, str] | None:
     """Returns None if the file is missing, unreadable or damaged."""
     try:
-        if not os.path.isfile(path := newest(os.path.join(directory, LAST_START))):
-            return None
-        fields = json.loads(Files().read_bytes(path))
+        fields = _fields(directory)
         settings = _valid((*_STORED, DIRECTORY_IDS), fields)
         # Release 0.9.2 has listed here the retention that a later start had left out.
         earlier = [_valid(RETENTION, each) for each in fields.get("earlier_retention", ())]
         named = {name: text for name, text in only(RETENTION, settings).items() if not restates_default(name, text)}
         return settings | kept_settings(BrokerConfig(named), *earlier)
-    except (OSError, ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError):
+    except _UNREADABLE:
         return None
 
 

@@ -1,4 +1,4 @@
-"""Reads project files in the process that will run the kit, because the test may have patched its own file access."""
+"""Reads projects and snapshots in the kit's process, because the test may have patched its own file access."""
 
 import os
 from collections.abc import Callable
@@ -29,10 +29,18 @@ def check_project(path: str) -> tuple[list[str], list[str], list[str]]:
     return project.notices, project.files, [file for file in read if not os.path.isdir(file)]
 
 
+def locate_snapshot(path: str) -> tuple[str, int]:
+    """Returns a snapshot's absolute path, and its number of brokers. Raises ConfigError."""
+    from pykbroker.admin.local.snapshot import find_snapshot
+
+    return find_snapshot(path)
+
+
 QUERIES: dict[str, Callable[..., Any]] = {
     "find_project": find_project,
     "locate_project": locate_project,
     "check_project": check_project,
+    "locate_snapshot": locate_snapshot,
 }
 
 

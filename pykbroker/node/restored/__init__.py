@@ -1,0 +1,9 @@
+"""A broker whose data directory was unpacked from a snapshot.
+
+start        the steps that its start adds; the first one delays clients, and then removes the marker file
+restore      what it stores about the restore
+logs         makes retention and compaction count from the restore
+groups_loop  removes the snapshot's members, and makes the expiry of its commits count from the restore
+
+No config is changed, so the cluster does not differ from its project. Each broker prepares its own partitions.
+"""

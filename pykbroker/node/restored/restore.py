@@ -1,0 +1,73 @@
+"""What a broker stores about the restore of a snapshot, for all its later starts."""
+
+import os
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, NamedTuple
+
+from pykbroker.log.directory.log_dir import RESTORED, as_log_dir_error
+from pykbroker.log.retention import deletable_segments
+from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, is_internal
+from pykbroker.node.setup import last_start
+
+if TYPE_CHECKING:
+    from pykbroker.log.log_manager import LogManager
+    from pykbroker.log.unified_log import UnifiedLog
+
+
+class Restore(NamedTuple):
+    """`time_ms` is that of the first start. `protected` names the topics whose records would have expired then.
+
+    `group_log_ends` has the end offset at that time of each local partition of __consumer_offsets.
+    """
+
+    time_ms: int
+    topic_ids: frozenset[str]
+    protected: list[str]
+    group_log_ends: dict[int, int]
+
+
+def load(directories: Sequence[str]) -> Restore | None:
+    """Returns None if the directories were never restored, or if their file is damaged."""
+    with suppress(ValueError, TypeError):
+        time_ms, topic_ids, protected, ends = next(filter(None, map(last_start.load_restore, directories)), ())
+        ends = {int(partition): int(end) for partition, end in ends}
+        return Restore(int(time_ms), frozenset(topic_ids), list(protected), ends)
+    return None
+
+
+def begin(directories: Sequence[str], logs: "LogManager", now_ms: int) -> Restore:
+    """Stores the restore of the loaded logs. Call it before retention begins. Raises LogDirError."""
+    topics = [log for log in logs.all() if not is_internal(log.topic_partition.topic)]
+    topic_ids = sorted({str(log.topic_id) for log in topics})
+    protected = sorted({log.topic_partition.topic for log in topics if _has_expired(log, now_ms)})
+    groups = (log for log in logs.all() if log.topic_partition.topic == GROUP_METADATA_TOPIC)
+    ends = {log.topic_partition.partition: log.log_end_offset for log in groups}
+    for directory in directories:
+        with as_log_dir_error(directory):
+            last_start.save_restore(directory, [now_ms, topic_ids, protected, list(ends.items())])
+    return Restore(now_ms, frozenset(topic_ids), protected, ends)
+
+
+def _has_expired(log: "UnifiedLog", now_ms: int) -> bool:
+    """Returns whether retention would delete more now than at the beginning of time."""
+    start, end = log.log_start_offset, log.log_end_offset
+    return len(deletable_segments(log, start, end, now_ms)) > len(deletable_segments(log, start, end, 0))
+
+
+def is_pending(directories: Sequence[str]) -> bool:
+    """Returns whether no start has been completed since the snapshot was unpacked."""
+    return any(os.path.exists(os.path.join(directory, RESTORED)) for directory in directories)
+
+
+def finish(directories: Sequence[str]) -> None:
+    """Removes the marker files. Raises LogDirError."""
+    for directory in directories:
+        with as_log_dir_error(directory), suppress(FileNotFoundError):
+            os.unlink(os.path.join(directory, RESTORED))
+
+
+def protected_topics(directories: Sequence[str]) -> list[str]:
+    """Returns the topics whose records would have expired at the restore. Give the directories of started nodes."""
+    restores = filter(None, (load([directory]) for directory in directories))
+    return sorted({name for restore in restores for name in restore.protected})

@@ -18,6 +18,7 @@ VIEWS = {
     "events": ("", "mailer"),
     "topics": ("", "billing"),
     "topic": ("?name=orders", "customer"),
+    "trace": ("?id=1&topics=orders", "Timeline"),
     "groups": ("", "analytics"),
     "group": ("?name=billing", "billing-2"),
     "wire": ("?client=shop", "Produce"),

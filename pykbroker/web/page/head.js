@@ -9,6 +9,7 @@ import { getEvents, isProblem } from "./lib/sentences.js";
 const TABS = {
   now: "Now",
   topics: "Topics",
+  trace: "Trace",
   groups: "Groups",
   schemas: "Schemas",
   events: "What happened",
@@ -59,7 +60,7 @@ function draw(view) {
       title,
       name === "events" && problems > 0 &&
         h("b.red", ` ${problems}`, h("span.unseen", ` ongoing ${plural(problems, "problem")}`)));
-  document.title = [view.query.name ?? TITLES[view.name], project, "pykbroker"].filter(Boolean).join(" · ");
+  document.title = [view.query.name ?? view.query.id ?? TITLES[view.name], project, "pykbroker"].filter(Boolean).join(" · ");
   const [first, ...others] = servers.split(",");
   const address = others.length ? `${first} +${others.length}` : first;
   const label = "Find a topic, subject, group or client";

@@ -1,4 +1,4 @@
-// The header's search box: finds topics, subjects, groups and clients by name, and offers a search by key.
+// The header's search box: finds topics, subjects, groups and clients by name, and offers a search by id or key.
 
 import { h, prose } from "../lib/dom.js";
 import { number } from "../lib/format.js";
@@ -19,6 +19,7 @@ export default function (view) {
       view.get("topics/list", { skip, limit: MAX_MATCHES }),
     ]);
     const byKey = (name) => h("a", { href: href("topic", { name, key: match }) }, `in ${name}`);
+    const byId = (id) => h("a", { href: href("trace", { id }) }, `Trace ${id}`);
     view.show(
       h("h1", `Find “${match}”`),
       section("Topics", topics.topics, topics.total, topicLink, href("topics", { match })),
@@ -27,6 +28,7 @@ export default function (view) {
       section("Groups", groups.groups, groups.total, groupLink, href("groups", { match })),
       section("Clients", clients.clients, clients.total, clientLink, href("wire", { match })),
       match && [
+        section("Follow this id", [{ name: match }], 1, byId),
         section("Search a topic for records with this key", all.topics, all.total, byKey),
         pager(view, all.total, MAX_MATCHES),
       ]);

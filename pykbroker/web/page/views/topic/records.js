@@ -9,6 +9,7 @@ import {
 import { content, formatOf, isCut, wholeText } from "./content.js";
 import { askForSchemas, downloadRecords, some } from "./manage.js";
 import { resend } from "./resend.js";
+import { traceParent } from "./traceable.js";
 
 const FORMATS = [["", "Detect format"], ...["Text", "JSON", "Avro", "Hex"].map((one) => [one.toLowerCase(), one])];
 const KEY_TYPES = ["long", "integer", ...["window", "window-changelog", "session"].flatMap((window) =>
@@ -127,8 +128,8 @@ function schemaLink(role, field) {
 function detail(view, { name: topic, loss_warning }, finder, { transaction }) {
   const { format } = view.query;
   const { partition, offset, key, value, headers, ...record } = finder.opened;
-  const part = (title, field, as = format === "hex" && format) =>
-    [h("dt", title), h("dd", h("pre", content(field, as, true)))];
+  const part = (title, field, as = format === "hex" && format) => [h("dt", title), h("dd", h("pre",
+    (title === "Header traceparent" && !as && traceParent(field?.data)) || content(field, as, true)))];
   const readers = (words, isPast) => {
     const names = finder.groups.filter((one) => (one.offset > offset) === isPast).map((one) => one.group);
     return names.length > 0 && [words, some(names, groupLink, 20)];

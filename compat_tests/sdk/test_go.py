@@ -101,10 +101,12 @@ def test_a_failed_test_prints_the_diagnoses(lifecycle: Project, left_over: dict[
     assert "fault fail(Produce, NOT_ENOUGH_REPLICAS)" in output
 
 
-def test_a_kit_can_leave_out_the_records_of_the_project(lifecycle: Project) -> None:
+def test_a_kit_starts_without_the_projects_records_or_from_a_snapshot(lifecycle: Project, snapshot: Path) -> None:
+    lifecycle.copy(snapshot.parent)
     lifecycle.write("pykbroker.toml", '[topics.clicks]\nrecords = "clicks.csv"\ntimestamp_field = "at"')
     lifecycle.write("clicks.csv", "id,at\n1,1000\n")
-    output = lifecycle.run("go", "test", "-v", "-run", "TestRecordsOfTheProject")
+    output = lifecycle.run("go", "test", "-v", "-run", "TestRecordsOfTheProject|TestTraceInASnapshot")
+    assert "--- PASS: TestTraceInASnapshot" in output
     assert re.findall("found: (.*)", output) == ["[clicks] [1000 2000]", "[clicks] [2000]"]
 
 
@@ -137,6 +139,15 @@ def test_a_run_uses_its_own_broker_and_no_result_of_another_run(lifecycle: Proje
     assert re.findall("topics: (.*)", output)[-2:] == ["[found] [] [named]", "[found] [] [edited]"]
     assert f"pykbroker project: {lifecycle.folder / 'other.toml'}" in output
     assert len(lifecycle.started_pids()) == 1
+
+
+@pytest.mark.full
+def test_a_new_snapshot_outdates_the_cached_result(lifecycle: Project, snapshot: Path) -> None:
+    lifecycle.copy(snapshot.parent)
+    file, test = lifecycle.folder / snapshot.name, ("go", "test", "-run", "TestTraceInASnapshot", ".")
+    assert ["(cached)" in lifecycle.run(*test) for _ in range(2)] == [False, True]
+    file.write_text("another file")
+    assert "is not a snapshot" in lifecycle.run(*test, expect=1)
 
 
 @pytest.mark.full

@@ -1,6 +1,6 @@
 // Only compiled: each part of the package's types is used once, and typical mistakes are errors.
 import { Kafka } from "kafkajs";
-import { type KafkaRecord, type Kit, startKafka, useKafka } from "pykbroker";
+import { type KafkaRecord, type Kit, type TracedRecord, startKafka, useKafka } from "pykbroker";
 
 const kafka: Kit = useKafka({ topics: { orders: 2 }, settings: { "auto.create.topics.enable": false } });
 new Kafka({ brokers: kafka.brokers });
@@ -12,7 +12,9 @@ await kafka.waitUntilConsumed("mailer", first.topic);
 const fault = await kafka.call<{ id: number }>("fail", { api: "Produce" });
 
 const started = await startKafka({ topics: await kafka.topics(), partitions: fault.id, brokers: 3 });
-useKafka({ users: { ann: "tea" } });
+useKafka({ users: { ann: "tea" }, snapshot: "bug.zip" });
+const traced: TracedRecord[] = await kafka.trace(4n, { names: ["key"], topics: "orders*", start: "5m" });
+console.log(traced.map(({ foundIn, groups }) => [foundIn.join(), groups.filter((commit) => commit.isPast)]));
 console.log(started.bootstrapServers.split(","), new URL(started.schemaRegistryUrl));
 await started.close();
 

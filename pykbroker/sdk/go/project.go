@@ -21,11 +21,16 @@ func NoProjectRecords() Option {
 	return func(args Args) { args["project_records"] = false }
 }
 
-// dependOnProject makes `go test` run the test again if a file of the project changes, or a project file appears. The
-// cache's key has the module's files that the test process itself looks at, so the results are not needed.
-func (k *Kit) dependOnProject() {
+// Snapshot starts the kit from a file of `pykbroker snapshot save`. A relative path begins at the package's directory.
+func Snapshot(path string) Option {
+	return func(args Args) { args["snapshot"] = path }
+}
+
+// dependOnFiles makes `go test` run the test again if the snapshot or a file of the project changes, or a project file
+// appears. The cache's key has the module's files that the test process itself looks at, so the results are not needed.
+func (k *Kit) dependOnFiles() {
 	_ = os.Getenv("PYKBROKER_PROJECT")
-	for _, file := range k.projectFiles {
+	for _, file := range k.files {
 		_, _ = os.Stat(file)
 	}
 	for folder := initialDirectory; folder != filepath.Dir(folder); folder = filepath.Dir(folder) {

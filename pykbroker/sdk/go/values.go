@@ -50,6 +50,27 @@ func (h *Header) UnmarshalJSON(data []byte) error {
 	return err
 }
 
+// A TracedRecord is a record that has the traced id.
+type TracedRecord struct {
+	Topic       string
+	Partition   int32
+	Offset      int64
+	Timestamp   int64         // in milliseconds since 1970
+	GapMs       int64         `json:"gap_ms"`   // the difference to the previous record's timestamp, or 0 for the first
+	FoundIn     []string      `json:"found_in"` // "key", "value", "text", the names of headers, and the paths of fields
+	Transaction string        // "committed", "aborted" or "open", or empty outside a transaction
+	Groups      []GroupCommit // the groups that read the topic
+	Value       *string       // the decoded value as text, cut after 2,000 characters, or nil for a tombstone
+}
+
+// A GroupCommit is a group's commit in the partition of a TracedRecord.
+type GroupCommit struct {
+	Group     string
+	IsPast    bool   `json:"is_past"` // it has committed a later offset, so it has processed or skipped the record
+	Committed *int64 // nil if the group has no commit there
+	Members   int
+}
+
 // exactBytes is a JSON string if it is valid UTF-8, and otherwise {"base64": "..."}.
 type exactBytes []byte
 

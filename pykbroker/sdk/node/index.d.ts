@@ -13,6 +13,8 @@ export interface KitOptions {
   project?: string | boolean;
   /** If false, the kit has the project's topics and schemas, but not its records. */
   projectRecords?: boolean;
+  /** A file of `pykbroker snapshot save` to start from. A relative path begins at the working directory. */
+  snapshot?: string;
   /** SASL passwords by user name. If an authorizer is set, the first user is a super user. */
   users?: Readonly<Record<string, string>>;
   /** Broker settings, by their names in Kafka. */
@@ -65,6 +67,41 @@ export interface WaitOptions {
   timeoutMs?: number;
 }
 
+export interface TraceOptions {
+  /** Counts the id only in these places: "key", or the names of headers and fields. */
+  names?: readonly string[];
+  /** A glob for the topics to search (default: all). */
+  topics?: string;
+  /** The time to search from: an age such as "5m", a time of day or a date. */
+  start?: string;
+}
+
+/** A group's commit in the partition of a traced record. */
+export interface GroupCommit {
+  group: string;
+  /** Whether the group has committed a later offset. It may have processed the record, or skipped it. */
+  isPast: boolean;
+  committed: number | null;
+  members: number;
+}
+
+export interface TracedRecord {
+  topic: string;
+  partition: number;
+  offset: number;
+  /** Milliseconds since 1970. */
+  timestamp: number;
+  /** The difference to the previous record's timestamp, or null for the first record. */
+  gapMs: number | null;
+  /** "key", "value", "text" for a word in a text, the names of headers, and the paths of fields. */
+  foundIn: string[];
+  transaction: "committed" | "aborted" | "open" | null;
+  /** The groups that read the topic. */
+  groups: GroupCommit[];
+  /** The decoded value as text, cut after 2,000 characters, or null for a tombstone. */
+  value: string | null;
+}
+
 /** A temporary broker or cluster, with its own data and ports. */
 export interface Kit {
   /** The addresses, separated by commas. */
@@ -87,6 +124,8 @@ export interface Kit {
   waitForRecords(topic: string, count?: number, options?: WaitOptions): Promise<KafkaRecord[]>;
   /** Waits until the group has committed all records, in `topic` or in all of its topics. */
   waitUntilConsumed(group: string, topic?: string, options?: WaitOptions): Promise<void>;
+  /** Returns the records of all topics that have the id as their key, in a header or in a field, oldest first. */
+  trace(id: string | number | bigint, options?: TraceOptions): Promise<TracedRecord[]>;
   /** Runs any operation of the HTTP API. Arguments and result have the API's names and units. */
   call<Result = unknown>(operation: string, args?: Readonly<Record<string, unknown>>): Promise<Result>;
 }

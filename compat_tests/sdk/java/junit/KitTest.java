@@ -134,6 +134,22 @@ class KitTest {
         }
     }
 
+    @Nested
+    @Pykbroker(snapshot = "bug.zip")
+    class WithSnapshot {
+        @Test
+        void tracesAnOrder(Kit kafka) {
+            assertEquals(2, kafka.bootstrapServers().split(",").length);
+            var billing = new TracedRecord.GroupCommit("billing", true, 1L, 0);
+            var shipping = new TracedRecord.GroupCommit("shipping", false, 0L, 0);
+            var order = new TracedRecord("orders", 0, 0, 1000, null, List.of("key"), null, List.of(billing), null);
+            var payment = new TracedRecord(
+                "payments", 0, 0, 1015, 15L, List.of("orderId"), null, List.of(shipping), "{\"orderId\":4}");
+            assertEquals(List.of(order, payment), kafka.trace("4"));
+            assertEquals(List.of(order), kafka.trace("4", Map.of("names", List.of("key"))));
+        }
+    }
+
     /** The first user is the super user, although a sorted or hashed map would begin with the other. */
     @Nested
     @Pykbroker(topics = "orders", users = {"zoe=t=a", "ann = milk"},

@@ -6,6 +6,8 @@ const { inspect, types } = require("node:util");
 const { isBytes, stringify, toPlain } = require("./json.js");
 
 const camelCase = (name) => name.replace(/_([a-z])/g, (_, letter) => letter.toUpperCase());
+const withCamelCase = (fields) =>
+  Object.fromEntries(Object.entries(fields).map(([name, value]) => [camelCase(name), value]));
 
 const isMissing = (value) => value === undefined || value === null;
 const isRaw = (value) => typeof value === "string" || isBytes(value);
@@ -50,11 +52,19 @@ function toProduced(args) {
 
 function toRecord(fields) {
   return {
-    ...Object.fromEntries(Object.entries(fields).map(([name, value]) => [camelCase(name), value])),
+    ...withCamelCase(fields),
     key: fromField(fields.key),
     value: fromField(fields.value),
     headers: fields.headers.map(([name, value]) => [name, fromField(value)]),
   };
 }
 
-module.exports = { toProduced, toRecord };
+/** Rejects a large number, because JavaScript has rounded it to another id. */
+function toId(id) {
+  if (typeof id === "string" || typeof id === "bigint" || Number.isSafeInteger(id)) return String(id);
+  throw new TypeError(`pykbroker: the id must be a string, a bigint or a safe integer, not ${inspect(id)}`);
+}
+
+const toTraced = (fields) => ({ ...withCamelCase(fields), groups: fields.groups.map(withCamelCase) });
+
+module.exports = { toId, toProduced, toRecord, toTraced };

@@ -40,6 +40,7 @@ final class KitOptions {
     private final String project;
     private final boolean noProject;
     private final boolean projectRecords;
+    private final String snapshot;
     private int port;
 
     /** Reads the annotation of a test that has no Spring context. */
@@ -58,6 +59,7 @@ final class KitOptions {
         project = resolve.apply(annotation.project());
         noProject = annotation.noProject();
         projectRecords = annotation.projectRecords();
+        snapshot = resolve.apply(annotation.snapshot());
         if (noProject && !project.isEmpty()) {
             throw invalid("project and noProject exclude each other. Give only one of them");
         }
@@ -107,6 +109,10 @@ final class KitOptions {
         }
         if (!projectRecords) {
             arguments.put("project_records", false);
+        }
+        if (!snapshot.isEmpty()) {
+            arguments.put("snapshot", snapshot);
+            arguments.remove("brokers", 1); // the snapshot's number is the default
         }
         if (partitions != -1 && partitionsAreDefault) {
             arguments.put("partitions_are_default", true);

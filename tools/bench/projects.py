@@ -20,6 +20,7 @@ EACH_TEST, WITH_MANY = "each test's broker / one without a project", "that with 
 IN_CLUSTER = "that with three brokers"
 FIRST_TEST, FIRST_EVER = "first test of a process / one without a project", "that after an edit of the project"
 FIRST_UP, RESET = "first `up` / an empty start", "`reset` / an empty start"
+SAVE, RESTORE = "`snapshot save` / an empty start", "`snapshot restore` / an empty start"
 UNCHANGED = "`up` of an unchanged project / that data without a project"
 SIZE, SMALL_SIZE = "apparent / real size of .pykbroker", "that with one topic and one group"
 TARGETS = {
@@ -147,6 +148,7 @@ def _starts(user: _User, folder: Path, topics: int) -> Figures:
     project = company.write_project(checkout := folder / "checkout", topics)
     with user.up(checkout) as first:
         reset, size = user.command(checkout, "reset", "--yes"), _size_ratio(checkout / ".pykbroker")
+        save, restore = (user.command(checkout, "snapshot", verb, "all") for verb in ("save", "restore"))
     unchanged = user.start_seconds(checkout)
     project.write_text("", encoding="utf-8")
     (checkout / ".pykbroker" / "declared.json").unlink()  # otherwise `up` would list all topics as no longer declared
@@ -154,6 +156,8 @@ def _starts(user: _User, folder: Path, topics: int) -> Figures:
     return {
         **_compare(FIRST_UP, "first `up`", first, empty),
         **_compare(RESET, "`reset`", reset, empty),
+        **_compare(SAVE, "`snapshot save`", save, empty),
+        **_compare(RESTORE, "`snapshot restore`", restore, empty),
         **_compare(UNCHANGED, "unchanged `up`", unchanged, plain),
         SIZE: size,
         SMALL_SIZE: small_size,

@@ -1,17 +1,21 @@
 """Reads the data of stopped nodes, to find out whether it has secrets, and whether it has changed."""
 
 import hashlib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 from zipfile import BadZipFile, ZipFile
 
 from pykbroker.config.redaction import redact_setting
+from pykbroker.coordinator.log_records import EndTransaction, LogEntry, decode_batches
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.directory.log_dir import METADATA_DIRECTORY
 from pykbroker.metadata.snapshot_records import image_to_records
+from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.node.snapshot.file import files_of
 from pykbroker.protocol.metadata_records import parse_record
+from pykbroker.protocol.persisted.group.offset_commit import OffsetCommitKey
+from pykbroker.protocol.sentinels import NO_PRODUCER_ID
 from pykbroker.raft.inspection.stored_image import read_image
 from pykbroker.record.batch import iterate_batches
 from pykbroker.record.reader import iterate_records
@@ -20,7 +24,6 @@ _UNREADABLE = (BadZipFile, KafkaError, MalformedFrame)
 _CREDENTIALS = {"UserScramCredentialRecord": "SCRAM credentials", "DelegationTokenRecord": "delegation tokens"}
 # Each start and stop writes these records. The others are what clients have changed.
 _OF_STARTS = ("RegisterBrokerRecord", "RegisterControllerRecord", "ProducerIdsRecord")
-_COMMIT_KEYS = (b"\0\0", b"\0\1")
 
 
 def secrets_in(directory: str, brokers: int) -> list[str]:
@@ -73,7 +76,7 @@ def digest_of(directory: str, brokers: int) -> str | None:
     return digest.hexdigest()
 
 
-def _metadata_facts(records: Any) -> Iterator[str]:
+def _metadata_facts(records: Iterable[Any]) -> Iterator[str]:
     for record in records:
         if (kind := type(record).__name__) == "PartitionRecord":  # its leader and its epochs change at each start
             yield ascii((record.topic_id, record.partition_id, record.replicas))
@@ -82,21 +85,33 @@ def _metadata_facts(records: Any) -> Iterator[str]:
 
 
 def _log_facts(files: dict[str, Path]) -> Iterator[str]:
-    commits: dict[tuple[str, bytes], object] = {}
+    group_logs: dict[Path, list[Path]] = {}
     for name, file in files.items():
         if file.name == "log-start-offset-checkpoint":
             yield from (f"{name} {line!r}" for line in file.read_bytes().splitlines()[2:])
         elif file.suffix != ".log" or file.parent.name == METADATA_DIRECTORY:
             continue
-        elif file.parent.name.rpartition("-")[0] == "__consumer_offsets":  # a start removes the members here
-            commits |= {(name.rpartition("/")[0], key): value for key, value in _commits(file.read_bytes())}
+        elif file.parent.name.rpartition("-")[0] == GROUP_METADATA_TOPIC:
+            group_logs.setdefault(file.parent, []).append(file)
         elif (status := file.stat()).st_size:
             yield f"{name} {status.st_size} {status.st_mtime_ns}"
-    yield from map(ascii, commits.items())
+    for segments in group_logs.values():
+        entries = (entry for file in segments for entry in decode_batches("group", file.read_bytes()))
+        yield from map(ascii, _commits(entries))
 
 
-def _commits(data: bytes) -> Iterator[tuple[bytes, object]]:
-    for header, position in iterate_batches(data):
-        for record in () if header.is_control else iterate_records(data, position):
-            if record.key and record.key[:2] in _COMMIT_KEYS:
-                yield bytes(record.key), (header.is_transactional, record.value and bytes(record.value))
+def _commits(entries: Iterable[LogEntry]) -> Iterator[object]:
+    """Yields the commits in effect and in open transactions, without the time, which a restored broker renews."""
+    by_producer: dict[int, dict[object, tuple[int, object]]] = {}
+    in_effect = by_producer.setdefault(NO_PRODUCER_ID, {})
+    for position, _, producer, content in entries:
+        if isinstance(content, EndTransaction):
+            ended = by_producer.pop(producer, {})
+            if content.committed:
+                in_effect |= {key: new for key, new in ended.items() if key not in in_effect or in_effect[key] < new}
+        elif content is not None and isinstance(key := content.key, OffsetCommitKey):
+            value: Any = content.value
+            commit = value and (value.offset, value.leader_epoch, value.metadata)
+            by_producer.setdefault(producer, {})[key.group, key.topic, key.partition] = position, commit
+    for producer, commits in by_producer.items():
+        yield from ((producer, key, commit) for key, (_, commit) in commits.items() if commit)

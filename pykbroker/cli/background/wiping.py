@@ -29,8 +29,8 @@ _LOCK_TIMEOUT = 15.0
 _METADATA = "__cluster_metadata-0"
 
 
-def check(folder: Folder, directories: Sequence[str]) -> None:
-    """Raises Failure if `reset` must not delete the data in one of the directories, or OSError."""
+def check(folder: Folder, directories: Sequence[str], command: str = "reset") -> None:
+    """Raises Failure if the command must not delete the data in one of the directories, or OSError."""
     usual = [own_directory(folder.checkout, is_cluster=is_cluster) for is_cluster in (False, True)]
     if folder.is_default:
         usual = [os.path.abspath(shared_directory(is_cluster=is_cluster)) for is_cluster in (False, True)]
@@ -38,11 +38,13 @@ def check(folder: Folder, directories: Sequence[str]) -> None:
         entries = [path for node in _nodes(directory) for path in (node, *_data(node))]
         for path in (*_parents(directory, folder.parent), *entries):
             if _is_link(path):
-                raise Failure(f"{shown(path)} is a link, and reset deletes nothing through one. Nothing was changed.")
+                raise Failure(
+                    f"{shown(path)} is a link, and {command} deletes nothing through one. Nothing was changed."
+                )
         is_marked = os.path.exists(os.path.join(directory, log_dir.MADE_BY_UP))
         if len(entries) > 1 and not is_marked and directory not in usual:
             raise Failure(
-                f"`pykbroker up` has not created the data in {shown(directory)}, so reset does not delete it: "
+                f"`pykbroker up` has not created the data in {shown(directory)}, so {command} does not delete it: "
                 "run `pykbroker down`, and delete it yourself. Nothing was changed."
             )
 

@@ -69,9 +69,25 @@ def _own_names(names: Iterable[str], brokers: int) -> set[str]:
     }
 
 
+def _repeated(names: Iterable[str]) -> str | None:
+    """Returns a file or folder that would replace another one on macOS or Windows, which ignore the case."""
+    files: set[str] = set()
+    spellings: dict[str, str] = {}
+    for name in names:
+        folder = name.rpartition("/")[0]
+        if spellings.setdefault(folder.lower(), folder) != folder:
+            return folder
+        if name.lower() in files:
+            return name
+        files.add(name.lower())
+    return None
+
+
 def pack(directory: str, brokers: int, path: str) -> None:
-    """Writes the snapshot atomically and durably. `brokers` is 0 for a single broker. Raises OSError."""
+    """Writes the snapshot atomically and durably. `brokers` is 0 for a single broker. Raises ConfigError, OSError."""
     files = files_of(directory, brokers)
+    if repeated := _repeated(files):
+        raise ConfigError(f"{repeated} differs only in case from another topic's folder: delete one of those topics")
     about = {"format": FORMAT, "data_format": DATA_FORMAT, "pykbroker": __version__}
     about |= {"brokers": brokers, "time": time.time(), "files": len(files)}
     method = ZIP_DEFLATED if sum(file.stat().st_size for file in files.values()) < _MAX_DEFLATED_BYTES else ZIP_STORED
@@ -176,21 +192,13 @@ class Snapshot:
     def _entries(self, archive: ZipFile) -> list[ZipInfo]:
         """Returns the entries to unpack, after it has checked their names."""
         entries = [entry for entry in archive.infolist() if entry.filename != _ABOUT and entry.filename[-1:] != "/"]
-        own = _own_names((entry.filename for entry in entries), self.brokers)
-        spellings: dict[str, str] = {}
-        seen = set()
-        for name in (entry.filename for entry in entries):
-            if name not in own:
-                raise ConfigError(f"{self.path} has the entry {name!r}, which is not a broker's data")
-            folder = name.rpartition("/")[0]
-            if name.lower() in seen or spellings.setdefault(folder.lower(), folder) != folder:
-                raise ConfigError(f"{self.path} has the entry {name!r} twice, or with names that differ only in case")
-            seen.add(name.lower())
-        with self._reading():
-            controller = "controller/" if self.brokers else ""
-            has_metadata = f"{controller}{METADATA_DIRECTORY}" in spellings and controller + META_PROPERTIES in own
-            if len(entries) != self._count or not has_metadata:
-                raise ValueError("files are missing, or were added")
+        own = _own_names(names := [entry.filename for entry in entries], self.brokers)
+        if foreign := [name for name in names if name not in own]:
+            raise ConfigError(f"{self.path} has the entry {foreign[0]!r}, which is not a broker's data")
+        if name := _repeated(names):
+            raise ConfigError(f"{self.path} has the entry {name!r} twice, or with names that differ only in case")
+        if len(entries) != self._count:
+            raise ConfigError(f"{self.path} is damaged, because files are missing or were added: get another copy")
         return entries
 
     def _check_space(self, entries: list[ZipInfo], directory: str) -> None:

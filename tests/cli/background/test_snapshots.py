@@ -96,6 +96,17 @@ def test_an_unchanged_state_is_saved_only_if_its_file_is_gone(cli, shop):
     assert names(cli, shop) == ["before-restore-1"]
 
 
+@pytest.mark.linux
+@pytest.mark.parametrize(("name", "message"), [("Payments-0", "only in case"), ("broker-1", "cannot share")])
+def test_data_that_no_snapshot_could_bring_back_is_not_replaced(cli, shop, name, message):
+    shutil.copytree((data := shop / ".pykbroker" / "data") / "payments-0", data / name)
+    (data / name / log_dir.LOCK).touch()
+    before = data_of(shop)
+    for command in ("save one", "restore 'bug (1).ZIP'"):
+        assert message in cli(shop, f"snapshot {command}", 1)
+    assert (data_of(shop), names(cli, shop)) == (before, [])
+
+
 class Killed(BaseException):
     pass
 
@@ -220,7 +231,7 @@ def test_a_colleague_restores_a_secured_cluster_by_following_the_messages(cli, m
     cli(shop, "snapshot save ../bug.zip")
     cli.follow(clone, cli(clone, "snapshot restore ../bug.zip", 1), "up")
     cli(clone, "snapshot restore ../bug.zip")
-    assert cli(clone, "consume lines -e -o earliest").startswith("id,shop\n1,shop\n")
+    assert json.loads(cli(clone, "consume lines -e -o earliest")) == {"id": "1", "shop": "shop"}
 
 
 class Model:

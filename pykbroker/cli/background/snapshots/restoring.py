@@ -80,7 +80,7 @@ def _check(folder: Folder, snapshot: Snapshot) -> tuple[str, int]:
     """Returns saving.data_of(), after all checks that need no stopped broker. Raises Failure or ConfigError."""
     directory, brokers = saving.data_of(folder)
     resetting.check_expected(folder, [directory], f"snapshot restore {store.name_of(folder, snapshot.path)}")
-    wiping.check(folder, [directory])
+    wiping.check(folder, [directory], "a restore")
     starting.check_start(folder, is_reset=True)
     try:
         with shown_if_slow("Checking the snapshot"):
@@ -117,8 +117,8 @@ def _replace_data(folder: Folder, options: Namespace, snapshot: Snapshot, direct
         folder.write(_LAST_RESTORE, {"file": folder.relative(snapshot.path), "time": snapshot.time, "digest": digest})
         folder.note_reset(is_finished=True)
     except (OSError, ConfigError, Failure, log_dir.LogDirError) as error:
-        unchanged = f"nothing was restored, and `{folder.command('up')}` starts the broker with its old data"
-        raise Failure(f"{saving.reason_of(error)}. So {folder.unfinished_change() or unchanged}") from None
+        unchanged = f"nothing was restored, and the broker is stopped. `{folder.command('up')}` starts it"
+        raise Failure(f"{folder.unfinished_change() or unchanged}. The cause: {saving.reason_of(error)}") from None
     store.delete_oldest(folder, snapshot.path)
 
 

@@ -11,6 +11,7 @@ from pykbroker.cli.client.screen import Failure, UsageError, confirm, remark, re
 from pykbroker.cli.common.progress import shown_if_slow
 from pykbroker.cli.serve import config as serve_config
 from pykbroker.cli.serve.directories import shown
+from pykbroker.config.errors import ConfigError
 from pykbroker.log.directory import log_dir
 from pykbroker.node.snapshot.file import pack
 from pykbroker.text import words
@@ -62,7 +63,14 @@ def data_of(folder: Folder) -> tuple[str, int]:
     starting.check_same_place(folder, directories)
     if len(directories) != 1:
         raise Failure("a snapshot needs a broker with one data directory, and without --ephemeral")
-    return directories[0], start.options.brokers or 0
+    directory, brokers = directories[0], start.options.brokers or 0
+    # A restore would delete both kinds of data, and save only one.
+    is_single = os.path.exists(os.path.join(directory, log_dir.META_PROPERTIES))
+    if is_single if brokers else os.path.isdir(directory) and wiping.node_locks(directory):
+        raise Failure(
+            f"a single broker's data and a cluster's cannot share {shown(directory)}: choose another --data-dir"
+        )
+    return directory, brokers
 
 
 def write(folder: Folder, options: Namespace, directory: str, brokers: int, path: str) -> None:
@@ -81,7 +89,7 @@ def write(folder: Folder, options: Namespace, directory: str, brokers: int, path
         os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
         with shown_if_slow("Saving the snapshot"):
             pack(directory, brokers, path)
-    except OSError as error:
+    except (OSError, ConfigError) as error:
         raise Failure(f"cannot save {shown(path)}: {reason_of(error)}. The broker's data is unchanged.") from None
 
 

@@ -98,6 +98,7 @@ def test_ids_are_links_that_can_be_selected_and_followed_by_keyboard(page, saga)
     expect(page.locator("main img")).to_have_count(0)
 
 
+@pytest.mark.full
 def test_a_typed_search_says_what_it_has_not_covered(browser, saga):
     saga.call("fill", topic="many", records=[{"key": "often"}] * 1001)
     with browser.new_context(timezone_id="Pacific/Kiritimati") as context:
@@ -123,6 +124,7 @@ def test_a_typed_search_says_what_it_has_not_covered(browser, saga):
         expect(state).to_contain_text("'soon' is not a position")
 
 
+@pytest.mark.full
 def test_a_long_search_shows_its_progress_and_ends_when_the_user_stops_it_or_leaves(page, saga):
     held, closed = [], []
     progress = {"searched_topics": 3, "topics": 20, "searched_offsets": 150_000, "records": 2}

@@ -92,6 +92,9 @@ pykbroker cluster stop 2
 pykbroker cluster remove 2 --accept-loss -F .pykbroker/cluster/client.properties => Removed broker 2
 pykbroker restart => is ready
 pykbroker reset -y => declared state
+pykbroker snapshot save declared => Saved
+pykbroker snapshot restore declared -y => is back at declared
+pykbroker snapshot list => before-restore-1
 pykbroker down => Stopped
 pykbroker logs => pykbroker ready
 pykbroker check-dir .pykbroker/cluster/broker-1 => logs

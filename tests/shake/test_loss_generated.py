@@ -49,7 +49,7 @@ FAMILIES = {
     "batch": {"try_around": "batch", "reaction": "dead letter"},
     "stop": {"reaction": "stop", "commit": "after"},
     "restart": {"reaction": "stop", "commit": "after", "reset": "latest", "has_offset": False},
-    # The test begins with an invalid order. These services survive an outage of the dead letters too.
+    # The test also sends an invalid order. These services survive an outage of the dead letters too.
     "invalid": {"reaction": "dead letter", "commit": "after", "reset": "earliest", "batch_size": 100},
     "any": {},
 }
@@ -60,7 +60,7 @@ class Feeding(NamedTuple):
 
     bursts: tuple[int, ...]
     between: str
-    begins_invalid: bool
+    invalid_at: str  # the test also sends an invalid order: "start", "end" or ""
 
 
 class Client(LocalClient):
@@ -154,7 +154,7 @@ async def run_test(kit, design, feeding):
         nursery.start_soon(serve)
         await client.is_fetching.wait()
         with suppress(TimeoutError):  # The check ends the waits of a run with an outage.
-            if feeding.begins_invalid:
+            if feeding.invalid_at == "start":
                 await produce(kit, "orders", INVALID)
             for burst in feeding.bursts:
                 if sent and feeding.between == "output":
@@ -165,6 +165,10 @@ async def run_test(kit, design, feeding):
                     await trio.sleep(float(feeding.between))
                 for _ in range(burst):
                     await produce(kit, "orders", b"%d" % (sent := sent + 1))
+            if feeding.invalid_at == "end":
+                await wait_for_records(kit, "bills", sent, timeout=30)
+                for _ in range(2):  # the dead letters are checked too, which needs a further record
+                    await produce(kit, "orders", INVALID)
             await wait_until_consumed(kit, "billing", "orders", timeout=30)
         client.is_closing = True
 
@@ -203,7 +207,11 @@ async def test_a_faulty_service_never_holds_and_a_correct_one_holds_with_a_good_
     random = Random(f"{seed} {family}")
     design = draw_design(random, **FAMILIES[family])
     bursts = tuple(random.choice((1, 1, 2, 3)) for _ in range(random.randint(1, 3)))
-    feeding = Feeding(bursts, random.choice(("output", "commit", "0.3", "1.5")), begins_invalid=family == "invalid")
+    feeding = Feeding(
+        bursts,
+        random.choice(("output", "commit", "0.3", "1.5")),
+        invalid_at=("end", "start")[seed % 2] * (family == "invalid"),
+    )
     summary = await check(design, feeding)
     if await can_lose(design):
         assert " 0 held, 0 not applicable, 0 not checked" in summary, (design, feeding, summary)

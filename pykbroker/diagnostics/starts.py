@@ -14,6 +14,7 @@ class Start(NamedTuple):
     another broker coordinates the group. `committed` is the group's offset soon after the start, in that case or if
     the consumer `has_reconnected`. Some clients reconnect at each seek, to cancel the fetch that is waiting.
     `log_start` is the partition's first offset. `is_ambiguous`: it has listed both ends of an empty partition.
+    `is_at_first_leader`: the partition has had no other leader, and this one has not restarted since it was created.
     """
 
     group: str
@@ -27,6 +28,7 @@ class Start(NamedTuple):
     has_reconnected: bool = False
     log_start: int = 0
     is_ambiguous: bool = False
+    is_at_first_leader: bool = False
 
     def leaves_deleted(self, committed: int) -> bool:
         """Returns whether the consumer has gone to the end, because the records at `committed` have been deleted."""

@@ -13,6 +13,7 @@ from pykbroker.diagnostics.remote.strangers import Strangers
 from pykbroker.diagnostics.requests import Peer
 from pykbroker.ids import Endpoint, TopicPartition, Uuid
 from pykbroker.state.groups import GroupView, coordinated_groups, find_group
+from pykbroker.state.topics import RecordCounter
 
 if TYPE_CHECKING:
     from pykbroker.dispatch.session import Session
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from pykbroker.log.inspection.copy_content import Extent
     from pykbroker.protocol.fast_fetch_request import Row
     from pykbroker.services import Services
+
+_MAX_HEADERS = 2000  # batch headers that has_records() may read
 
 
 class SampledFetch(NamedTuple):
@@ -89,6 +92,14 @@ class View:
         """Returns the topic of a request entry, which has a name or an id depending on its version."""
         topic = None if name else self.broker.image.topics.by_id(topic_id)
         return topic.name if topic else name or None
+
+    def has_records(self, partition: TopicPartition, end: int | None = None) -> bool:
+        """Returns whether this broker's replica certainly has a record that was not aborted, before `end` if given."""
+        if (replica := self.broker.replicas.find(*partition)) is None:
+            return False
+        offsets = [replica.log.log_start_offset, replica.log.high_watermark if end is None else end]
+        every, later = RecordCounter(self.broker, _MAX_HEADERS).blocked(replica.log, offsets)
+        return every.is_exact and every.records > later.records
 
     def offsets(self, partition: TopicPartition) -> tuple[int, int] | None:
         """Returns log start offset and high watermark, or None if this broker has no replica."""

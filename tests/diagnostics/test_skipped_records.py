@@ -119,7 +119,7 @@ class ResettingConsumer(SteppedConsumer):
 
 @pytest.mark.parametrize("client", ["sarama", "franz-go", "kafkajs"])
 @pytest.mark.parametrize("brokers", [1, pytest.param(3, marks=pytest.mark.full)])
-def test_each_way_to_leave_a_deleted_offset_gets_a_reset_of_all_skipped_partitions(brokers, client):
+def test_each_way_to_leave_a_deleted_offset_gets_a_reset_of_the_skipped_partition(brokers, client):
     with KafkaBroker(brokers=brokers) as kafka:
         kafka.create_topic("t", partitions=brokers)
         run(kafka, "groups", "reset", "g", "t", "--to", "end", "--yes")
@@ -131,7 +131,10 @@ def test_each_way_to_leave_a_deleted_offset_gets_a_reset_of_all_skipped_partitio
             eventually(lambda: member.step() and member.owned)
             [event] = eventually(lambda: member.step() and skips(kafka), describe=kafka.report)
             assert "The records at its offset had been deleted" in event.text
-            assert f"groups reset g t -p {','.join(map(str, range(brokers)))} --to start" in event.text
+            assert re.search(
+                r"that were in t-(\d) at .* groups reset g t -p \1 --to start", event.text.replace("`", "")
+            )
+            assert ("check again" in event.text) == (brokers > 1)
             assert "did not fetch" not in kafka.report()
             # The fetches after the failed one are in the account.
             eventually(lambda: member.step() and "started at the end of t" in kafka.report(), describe=kafka.report)
@@ -205,3 +208,24 @@ def test_records_that_an_earlier_consumer_has_only_fetched_can_be_skipped():
         run(kafka, "groups", "reset", "g", "t", "--to", "1", "--yes")
         delete_records(client, {TopicPartition("t", 0): 2})
         check(kafka, "consumer", "latest", 1, "The records at its offset had been deleted")
+
+
+def test_a_consumer_that_continues_at_its_own_position_after_a_deletion_has_skipped_nothing():
+    class Continuing(SteppedConsumer):
+        def _start(self, leader, numbers):
+            super()._start(leader, numbers)
+            self._positions |= self._list(leader, numbers, LATEST)
+
+    with KafkaBroker(topics=["t"]) as kafka, Client([kafka.bootstrap_servers], {}) as client:
+        for value in ("committed", "deleted", "read"):
+            kafka.produce("t", value)
+        run(kafka, "groups", "reset", "g", "t", "--to", "1", "--yes")
+        earlier = SteppedConsumer(kafka, "g", "app", "t", commits=False)
+        eventually(lambda: earlier.step() and earlier.read)
+        eventually(earlier.step)
+        kafka.events()
+        earlier.leave()
+        delete_records(client, {TopicPartition("t", 0): 2})
+        with closing(Continuing(kafka, "g", "app", "t", commits=False)) as member:
+            eventually(lambda: member.step() and member.owned)
+            assert not [event for event in skips(kafka) if "skipped the records" in event.text]

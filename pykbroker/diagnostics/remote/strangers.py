@@ -145,8 +145,9 @@ def _explained(start: Start, stranger: _Stranger, committed: int) -> Start | Non
     if stranger.is_new and (start.offset < start.log_start or start.leaves_deleted(committed)):
         # KafkaJS removes an offset that is out of range, so `committed` may be negative by now.
         return start._replace(group=group, member=member, committed=committed)
-    # Without a recent assignment, the consumer may only continue here, and have listed the end for its lag.
-    reset = start.reset if stranger.is_new and not 0 <= committed <= start.offset else None
+    # Otherwise the consumer may only continue here, and have listed the end for its lag.
+    is_first_fetch = stranger.is_new or (start.is_at_first_leader and not stranger.has_reconnected)
+    reset = start.reset if is_first_fetch and not 0 <= committed <= start.offset else None
     if committed < 0 and reset is None:
         return None
     if 0 <= committed < start.offset and stranger.is_new:

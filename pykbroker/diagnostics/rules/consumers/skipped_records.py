@@ -17,13 +17,11 @@ from pykbroker.diagnostics.view import View
 from pykbroker.events.topics import PartitionsAdded
 from pykbroker.ids import Uuid
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.state.topics import RecordCounter
 from pykbroker.text import words
 
 _REPORTED_SECONDS = 600.0
 _MAX_SKIPS = 500
 _MAX_POSITIONS = 5000
-_MAX_HEADERS = 2000  # batch headers that one check may read
 
 _Key = tuple[str, Uuid, int]  # group, topic and partition
 
@@ -70,17 +68,12 @@ class SkippedRecords:
         else:
             self._began_at_end.pop(key, None)
         growth = next((each for each in self._growths.get(start.topic_id, ()) if each.earlier_count <= key[2]), None)
-        replica = view.broker.replicas.find(*start.partition)
-        # The group may have read the partition from an earlier leader.
-        is_first_leader = replica is not None and replica.leader_epoch == 0
-        is_suspect = growth and start.reset == LATEST and is_first_leader
+        is_suspect = growth and start.reset == LATEST and start.is_at_first_leader
         if is_suspect and self._has_unread(start, start.offset, positions, view):
             self._suspects[key] = _Skip(start, start.offset, view.now, view.time_of_day, growth)
-        if start.leaves_deleted(start.committed):
-            self._reached[key] = start.committed
-            if self._has_unread(start, start.offset, positions, view):
-                self._skips[key] = _Skip(start, start.offset, view.now, view.time_of_day, None)
-                self._suspects.pop(key, None)
+        if start.leaves_deleted(start.committed) and self._has_unread(start, start.offset, positions, view):
+            self._skips[key] = _Skip(start, start.offset, view.now, view.time_of_day, None)
+            self._suspects.pop(key, None)
         self._reach(key, start.offset)
 
     def fetched(self, start: Start, fetched: Fetched, positions: Positions, view: View) -> None:
@@ -108,7 +101,7 @@ class SkippedRecords:
         if ends is None or not self._reached.get(_key(start), 0) <= ends[0] < end:
             return False
         # The samples may lack the fetches that got the records, but the connection's history has them.
-        return not positions.has_been_sent(start, ends[0], end) and _has_records_before(end, start, view)
+        return not positions.has_been_sent(start, ends[0], end) and view.has_records(start.partition, end)
 
     def findings(self, view: View) -> Findings:
         self._check_suspects(view)
@@ -149,32 +142,18 @@ def _key(start: Start) -> _Key:
     return start.group, start.topic_id, start.partition.partition
 
 
-def _has_records_before(end: int, start: Start, view: View) -> bool:
-    """Returns whether the offsets before `end` certainly have a record that was not aborted."""
-    if (replica := view.broker.replicas.find(*start.partition)) is None:
-        return False
-    log = replica.log
-    every, later = RecordCounter(view.broker, _MAX_HEADERS).blocked(log, [log.log_start_offset, end])
-    return every.is_exact and every.records > later.records
-
-
 def _finding(subject: tuple[str, str, bool], skips: list[_Skip], view: View) -> Finding:
     group, topic, was_deleted = subject
     numbers = sorted(skip.start.partition.partition for skip in skips)
     where = words.names(f"{topic}-{number}" for number in numbers)
     cause = "The records at its offset had been deleted" if was_deleted else "It had no offset in a new partition"
-    # `why` shows only one broker's diagnosis, so its reset must cover what the other leaders may have seen.
-    first = min(skip.growth.earlier_count if skip.growth else 0 for skip in skips)
-    partitions = view.broker.image.topics.by_name[topic].partitions
-    elsewhere = {
-        number for number, each in partitions.items() if number >= first and each.leader != view.broker.node_id
-    }
     text = (
         f"Group {words.name(group)} skipped the records that were in {where} at {skips[0].time_of_day}. {cause}, and "
         "it moved to the end, as it does with auto.offset.reset=latest. To read them, and the later records again, "
-        f"{reset_to_start_advice(group, topic, sorted({*numbers, *elsewhere}))}."
+        f"{reset_to_start_advice(group, topic, numbers)}."
     )
-    if elsewhere.difference(numbers):
-        text += " The command includes other brokers' partitions, because the group may have skipped those too."
+    # `why` shows only one broker's diagnosis for a group and a topic.
+    if any(each.leader != view.broker.node_id for each in view.broker.image.topics.by_name[topic].partitions.values()):
+        text += " Then check again, because other brokers may have seen it skip further partitions."
     text += " To prevent this, set auto.offset.reset=earliest."
     return Finding(subject, text, "warning", group, topic, skips[0].start.peer.client, may_be_cause=False)

@@ -79,8 +79,7 @@ class UnnoticedTopic(PositionRule):
         if topic is None or len(topic.partitions) <= known:
             return
         new = range(known, len(topic.partitions))
-        offsets = filter(None, (view.offsets(TopicPartition(name, number)) for number in new))
-        if any(start < end for start, end in offsets):
+        if any(view.has_records(TopicPartition(name, number)) for number in new):
             description = f"{words.count(len(new), 'new partition')} of" if known else "the new topic"
             text = f"Group {words.name(group)} has not noticed {description} {words.name(name)}, where records wait. "
             if not known and not all(name in member.topics for member in seen.members):

@@ -88,9 +88,13 @@ class Member:
         self.close()
         self.connect(self.coordinator, authority)
 
-    def classic(self, instance_id: str | None = None) -> None:
+    def rejoin(self) -> None:
+        self.classic(member_id=self.id)
+
+    def classic(self, instance_id: str | None = None, member_id: str = "") -> None:
         join = JoinGroupRequest(
             group_id=self.group,
+            member_id=member_id,
             session_timeout_ms=TIMEOUT_MS,
             rebalance_timeout_ms=TIMEOUT_MS,
             group_instance_id=instance_id,

@@ -1,6 +1,7 @@
 """The coordinator remembers the members' processes across its own restart, and passes them on to the next one."""
 
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import psutil
@@ -55,7 +56,23 @@ def test_member_that_ends_while_the_broker_is_down_is_removed(scene, kind, endin
     end(member)
     kafka.start()
     await_removal(member)
-    scene.await_files(0)
+
+
+def test_member_that_was_removed_before_the_outage_is_removed_again_if_its_group_was_stored_with_it(scene):
+    kafka = scene.kit()
+    first, second = scene.member().join().found(), scene.member()
+    with ThreadPoolExecutor() as pool:
+        joined = pool.submit(second.join)
+        eventually(lambda: len(first.listed()) == 2)
+        first.do("rejoin")
+        joined.result()
+    scene.await_files(2)
+    end(first)
+    eventually(lambda: len(second.listed()) == 1)
+    kafka.stop()
+    end(second)
+    kafka.start()
+    await_removal(second)
 
 
 @pytest.mark.usefixtures("each_search")
@@ -115,7 +132,7 @@ def test_remembered_process_proves_nothing_once_the_member_has_reconnected(scene
         successor.found().do("close")
     end(member)
     assert member.is_kept()
-    scene.await_files(0)
+    scene.await_files(2)  # only those of the two witnesses
 
 
 @pytest.mark.full

@@ -257,6 +257,13 @@ def test_a_member_on_the_host_is_kept(network, host_name):
     assert len(app.queries) == 1
 
 
+def test_a_member_is_kept_if_the_hosts_name_server_first_gave_its_name_with_dockers_ttl(app):
+    app.names.host_names[app.address] = app.names.containers.pop(app.address)
+    app.close()
+    app.await_queries()
+    assert app.is_kept()
+
+
 @pytest.mark.parametrize("listener", ["PUBLISHED", "MAPPED", "RELAYED"])
 def test_a_member_is_kept_if_an_advertised_relay_stops(network, listener):
     relay = Container(network, listener).join()

@@ -35,7 +35,15 @@ def container_at(address: str) -> str | None:
     return next(iter(_records(ip_address(address).reverse_pointer, "PTR")), None)
 
 
-def has_moved(name: str, address: str) -> bool:
+def stopped(names: set[str], address: str) -> set[str]:
+    """Returns which of these containers have stopped since they had the address. Raises NoReply."""
+    current = _query(ip_address(address).reverse_pointer, "PTR")
+    # The host's name server may have given the name with Docker's TTL, and now has a shorter one from its cache.
+    names = names - current.keys()
+    return {name for name in names if DOCKER_TTL not in current.values() or _has_moved(name, address)}
+
+
+def _has_moved(name: str, address: str) -> bool:
     """Returns whether the container with the name has an address other than `address`. Raises NoReply."""
     former = ip_address(address)
     addresses = _records(name, "A" if former.version == 4 else "AAAA")
@@ -44,6 +52,11 @@ def has_moved(name: str, address: str) -> bool:
 
 def _records(name: str, record_type: str) -> list[str]:
     """Returns Docker's own records."""
+    return [text for text, ttl in _query(name, record_type).items() if ttl == DOCKER_TTL]
+
+
+def _query(name: str, record_type: str) -> dict[str, int]:
+    """Returns each record with its TTL."""
     import dns.exception
     import dns.message
     import dns.query
@@ -55,5 +68,5 @@ def _records(name: str, record_type: str) -> list[str]:
         raise NoReply(f"{name}: {error!r}") from error
     if reply.rcode() not in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN):
         raise NoReply(f"{name}: {reply.rcode().name}")
-    own = [records for records in reply.answer if records.ttl == DOCKER_TTL and records.rdtype.name == record_type]
-    return [record.to_text() for records in own for record in records]
+    found = [records for records in reply.answer if records.rdtype.name == record_type]
+    return {record.to_text(): records.ttl for records in found for record in records}

@@ -1,7 +1,8 @@
 """Recognizes a local proxy by its traffic: it has accepted a connection that carries as many bytes as another one.
 
-A web application also accepts connections, but their byte counts are unrelated. Only Linux reports the counts, through
-sock_diag(7). A tunnel that encrypts or multiplexes its connections is not recognized.
+A web application's connection can have similar counts by chance, so the last response must also have been passed on
+after it arrived. Only Linux reports all that, through sock_diag(7). A tunnel that encrypts or multiplexes its
+connections is not recognized.
 """
 
 import socket
@@ -23,11 +24,12 @@ SAMPLE_PAUSES: Final = (0, 0.005, 0.025)
 
 _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _DUMP_REQUEST, _INET_DIAG_INFO = 4, 20, 0x301, 2
 _ESTABLISHED, _LISTEN = 1, 10
+_TICK_MS = 10  # the kernel's clock is no coarser
 _HEADER = struct.Struct("=IHH8x")  # nlmsghdr: length, type, flags
 _REQUEST = struct.Struct("=BBBxI48x")  # inet_diag_req_v2: family, protocol, extensions, states
 _SOCKET = struct.Struct("=xB2x2s2s48xII4xI")  # inet_diag_msg: state, both ports, both queues, inode
 _ATTRIBUTE = struct.Struct("=HH")  # length, type
-_COUNTS = struct.Struct("=120xQQ")  # tcp_info: acknowledged and received bytes
+_COUNTS = struct.Struct("=44xI4xI64xQQ")  # tcp_info: ms since data was sent and received; acknowledged, received bytes
 
 
 class _Socket(NamedTuple):
@@ -37,6 +39,8 @@ class _Socket(NamedTuple):
     peer_port: int
     read: int  # the bytes that the process has read
     written: int  # is 1 too high on the side that has connected, because its SYN counts
+    ms_since_sent: int
+    ms_since_received: int
 
 
 def relayed(holders: Mapping[Addresses, Collection[Holder]]) -> set[Addresses]:
@@ -70,6 +74,7 @@ def _is_forwarded(accepted: _Socket, connected: _Socket) -> bool:
     return (
         0 <= accepted.read - (connected.written - 1) <= MAX_HANDSHAKE_READ
         and 0 <= accepted.written - connected.read <= MAX_HANDSHAKE_WRITTEN
+        and accepted.ms_since_sent <= connected.ms_since_received + _TICK_MS
     )
 
 
@@ -93,9 +98,10 @@ def _sockets() -> Iterator[_Socket]:
             while at < len(message):
                 length, kind = _ATTRIBUTE.unpack_from(message, at)
                 if kind == _INET_DIAG_INFO and length >= _ATTRIBUTE.size + _COUNTS.size:
-                    acknowledged, received = _COUNTS.unpack_from(message, at + _ATTRIBUTE.size)
+                    *times, acknowledged, received = _COUNTS.unpack_from(message, at + _ATTRIBUTE.size)
                     ports = int.from_bytes(port, "big"), int.from_bytes(peer_port, "big")
-                    yield _Socket(inode, state == _LISTEN, *ports, received - unread, acknowledged + unacknowledged)
+                    counts = received - unread, acknowledged + unacknowledged
+                    yield _Socket(inode, state == _LISTEN, *ports, *counts, *times)
                 at += _aligned(length)
 
 

@@ -96,7 +96,7 @@ class Containers(Evidence):
             now, closed_at = trio.current_time(), max(self._closed_at[connection] for connection in connections)
             if is_query_due(now - closed_at, now - queried_at):
                 queried_at, names = now, {self._names[connection] for connection in connections}
-                if stopped := await self._query(partial(_stopped, names, address)):
+                if stopped := await self._query(partial(docker_names.stopped, names, address)):
                     self._ended.update(connection for connection in connections if self._names[connection] in stopped)
                     self._changed()
             await trio.sleep(SHORT_INTERVAL)
@@ -107,7 +107,9 @@ class Containers(Evidence):
             return await trio.to_thread.run_sync(query, abandon_on_cancel=True, limiter=self._threads)
         except docker_names.NoReply as error:
             logger.debug("Docker's name server gave no result for %s", error)
-            return None
+        except Exception:  # missing evidence must not stop the broker
+            logger.warning("Cannot check whether a group member's container has stopped", exc_info=True)
+        return None
 
 
 def _container_of(connection: Connection, advertised_host: str) -> str | None:
@@ -115,10 +117,3 @@ def _container_of(connection: Connection, advertised_host: str) -> str | None:
     if connection.is_open and docker_names.is_available() and is_local_host(advertised_host):
         return docker_names.container_at(connection.ctx.client_host)
     return None
-
-
-def _stopped(names: set[str], address: str) -> set[str]:
-    """Returns which of these containers have stopped since they had the address. Blocks."""
-    if (current := docker_names.container_at(address)) is None:
-        return names
-    return {name for name in names - {current} if docker_names.has_moved(name, address)}

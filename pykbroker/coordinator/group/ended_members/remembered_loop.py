@@ -61,9 +61,12 @@ class RememberedProcesses:
         self._wake()
 
     def left(self, key: MemberKey) -> None:
-        """Notes that a member has left, or that this broker is no longer its coordinator."""
-        if self._stored.pop(key, None) or self.absent.pop(key, None):
-            self._discard(key)
+        """Notes that a member has left, or that this broker is no longer its coordinator.
+
+        Its file stays until it is pruned, because a classic group is stored with that member until a rebalance ends.
+        """
+        self._stored.pop(key, None)
+        self.absent.pop(key, None)
 
     def _discard(self, key: MemberKey) -> None:
         if self._coordinates(key):  # otherwise the file belongs to the next coordinator

@@ -95,10 +95,7 @@ def _describe_other_node(config: BrokerConfig, path: str, stored: int) -> str:
     text = f"{path} belongs to node {stored}, not {config.node_id}. To keep its data, set {setting}={stored}"
     if "controller" in config.process_roles:
         return text + (", and use that id in controller.quorum.voters" if config.controller_quorum_voters else "")
-    return (
-        f"{text}. An empty directory is not enough for a new id, because the partitions wait for broker {stored} until "
-        f"you run `pykbroker cluster remove {stored}`"
-    )
+    return f"{text}. An empty directory is not enough for a new id, because the partitions wait for broker {stored}"
 
 
 def _describe_other_cluster(path: str, stored: str, wanted: str, is_only_voter: bool) -> str:

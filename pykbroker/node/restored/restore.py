@@ -29,10 +29,11 @@ class Restore(NamedTuple):
 
 def load(directories: Sequence[str]) -> Restore | None:
     """Returns None if the directories were never restored, or if their file is damaged."""
-    with suppress(ValueError, TypeError):
-        time_ms, topic_ids, protected, ends = next(filter(None, map(last_start.load_restore, directories)), ())
-        ends = {int(partition): int(end) for partition, end in ends}
-        return Restore(int(time_ms), frozenset(topic_ids), list(protected), ends)
+    for stored in map(last_start.load_restore, directories):
+        with suppress(ValueError, TypeError):
+            time_ms, topic_ids, protected, ends = stored
+            ends = {int(partition): int(end) for partition, end in ends}
+            return Restore(int(time_ms), frozenset(topic_ids), list(protected), ends)
     return None
 
 

@@ -15,6 +15,7 @@ whole_tests  the suite `tests`: a small test with each client, on the kit, Kafka
 page        the cost of an open dashboard to a saturated broker
 flood       a client's latency during another client's large requests
 commands    CPU time of the commands, the kit and the page, compared with kcat and short scripts
+trace       CPU time of a trace, compared with kcat and grep
 java_tools  the suite `java-tools`: the client commands compared with Kafka's tools
 dumps       time and peak memory of `load` and of a project's start, with dumps of 20 and 200 MB
 codecs      produce with and without a schema, and Avro decoding compared with fastavro

@@ -34,6 +34,7 @@ from tools.bench import (
     single_kinds,
     stack,
     suites,
+    trace,
 )
 from tools.bench.commands import suite as commands
 from tools.bench.processes import ROOT, SETTINGS, Broker, Kafka, Pykbroker, compile_pykbroker
@@ -44,7 +45,7 @@ Starters = dict[str, Callable[[Path], Broker]]  # each starts a broker on a new 
 Roots = dict[str, Path]  # the folder with the package, for each pykbroker that is measured
 # Each of these prints its own table.
 TABLES: dict[str, Callable[[int], str]] = {
-    suite.NAME: suite.table for suite in (projects, offsets, filters, whole_tests)
+    suite.NAME: suite.table for suite in (projects, offsets, filters, trace, whole_tests)
 }
 ALONE = (
     kit.NAME,

@@ -1,7 +1,8 @@
 """The timeline of one id through all topics, with the groups' commits. The command, the kit and the page fill it."""
 
 import time
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from pykbroker.state.model import Group
@@ -116,7 +117,8 @@ class Tracer:
         """Keeps the first reason for each topic, partition and group."""
         self._unread.setdefault((unread.kind, unread.name, unread.partition), unread)
 
-    def trace(self, groups: Collection[Group], searched_topics: int, searched_offsets: int) -> Trace:
+    def trace(self, groups: Collection[Group], topics: Iterable[str], searched_offsets: int) -> Trace:
+        searched_topics = sum(("topic", name, None) not in self._unread for name in topics)
         unread = sorted(self._unread.values(), key=lambda each: (each.kind, each.name or "", each.partition or 0))
         return Trace(timeline(self.records, groups), searched_topics, searched_offsets, unread, self.is_cut)
 
@@ -154,13 +156,14 @@ def _commit(group: Group, record: TracedRecord) -> GroupCommit:
     return GroupCommit(group.name, committed is not None and committed > record.offset, committed, len(group.members))
 
 
-def start_time(text: str) -> int:
+def start_time(text: str, warn: Callable[[str], object] = lambda _: None) -> int:
     """Returns the milliseconds since 1970 for an age, a time of day or a date. Raises ValueError."""
     from pykbroker.serde.position import TIME_FORMS, parse
 
-    if (position := parse(text, time.time(), None)).kind != "time":
-        raise ValueError(f"{text!r} is not a time: give {TIME_FORMS}")
-    return position.number
+    with suppress(ValueError):  # its message also offers offsets
+        if (position := parse(text, time.time(), None, warn=warn)).kind == "time":
+            return position.number
+    raise ValueError(f"{text!r} is not a time: give {TIME_FORMS}")
 
 
 def gaps_of(trace: Trace) -> list[str]:

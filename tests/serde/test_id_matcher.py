@@ -2,6 +2,7 @@
 
 import json
 import uuid
+import zlib
 from random import Random
 
 import pytest
@@ -72,6 +73,27 @@ def test_undecodable_data_is_reported_if_it_has_the_bytes(value, has_problem):
 
 def test_avros_uuid_is_found():
     assert match(IdMatcher(UUID), value=b"\0\0\0\0\x03\x48" + UUID.encode()).places == ["value"]
+
+
+def test_a_compressed_avro_container_is_searched():
+    def sized(data):
+        return traced_records.varint(2 * len(data)) + data
+
+    block = zlib.compress(sized(UUID.encode()), wbits=-15)
+    head = b"".join(map(sized, [b"avro.schema", b'"string"', b"avro.codec", b"deflate"]))
+    value = b"Obj\1\4" + head + b"\0" + bytes(16) + b"\2" + sized(block) + bytes(16)
+    assert UUID.encode() not in value
+    assert match(IdMatcher(UUID), value=value).places == ["value"]
+
+
+@pytest.mark.parametrize("arguments", [("",), (4,), ("4", "id")])
+def test_wrong_arguments_are_rejected(arguments):
+    with pytest.raises(ValueError, match="must be a"):
+        IdMatcher(*arguments)
+
+
+def test_a_place_is_always_valid_text():
+    assert match(IdMatcher("4"), value=rb'{"\ud800":4}').places == [r"\ud800"]
 
 
 def test_springs_counters_are_not_ids():

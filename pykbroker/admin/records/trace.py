@@ -112,7 +112,7 @@ async def find_trace(
         for number in absent.get(topic, ()):
             reason = NO_LEADER + ", or its leader was started separately" * bool(cluster.other_brokers)
             tracer.note(Unread("partition", topic, reason, number))
-    return tracer.trace(groups, len(absent), searched)
+    return tracer.trace(groups, absent.keys(), searched)
 
 
 async def _groups(cluster: Cluster, tracer: Tracer) -> list[Group]:

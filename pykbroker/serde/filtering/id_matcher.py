@@ -36,8 +36,10 @@ class IdMatcher:
     """With `names`, the id counts only in the key, the headers and the fields that have one of them."""
 
     def __init__(self, text: str, names: Collection[str] = ()) -> None:
-        if not text:
-            raise ValueError("the id is empty")
+        if not (text and isinstance(text, str)):
+            raise ValueError(f"the id must be a string that is not empty, but is {text!r}")
+        if isinstance(names, str):
+            raise ValueError(f"the names must be a list, such as [{names!r}]")
         self.search = search = ByteSearch(text)
         self._text, self._names = text, frozenset(names)
         self._whole = {text.encode(), *filter(None, [search.uuid])}
@@ -63,7 +65,8 @@ class IdMatcher:
             if data and self.may_be_in_part(data):
                 name = name_bytes(stored_name).decode(errors="replace")
                 places += [name for path in self._in_header(name, data) if self._is_wanted((name,), path)]
-        return Match(list(dict.fromkeys(places)), problem)
+        # A name in JSON may have half a surrogate pair, which UTF-8 cannot encode.
+        return Match([place.encode(errors="backslashreplace").decode() for place in dict.fromkeys(places)], problem)
 
     def may_be_in_part(self, data: bytes) -> bool:
         """Returns False only if this key, value or header does not have the id."""

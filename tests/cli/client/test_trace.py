@@ -163,6 +163,7 @@ def test_a_cut_trace_still_knows_how_its_transactions_end(kit, cli, monkeypatch)
     writer.abort_transaction()
     result = fails_alike(kit, cli, "k", "many", "The search stopped after 3 records")
     assert (result["is_cut"], [record["transaction"] for record in result["records"]]) == (True, ["aborted"] * 3)
+    assert result["searched_offsets"] == 3
 
 
 def test_topics_and_groups_that_acls_deny_are_named(cli):
@@ -183,7 +184,8 @@ def test_topics_and_groups_that_acls_deny_are_named(cli):
         for future in admin.create_acls(acls).values():
             future.result()
         output = cli(kit, "k", 1)
-        assert "open:0:0" in output.out
+        assert "open:0:0\tkey\tunknown" in output.out
+        assert "1 offset of 1 topic" in output.err
         assert "The topic secret could not be read: ACLs deny" in output.err
         assert "The group hidden could not be read: ACLs deny" in output.err
 

@@ -34,9 +34,12 @@ class IdReader(Reader):
         self._starts, self._ends, self._tracer, self._decode = starts, ends, tracer, decode
         self._open: dict[tuple[TopicPartition, int], list[int]] = {}  # indexes in `tracer.records`, by producer
         self._skipped = 0  # the offsets that the positions have passed without a search
+        self._searched_at_cut: int | None = None
 
     @property
     def searched_offsets(self) -> int:
+        if self._searched_at_cut is not None:
+            return self._searched_at_cut
         return sum(at - self._starts[partition] for partition, at in self._reader.positions.items()) - self._skipped
 
     def search_more(self) -> None:
@@ -64,6 +67,9 @@ class IdReader(Reader):
                 record = Record(*partition, offset, key, value, headers, timestamp)
                 if offset in wanted and tracer.add(record, self._decode, transaction) and transaction:
                     self._open.setdefault((partition, header.producer_id), []).append(len(tracer.records) - 1)
+                elif tracer.is_cut:
+                    self._searched_at_cut = self.searched_offsets + offset - wanted.start
+                    return
 
     def _drop(self, partition: TopicPartition) -> None:
         self._skipped += self._ends[partition] - self._reader.positions[partition]

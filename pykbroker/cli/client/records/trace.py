@@ -29,7 +29,9 @@ def run(kafka: Kafka, options: Namespace) -> None:
     if options.json:
         print(as_json(_plain(trace)))
     elif trace.records:
-        table([("TIMESTAMP", "GAP", "RECORD", "FOUND IN", "GROUPS", "VALUE"), *map(_row, trace.records)])
+        no_group = "unknown" if any(unread.kind == "group" for unread in trace.unread) else "no group"
+        rows = (_row(record, no_group) for record in trace.records)
+        table([("TIMESTAMP", "GAP", "RECORD", "FOUND IN", "GROUPS", "VALUE"), *rows])
         if any(commit.is_past for record in trace.records for commit in record.groups):
             remark('"past" means a commit after the record. The group may have processed it, or skipped it.')
         if any(record.gap_ms == 0 for record in trace.records):
@@ -66,7 +68,7 @@ def _search(kafka: Kafka, options: Namespace) -> Trace:
         while not reader.is_done:
             reader.search_more()
             progress.add(reader.passed)
-        return tracer.trace(groups, len(names), reader.searched_offsets)
+        return tracer.trace(groups, names, reader.searched_offsets)
 
 
 def _groups(kafka: Kafka, tracer: Tracer) -> list[Group]:
@@ -109,7 +111,7 @@ def _plain(value: Any) -> Any:
     return {name: _plain(inner) for name, inner in value._asdict().items()} if hasattr(value, "_asdict") else value
 
 
-def _row(record: TracedRecord) -> tuple[str, ...]:
+def _row(record: TracedRecord, no_group: str) -> tuple[str, ...]:
     topic, partition, offset, timestamp, gap_ms, found_in, transaction, groups, value = record
     gap = "" if gap_ms is None else f"+{words.duration(gap_ms / 1000)}" if gap_ms else "="
     states = [f"transaction {transaction.upper()}"] if transaction and transaction != "committed" else []
@@ -117,7 +119,7 @@ def _row(record: TracedRecord) -> tuple[str, ...]:
     shown = "(tombstone)" if value is None else value[:_SHOWN_VALUE_CHARACTERS]
     shown += "..." * (len(value or "") > _SHOWN_VALUE_CHARACTERS)
     place = f"{topic}:{partition}:{offset}"
-    return _time(timestamp), gap, place, ",".join(found_in), "; ".join(states) or "no group", shown
+    return _time(timestamp), gap, place, ",".join(found_in), "; ".join(states) or no_group, shown
 
 
 def _time(timestamp: int) -> str:

@@ -47,7 +47,7 @@ def table(rounds: int, records: int = RECORDS) -> str:
                 _fill(broker, Path(folder), kind, records)
                 for _ in range(rounds):
                     kcat = _measured(broker, partial(_kcat_with_grep, broker))
-                    command = _measured(broker, lambda own=broker: _run(own, "trace", _WANTED).count(b"\n") - 1)
+                    command = _measured(broker, partial(_command, broker))
                     kit = _measured(broker, partial(_operation, address))
                     for front, ours, theirs in ("command", command[0], kcat[0]), ("kit", sum(kit), sum(kcat)):
                         results[_OURS][f"{front}: {kind}, CPU s"].append(ours)
@@ -100,6 +100,10 @@ def _kcat_with_grep(broker: Pykbroker) -> int:
     each = f"kcat -q -C -e -b {broker.bootstrap} -t $topic"
     script = f"for topic in {' '.join(_TOPICS)}; do {each}; done | LC_ALL=C grep -acF {_WANTED}"
     return int(subprocess.run(["sh", "-c", script], stdout=subprocess.PIPE, check=True).stdout)
+
+
+def _command(broker: Pykbroker) -> int:
+    return _run(broker, "trace", _WANTED).count(b"\n") - 1
 
 
 def _run(broker: Pykbroker, *arguments: str) -> bytes:

@@ -139,7 +139,7 @@ def test_the_timeline_shows_gaps_and_commits_and_changes_no_group(kit, cli):
 def fails_alike(kit, cli, text, topics, sentence):
     with pytest.raises(LookupError, match=sentence):
         kit.trace(text, topics=topics)
-    output = cli(kit, f"{text} --topics {topics} --json --timeout 0.3", 1)
+    output = cli(kit, f"{text} --topics {topics} --json --timeout 3", 1)
     assert sentence in output.err
     return json.loads(output.out)
 
@@ -154,13 +154,13 @@ def test_undecodable_records_and_unknown_topics_are_named(kit, cli):
 def test_a_cut_trace_still_knows_how_its_transactions_end(kit, cli, monkeypatch):
     monkeypatch.setattr(timeline, "MAX_RECORDS", 3)
     kit.create_topic("many")
-    writer = producer(kit, **{"transactional.id": "many"})
-    writer.init_transactions()
-    writer.begin_transaction()
-    for _ in range(6):  # the marker is in a later fetch
-        writer.produce("many", bytes(600_000), key="k")
-    writer.flush(60)
-    writer.abort_transaction()
+    with producer(kit, **{"transactional.id": "many"}) as writer:
+        writer.init_transactions()
+        writer.begin_transaction()
+        for _ in range(6):  # the marker is in a later fetch
+            writer.produce("many", bytes(600_000), key="k")
+        writer.flush(60)
+        writer.abort_transaction()
     result = fails_alike(kit, cli, "k", "many", "The search stopped after 3 records")
     assert (result["is_cut"], [record["transaction"] for record in result["records"]]) == (True, ["aborted"] * 3)
     assert result["searched_offsets"] == 3
@@ -192,7 +192,8 @@ def test_topics_and_groups_that_acls_deny_are_named(cli):
 
 @pytest.mark.full
 def test_a_stopped_broker_leaves_partitions_and_groups_unread(cli):
-    with KafkaBroker(brokers=3, settings={"offsets.topic.replication.factor": 1}) as kit:
+    settings = {"offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 3}
+    with KafkaBroker(brokers=3, settings=settings) as kit:
         kit.create_topic("spread", partitions=3)
         for number in range(3):
             kit.produce("spread", key="k", partition=number)

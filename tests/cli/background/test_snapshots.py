@@ -317,3 +317,15 @@ def test_each_restore_returns_to_its_state_and_saves_exactly_the_changed_ones(cl
     cli(shop, "down")
     cli(shop, "snapshot restore first")
     assert set(names(cli, shop)) == set(saved)
+
+
+@pytest.mark.full
+def test_each_kind_of_change_alone_is_saved_before_a_restore(cli, make_project):
+    model = Model(cli, shop := make_project(text=SMALL), "")
+    model.commit()
+    model.produce()  # so that the next commit needs no new record
+    cli(shop, "snapshot save first")
+    cli(shop, "snapshot restore first --yes")
+    for number, edit in enumerate((model.commit, model.purge, model.produce, model.configure, model.register), 2):
+        edit()
+        assert f"before-restore-{number}`" in cli(shop, "snapshot restore first --yes"), edit.__name__

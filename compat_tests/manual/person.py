@@ -268,7 +268,8 @@ class Person:
                 if process.poll() is None:
                     os.killpg(process.pid, signal.SIGKILL)
                 os.close(ours)
-        self.printed = reported_errors.without_waits(screen.decode().replace("\r\n", "\n"))
+        text = reported_errors.without_waits(screen.decode().replace("\r\n", "\n"))
+        self.printed = text.replace("\r\x1b[K", "")  # a remark first erases a progress bar
         shown = 128 - process.returncode if process.returncode < 0 else process.returncode  # as a shell shows it
         assert shown == code, f"{command}\nended with {process.returncode}: {self.printed[-4000:]}"
         self._check(command, code)

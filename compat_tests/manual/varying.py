@@ -6,6 +6,10 @@ from collections.abc import Mapping
 VARYING: Mapping[str, Mapping[str, str]] = {
     # The test's project is its home directory.
     "guide": {"~/shop": r"\S.*"},
+    "trace": {
+        "2027-01-05 22:08:50.090": r"[\d-]+ [\d:.]+",
+        "2027-01-05 22:08:52.118  +2 s": r"[\d-]+ [\d:.]+ +\+[\d.]+ m?s",
+    },
     # The number of repeated records depends on how many the consumer has fetched before its first commit.
     "shake": {
         "Offsets 0 and 1 of signups were": "(?:Offset 0 of signups was|Offsets 0 and 1 of signups were)",

@@ -115,7 +115,9 @@ def test_the_members_are_gone_and_expiry_counts_from_the_restore(files, brokers)
     with KafkaBroker(snapshot=files(brokers), settings=EAGER) as kafka:
         folder = Path(kafka._running._nodes.folder)
         assert (with_members(kafka), list(folder.glob(f"*/{RESTORED}"))) == (set(), [])
-        assert restore.protected_topics(list(map(str, folder.iterdir()))) == ["orders"]
+        assert {name for node in folder.iterdir() if (own := restore.load([str(node)])) for name in own.protected} == {
+            "orders"
+        }
         assert_is_kept(kafka)
         assert kafka.events() == []
         kafka.notices()  # the kit learns the groups' names, so that it does not take them for typos later

@@ -101,11 +101,7 @@ def _is_node(directory: str, name: str) -> bool:
 
 
 def _data(directory: str) -> list[str]:
-    names = (
-        name
-        for name in os.listdir(directory)
-        if name == log_dir.RESTORED or is_broker_data(directory, name) or _is_partial(directory, name)
-    )
+    names = (name for name in os.listdir(directory) if is_broker_data(directory, name) or _is_partial(directory, name))
     return [os.path.join(directory, name) for name in names if not _is_node(directory, name)]
 
 

@@ -19,7 +19,7 @@ _SETTINGS = ("log.dir", "log.dirs", "metadata.log.dir")
 # `_OWN` matches the names that pykbroker creates in a data directory. A folder that matches a key of `_FOLDERS` counts
 # as pykbroker's only if it contains one of the files listed for that key.
 _OWN = (
-    r"\.kafka_cleanshutdown|meta\.properties|console\.sock|\.pykbroker_projects"
+    r"\.kafka_cleanshutdown|meta\.properties|console\.sock|\.pykbroker_(projects|restored)"
     r"|\.pykbroker_(rename|setup)(\.tmp|\.pending)?"
     r"|([a-z-]+-offset-|(closed|lost)-logs-|bootstrap\.)checkpoint(\.tmp|\.pending)?"
     r"|.+-\d+\.[0-9a-f]{32}-(delete|stray|future)"

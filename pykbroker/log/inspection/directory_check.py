@@ -32,6 +32,7 @@ _ROOT_FILES = {
     log_dir.PROJECTS,
     log_dir.MADE_BY_UP,
     log_dir.LAST_START,
+    log_dir.RESTORED,
     log_dir.RENAME_JOURNAL,
     *log_dir.FOR_CLIENTS,
 }

@@ -66,9 +66,3 @@ def finish(directories: Sequence[str]) -> None:
     for directory in directories:
         with as_log_dir_error(directory), suppress(FileNotFoundError):
             os.unlink(os.path.join(directory, RESTORED))
-
-
-def protected_topics(directories: Sequence[str]) -> list[str]:
-    """Returns the topics whose records would have expired at the restore. Give the directories of started nodes."""
-    restores = filter(None, (load([directory]) for directory in directories))
-    return sorted({name for restore in restores for name in restore.protected})

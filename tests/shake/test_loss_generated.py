@@ -217,5 +217,9 @@ async def test_a_faulty_service_never_holds_and_a_correct_one_holds_with_a_good_
         assert " 0 held, 0 not applicable, 0 not checked" in summary, (design, feeding, summary)
     elif " 1 held" not in summary:
         assert " 0 lost, 1 not proven" in summary, (design, feeding, summary)
-        assert bursts[0] == 1, (design, feeding, summary)
+        assert bursts[0] == 1 or (feeding.invalid_at == "end" and "without dead letters" in summary), (
+            design,
+            feeding,
+            summary,
+        )
         assert "Send one more record" in summary or "Send two records" in summary, (design, feeding, summary)

@@ -73,6 +73,7 @@ def test_member_that_was_removed_before_the_outage_is_removed_again_if_its_group
     end(second)
     kafka.start()
     await_removal(second)
+    assert not [event for event in kafka.events() if "removed early" in event.text and not event.ended]
 
 
 @pytest.mark.usefixtures("each_search")
@@ -192,7 +193,7 @@ def test_serve_remembers_the_process(scene, tmp_path, brokers, ending):
     end(member)
     start()
     await_removal(member)
-    assert "has ended without leaving" in broker.errors.read_text(encoding="utf-8")
+    assert " has ended" in broker.errors.read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("settings", [{}, pytest.param({SESSIONS: "true"}, marks=pytest.mark.full)])

@@ -41,6 +41,7 @@ class _Socket(NamedTuple):
     written: int  # is 1 too high on the side that has connected, because its SYN counts
     ms_since_sent: int
     ms_since_received: int
+    unread: int = 0  # an unread response is the last received one, and has not been passed on yet
 
 
 def relayed(holders: Mapping[Addresses, Collection[Holder]]) -> set[Addresses]:
@@ -74,7 +75,7 @@ def _is_forwarded(accepted: _Socket, connected: _Socket) -> bool:
     return (
         0 <= accepted.read - (connected.written - 1) <= MAX_HANDSHAKE_READ
         and 0 <= accepted.written - connected.read <= MAX_HANDSHAKE_WRITTEN
-        and accepted.ms_since_sent <= connected.ms_since_received + _TICK_MS
+        and (connected.unread > 0 or accepted.ms_since_sent <= connected.ms_since_received + _TICK_MS)
     )
 
 
@@ -101,7 +102,7 @@ def _sockets() -> Iterator[_Socket]:
                     *times, acknowledged, received = _COUNTS.unpack_from(message, at + _ATTRIBUTE.size)
                     ports = int.from_bytes(port, "big"), int.from_bytes(peer_port, "big")
                     counts = received - unread, acknowledged + unacknowledged
-                    yield _Socket(inode, state == _LISTEN, *ports, *counts, *times)
+                    yield _Socket(inode, state == _LISTEN, *ports, *counts, *times, unread)
                 at += _aligned(length)
 
 

@@ -18,3 +18,4 @@ def test_a_page_of_the_same_size_is_no_forwarded_response_if_it_was_sent_earlier
     accepted = _Socket(2, False, 8000, 40001, read=720, written=1012, ms_since_sent=20, ms_since_received=30)
     assert _is_forwarded(accepted, to_broker)
     assert not _is_forwarded(accepted._replace(ms_since_sent=80), to_broker)
+    assert _is_forwarded(accepted._replace(ms_since_sent=80), to_broker._replace(unread=50))  # a slow proxy

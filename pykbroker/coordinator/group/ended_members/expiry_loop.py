@@ -113,7 +113,7 @@ class EndedMembers:
                 verdict = max(evidence.verdict(member) for evidence in self._evidence)
                 is_urgent |= verdict != Verdict.UNKNOWN
                 if verdict == Verdict.ENDED:
-                    self._end(*key, is_reported=member.has_ended)
+                    self._end(*key, is_reported=member.has_ended, is_loaded=False)
                     member.has_ended = True
         return self._check_absent() or is_urgent
 
@@ -124,15 +124,15 @@ class EndedMembers:
             if (listed := self._find(*key)) is None or getattr(listed, "instance_id", None) is not None:
                 self._remembered.left(key)
             elif self._processes.verdict_on(holders) == Verdict.ENDED:
-                self._end(*key, is_reported=key in reported)
+                self._end(*key, is_reported=key in reported, is_loaded=True)
                 self._ended_absent.add(key)
         return bool(self._remembered.absent)
 
-    def _end(self, group_id: str, member_id: str, *, is_reported: bool) -> None:
+    def _end(self, group_id: str, member_id: str, *, is_reported: bool, is_loaded: bool) -> None:
         """Call this until the member is gone, because a classic session does not expire during JoinGroup."""
         if not is_reported:
-            note(MemberEnded(group_id, member_id))
-            logger.info("Member %s of group %s has ended without leaving", member_id, group_id)
+            note(MemberEnded(group_id, member_id, is_loaded))
+            logger.info("Member %s of group %s has ended", member_id, group_id)
         with suppress(KafkaError):
             self._groups.runtime.begin(self._groups.partition_for(group_id), partial(self._expire, group_id, member_id))
 

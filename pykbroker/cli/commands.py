@@ -23,9 +23,8 @@ Topics and records (Kafka's scripts also run, as in pykbroker kafka-topics.sh):
   save, load                 write a topic to a file; restore it
   clone                      write a project with a cluster's topics and schemas
 Debugging:
-  open                       open the web page in a browser
-  why, watch, trace          diagnose problems now, or live; follow one id
-  wire                       decode, encode and show frames of Kafka's protocol
+  open, trace                open the web page; follow an id through all topics
+  why, watch, wire           diagnose problems now, or live; show Kafka's frames
 Data directories:
   dump-log, check-dir        show their files; check them for corruption
   format, info, random-uuid  set up a node's directories, as kafka-storage does

@@ -6,13 +6,13 @@ import pytest
 
 from pykbroker.state.model import Count
 from pykbroker.web.api.groups.changing import (
-    _between,
     delete_topic_offsets,
     matching_groups,
     plan_offsets,
     plan_shift,
     set_offsets,
 )
+from pykbroker.web.api.groups.progress import _between
 from pykbroker.web.api.topics.changing import list_matching_topics
 from tests.support.group_clients import member, stopped_group, write_transactions
 from tests.support.waiting import eventually

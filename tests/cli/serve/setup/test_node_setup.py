@@ -43,7 +43,7 @@ async def test_another_node_id_gets_the_stored_one_and_the_way_back(tmp_path: Pa
         f"{tmp_path} belongs to node 1, not 2. To keep its data, set node.id=1. To undo your change instead, restore "
         "the last start's settings: node.id=1"
     )
-    assert "`pykbroker cluster remove 1`" in rejection(tmp_path, {"node.id": "2", **OF_BROKER})
+    assert "the partitions wait for broker 1" in rejection(tmp_path, {"node.id": "2", **OF_BROKER})
     with_zookeeper = {**OF_BROKER, "node.id": "2", "controller.quorum.voters": f"{STAND_IN_ID}@localhost:1"}
     assert "set broker.id=1" in rejection(tmp_path, with_zookeeper)
 

@@ -1,11 +1,12 @@
 """The timeline of one id through all topics, with the groups' commits. The command, the kit and the page fill it."""
 
 import time
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 from pykbroker.state.model import Group
+from pykbroker.state.progress import Progress
 from pykbroker.text import globs, words
 
 if TYPE_CHECKING:
@@ -17,6 +18,7 @@ MAX_VALUE_CHARACTERS: Final = 2000
 _MAX_NAMED_GAPS: Final = 10
 NO_LEADER: Final = "it has no leader"
 NO_COORDINATOR: Final = "a coordinator is not running"
+_UNKNOWN_PROGRESS: Final = "the brokers do not report which records it has finished (that needs CLUSTER_ACTION)"
 
 
 class GroupCommit(NamedTuple):
@@ -86,6 +88,7 @@ class Tracer:
         self.records: list[TracedRecord] = []  # in the order of add()
         self.is_cut = False
         self._unread: dict[tuple[str, str | None, int | None], Unread] = {}
+        self._progress: dict[tuple[str, str, int], Progress] = {}  # by share group, topic and partition
 
     def choose_topics(self, glob: str, topics: Iterable[str]) -> list[str]:
         """Returns the topics that match, and notes each glob that matches none. Raises UnsupportedGlob."""
@@ -117,10 +120,42 @@ class Tracer:
         """Keeps the first reason for each topic, partition and group."""
         self._unread.setdefault((unread.kind, unread.name, unread.partition), unread)
 
+    def add_progress(self, group: Group, progress: Mapping[Any, Progress]) -> None:
+        """Keeps a share group's progress by topic and partition, because its stored start offsets trail."""
+        self._progress.update(((group.name, topic, number), own) for (topic, number), own in progress.items())
+
     def trace(self, groups: Collection[Group], topics: Iterable[str], searched_offsets: int) -> Trace:
+        records = self._timeline(groups)
         searched_topics = sum(("topic", name, None) not in self._unread for name in topics)
         unread = sorted(self._unread.values(), key=lambda each: (each.kind, each.name or "", each.partition or 0))
-        return Trace(timeline(self.records, groups), searched_topics, searched_offsets, unread, self.is_cut)
+        return Trace(records, searched_topics, searched_offsets, unread, self.is_cut)
+
+    def _timeline(self, groups: Collection[Group]) -> list[TracedRecord]:
+        """Sorts the records by timestamp, and adds the gaps and the groups."""
+        by_name = {group.name: group for group in groups}
+        pairs = {(group.name, topic) for group in groups for topic in group.topics}
+        pairs |= {key[:2] for key, own in self._progress.items() if own.offset is not None}
+        readers: dict[str, list[Group]] = {}
+        for name, topic in sorted(pairs):
+            readers.setdefault(topic, []).append(by_name[name])
+        result: list[TracedRecord] = []
+        # Kafka Streams copies the timestamp of its input, which therefore comes before a changelog on a tie.
+        for record in sorted(self.records, key=lambda each: (each.timestamp, each.topic not in readers, each[:3])):
+            own = () if record.transaction == "aborted" else readers.get(record.topic, ())
+            gap = record.timestamp - result[-1].timestamp if result else None
+            commits = [commit for group in own if (commit := self._commit(group, record))]
+            result.append(record._replace(gap_ms=gap, groups=commits))
+        return result
+
+    def _commit(self, group: Group, record: TracedRecord) -> GroupCommit | None:
+        """Returns None, and notes the group, if it is unknown whether the group is past the record."""
+        stored = Progress(group.offset(record.topic, record.partition))
+        offset, finished, is_known = self._progress.get((group.name, record.topic, record.partition), stored)
+        is_past = any(start <= record.offset < end for start, end in ((0, offset or 0), *finished))
+        if is_past or is_known:
+            return GroupCommit(group.name, is_past, offset, len(group.members))
+        self.note(Unread("group", group.name, _UNKNOWN_PROGRESS))
+        return None
 
 
 def _shown_value(record: "Record", decode: "Decode") -> str | None:
@@ -134,26 +169,6 @@ def _shown_value(record: "Record", decode: "Decode") -> str | None:
     except ValueError:  # it is binary, or its JSON is too large
         text = record.value[:MAX_VALUE_CHARACTERS].hex(" ")
     return text if len(text) <= MAX_VALUE_CHARACTERS else text[:MAX_VALUE_CHARACTERS] + "..."
-
-
-def timeline(records: Iterable[TracedRecord], groups: Collection[Group]) -> list[TracedRecord]:
-    """Sorts the records by timestamp, and adds the gaps and the groups."""
-    readers: dict[str, list[Group]] = {}
-    for group in groups:
-        for topic in group.topics:
-            readers.setdefault(topic, []).append(group)
-    result: list[TracedRecord] = []
-    # Kafka Streams copies the timestamp of its input, which therefore comes before a changelog on a tie.
-    for record in sorted(records, key=lambda each: (each.timestamp, each.topic not in readers, each[:3])):
-        own = () if record.transaction == "aborted" else readers.get(record.topic, ())
-        gap = record.timestamp - result[-1].timestamp if result else None
-        result.append(record._replace(gap_ms=gap, groups=[_commit(group, record) for group in own]))
-    return result
-
-
-def _commit(group: Group, record: TracedRecord) -> GroupCommit:
-    committed = group.offset(record.topic, record.partition)
-    return GroupCommit(group.name, committed is not None and committed > record.offset, committed, len(group.members))
 
 
 def start_time(text: str, warn: Callable[[str], object] = lambda _: None) -> int:

@@ -23,6 +23,7 @@ SCHEMAS = {
     1: schema_class(AVRO).parse(json.dumps(traced_records.AVRO), {}),
     2: schema_class(PROTOBUF).parse(traced_records.PROTOBUF, {}),
     3: schema_class(AVRO).parse('{"type": "string", "logicalType": "uuid"}', {}),
+    4: schema_class(AVRO).parse('{"type": "record", "name": "E", "fields": [{"name": "b", "type": "bytes"}]}', {}),
 }
 
 
@@ -69,6 +70,30 @@ def test_an_escape_of_another_character_does_not_need_parsing():
 def test_undecodable_data_is_reported_if_it_has_the_bytes(value, has_problem):
     for found in match(IdMatcher(UUID), value=value), match(IdMatcher(UUID), key=value):
         assert (found.places, bool(found.problem)) == ([], has_problem)
+
+
+@pytest.mark.parametrize(
+    ("text", "data", "has_problem"),
+    [
+        (UUID, b"\0\0\0\0\x01\x48" + UUID.encode(), True),
+        (UUID, b"\xa1\x24" + UUID.encode(), True),
+        (UUID, b"\x98" + uuid.UUID(UUID).bytes, True),
+        ("123456789", b"\1" + traced_records.varint(2 * 123456789), True),
+        (UUID, f"text about {UUID}".encode(), False),
+        ("4", bytes(range(256)) + (4).to_bytes(8), False),
+        ("-4", bytes(range(256)) + (-4).to_bytes(8, signed=True), False),
+    ],
+)
+def test_nested_binary_data_is_reported_unless_chance_explains_it(text, data, has_problem):
+    outbox = b"\0\0\0\0\4" + traced_records.varint(2 * len(data)) + data
+    for found in match(IdMatcher(text), value=outbox), match(IdMatcher(text), headers=[("h", data)]):
+        assert (found.places, bool(found.problem)) == ([], has_problem)
+    assert match(IdMatcher(text, ["key"]), value=outbox, headers=[("h", data)]) == ([], None)
+
+
+@pytest.mark.parametrize(("text", "places"), [("4", []), ("14", ["text"]), ("1042", []), ("7", [])])
+def test_text_that_is_not_utf_8_is_searched_for_the_word(text, places):
+    assert match(IdMatcher(text), value="Müller 14 10420 é7".encode("latin-1")) == (places, None)
 
 
 def test_avros_uuid_is_found():

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.group_progress import progress_of
 from pykbroker.admin.groups import describe_group, read_groups
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
@@ -129,7 +130,9 @@ async def _groups(cluster: Cluster, tracer: Tracer) -> list[Group]:
         reason = NO_COORDINATOR + ", or was started separately" * bool(cluster.other_brokers)
         tracer.note(Unread("group", None, reason))
     for name in [name for name, group in groups.items() if group.type == "share"]:
-        groups[name] = await describe_group(cluster, name) or groups[name]
+        group = groups[name] = await describe_group(cluster, name) or groups[name]
+        keys = [(topic, number) for topic, own in group.offsets.items() for number in own]
+        tracer.add_progress(group, await progress_of(cluster, group, keys))
     return [group for _, group in sorted(groups.items())]
 
 

@@ -12,6 +12,7 @@ _HAS_SHORT_ESCAPE: Final = re.compile(r'["\\/\b\f\n\r\t]')
 # JSON inside a string may escape the characters of an escape.
 _IN_ESCAPES: Final = "\\u0123456789abcdefABCDEF"
 _COMPRESSED_AVRO: Final = b"\x14avro.codec"  # in the header of a container file
+_RARE_BYTES: Final = 4  # fewer bytes, not counting the padding of a number, occur in much binary data by chance
 
 
 class ByteSearch:
@@ -23,12 +24,17 @@ class ByteSearch:
         self._escape = re.compile(rf"\\u(?i:{'|'.join(sorted(units))})".encode())
         self.number = int(text) if _INTEGER.fullmatch(text) and -(2**63) <= int(text) < 2**64 else None
         self.uuid = bytes.fromhex(text.replace("-", "")) if _UUID.fullmatch(text) else None
-        forms = [plain.encode(), *_binary_forms(self.number), *filter(None, [self.uuid]), _COMPRESSED_AVRO]
-        self._forms = tuple(dict.fromkeys(forms))
+        forms = [plain.encode(), *_binary_forms(self.number), *filter(None, [self.uuid])]
+        self._forms = tuple(dict.fromkeys([*forms, _COMPRESSED_AVRO]))
+        self._rare_forms = [form for form in forms if len(form.strip(b"\0\xff")) >= _RARE_BYTES]
 
     def may_be_in(self, data: bytes) -> bool:
         """Returns False only if no key, header or field that is stored in `data` is the text, or has it as a word."""
         return any(map(data.__contains__, self._forms)) or (b"\\" in data and self._escape.search(data) is not None)
+
+    def is_likely_in(self, data: bytes) -> bool:
+        """Returns whether `data` has an encoding of the text that is too long to be there by chance."""
+        return any(map(data.__contains__, self._rare_forms))
 
 
 def _binary_forms(number: int | None) -> list[bytes]:

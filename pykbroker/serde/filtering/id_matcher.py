@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection
 from typing import Any, Final, NamedTuple
 
 from pykbroker.serde.decoding import BINARY, TEXT, Decoded
@@ -17,6 +17,7 @@ _UUID_BYTES: Final = 16
 _TRACE_ID: Final = slice(3, 35)  # of the header traceparent
 _STARTS_LIKE_JSON: Final = re.compile(r'\s*[{\["]')
 _NO_SCHEMA: Final = "The bytes are binary, and have no schema id. Declare the topic's key_type or value_type."
+_NESTED: Final = "A field or a header has binary data with the bytes of the id."
 
 Decode = Callable[[Record, bool, bool], Decoded]  # gets `is_key` and `as_json`
 _Path = tuple[str, ...]
@@ -25,7 +26,7 @@ _Path = tuple[str, ...]
 class Match(NamedTuple):
     """`places` has KEY, VALUE, WORD, names of headers, and paths of fields.
 
-    `problem` says why a key or a value that has the id's bytes cannot be decoded.
+    `problem` says why a key, a value or a header that has the id's bytes cannot be decoded.
     """
 
     places: list[str]
@@ -64,7 +65,9 @@ class IdMatcher:
         for stored_name, data in record.headers:
             if data and self.may_be_in_part(data):
                 name = name_bytes(stored_name).decode(errors="replace")
-                places += [name for path in self._in_header(name, data) if self._is_wanted((name,), path)]
+                paths, own_problem = self._in_header(name, data)
+                problem = problem or (own_problem if self._is_wanted((name,)) else None)
+                places += [name for path in paths if self._is_wanted((name,), path)]
         # A name in JSON may have half a surrogate pair, which UTF-8 cannot encode.
         return Match([place.encode(errors="backslashreplace").decode() for place in dict.fromkeys(places)], problem)
 
@@ -78,12 +81,12 @@ class IdMatcher:
     def _is_wanted(self, *paths: _Path) -> bool:
         return not self._names or any(path and {path[-1], ".".join(path)} & self._names for path in paths)
 
-    def _in_header(self, name: str, data: bytes) -> list[_Path]:
+    def _in_header(self, name: str, data: bytes) -> tuple[list[_Path], str | None]:
         if header_number(name, data) is not None:  # Spring's offsets and counts of attempts
-            return []
+            return [], None
         if data in self._whole or (name == "traceparent" and data[_TRACE_ID] == self._text.encode()):
-            return [()]
-        return list(self._paths(data))
+            return [()], None
+        return self._paths(data)
 
     def _in_part(self, record: Record, data: bytes, is_key: bool, decode: Decode) -> tuple[list[_Path], str | None]:
         if data in self._whole:
@@ -91,20 +94,27 @@ class IdMatcher:
         decoded = decode(record, is_key, False)
         inner_keys = _inner_keys(data) if is_key else []
         if decoded.format not in (TEXT, BINARY):
-            return list(self._paths(_without_window(decoded.value) if inner_keys else decoded.value)), None
+            return self._paths(_without_window(decoded.value) if inner_keys else decoded.value)
         if not self._whole.isdisjoint(inner_keys):
             return [()], None
-        if paths := [path for key in filter(_is_text, inner_keys) for path in self._paths(key)]:
+        if paths := [path for key in filter(_is_text, inner_keys) for path in self._paths(key)[0]]:
             return paths, None
         if decoded.format == TEXT:  # a dead letter is often broken JSON
             if not is_key and self._word.search(decoded.value):
                 return [(WORD,)], None
             if not CONTROL.search(data):
                 return [], None
+        elif not (decoded.problem or CONTROL.search(data)):  # probably text that is not UTF-8
+            if not is_key and self._word.search(data.decode("latin-1")):
+                return [(WORD,)], None
+            # The digits of a number are part of another word here, but it may still be there in binary.
+            if not self.search.is_likely_in(data.replace(self._text.encode(), b"") if self.search.number else data):
+                return [], None
         is_another_id = any(map(_is_bare_id, [data, *inner_keys])) or any(map(_is_text, inner_keys))
         return [], None if is_another_id and not decoded.type else decoded.problem or _NO_SCHEMA
 
-    def _paths(self, root: Any) -> Iterator[_Path]:
+    def _paths(self, root: Any) -> tuple[list[_Path], str | None]:
+        paths, problem = [], None
         stack: list[tuple[_Path, Any]] = [((), root)]
         while stack:
             path, value = stack.pop()
@@ -113,15 +123,18 @@ class IdMatcher:
             elif isinstance(value, list | tuple):
                 stack += [(path, inner) for inner in reversed(value)]
             elif self._is_id(value):
-                yield path
+                paths.append(path)
             elif isinstance(value, bytes):
+                if self.search.is_likely_in(value) and not (_is_text(value) or _is_bare_id(value)):
+                    problem = _NESTED
                 stack.append((path, value.decode(errors="replace")))
             elif isinstance(value, str) and _STARTS_LIKE_JSON.match(value):  # an outbox or a dead letter wraps JSON
                 try:
                     stack.append((path, json.loads(value)))
                 except (ValueError, RecursionError):
                     if value.lstrip().startswith("{") and self._word.search(value):
-                        yield path
+                        paths.append(path)
+        return paths, problem
 
     def _is_id(self, value: Any) -> bool:
         if isinstance(value, str):

@@ -6,12 +6,15 @@ from contextlib import closing
 from random import Random
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import AcknowledgeType, Consumer, Producer, ShareConsumer, TopicPartition
 from confluent_kafka.admin import (
     AclBinding,
     AclOperation,
     AclPermissionType,
     AdminClient,
+    AlterConfigOpType,
+    ConfigEntry,
+    ConfigResource,
     ResourcePatternType,
     ResourceType,
 )
@@ -21,9 +24,14 @@ from pykbroker.state import trace as timeline
 from pykbroker.testing import KafkaBroker
 from tests.support import traced_records
 from tests.support.seeds import seeds
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.slow
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
+WITH_ACLS = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "allow.everyone.if.no.acl.found": True,
+}
 
 
 @pytest.fixture(scope="module")
@@ -166,9 +174,37 @@ def test_a_cut_trace_still_knows_how_its_transactions_end(kit, cli, monkeypatch)
     assert result["searched_offsets"] == 3
 
 
+def test_a_share_group_is_past_the_records_that_it_has_finished(cli):
+    with KafkaBroker(settings=WITH_ACLS) as kit:
+        for _ in range(3):
+            kit.produce("jobs", key="k")
+        admin = AdminClient({"bootstrap.servers": kit.bootstrap_servers})
+        entry = ConfigEntry("share.auto.offset.reset", "earliest", incremental_operation=AlterConfigOpType.SET)
+        config = ConfigResource(ResourceType.GROUP, "w", incremental_configs=[entry])
+        admin.incremental_alter_configs([config])[config].result()
+        settings = {"bootstrap.servers": kit.bootstrap_servers, "share.acknowledgement.mode": "explicit"}
+        with closing(ShareConsumer({**settings, "group.id": "w"})) as consumer:
+            consumer.subscribe(["jobs"])
+            for message in eventually(lambda: consumer.poll(0.5), len):
+                consumer.acknowledge(
+                    message, AcknowledgeType.RELEASE if message.offset() == 1 else AcknowledgeType.ACCEPT
+                )
+            consumer.commit_sync(30)
+        expected = [[(True, 1)], [(False, 1)], [(True, 1)]]
+        assert [[each[1:3] for each in record.groups] for record in kit.trace("k")] == expected
+        records = json.loads(cli(kit, "k --json").out)["records"]
+        assert [[(each["is_past"], each["committed"]) for each in record["groups"]] for record in records] == expected
+
+        rule = "User:*", "*", AclOperation.CLUSTER_ACTION, AclPermissionType.DENY
+        acl = AclBinding(ResourceType.BROKER, "kafka-cluster", ResourcePatternType.LITERAL, *rule)
+        admin.create_acls([acl])[acl].result()
+        output = cli(kit, "k", 1)
+        assert "NOT PAST" not in output.out
+        assert "The group w could not be read" in output.err
+
+
 def test_topics_and_groups_that_acls_deny_are_named(cli):
-    authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-    with KafkaBroker(settings={"authorizer.class.name": authorizer, "allow.everyone.if.no.acl.found": True}) as kit:
+    with KafkaBroker(settings=WITH_ACLS) as kit:
         for topic in "open", "secret":
             kit.produce(topic, key="k")
         commit(kit, "hidden", "open", 1)

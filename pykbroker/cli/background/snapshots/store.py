@@ -78,7 +78,7 @@ def show(folder: Folder, options: Namespace) -> None:
         for each in sorted(snapshots, key=lambda each: each.time)
     ]
     if options.json:
-        print(as_json([dict(zip(("name", "time", "bytes", "file"), row, strict=True)) for row in rows]))
+        print(as_json([{"name": name, "time": at, "bytes": size, "file": path} for name, at, size, path in rows]))
     elif rows:
         cells = [(name, age_of(saved), words.size(size), shown(path)) for name, saved, size, path in rows]
         table([("NAME", "AGE", "SIZE", "FILE"), *cells])

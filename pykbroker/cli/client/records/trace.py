@@ -7,6 +7,7 @@ from typing import Any
 
 from pykbroker.cli.client import group_facts, topic_facts
 from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.group_progress import progress_of
 from pykbroker.cli.client.records.id_reader import ISOLATION, IdReader, unread_of
 from pykbroker.cli.client.screen import Failure, remark, table
 from pykbroker.cli.common.output import as_json
@@ -56,6 +57,7 @@ def _search(kafka: Kafka, options: Namespace) -> Trace:
     visible = [name for name, topic in known.items() if not topic_facts.is_hidden(topic) and name != SCHEMAS_TOPIC]
     names = tracer.choose_topics(options.topics, visible)
     partitions = [TopicPartition(name, number) for name in names for number in known[name].partitions]
+    groups = [group for group in groups if group.type != "share" or _read_progress(kafka, group, partitions, tracer)]
     ends = _offsets(kafka, partitions, END, tracer)
     found = _offsets(kafka, list(ends), START if options.start is None else options.start, tracer)
     starts = {partition: start for partition, start in found.items() if 0 <= start < ends[partition]}
@@ -82,6 +84,19 @@ def _groups(kafka: Kafka, tracer: Tracer) -> list[Group]:
         if not group_facts.is_described(group):
             tracer.note(Unread("group", group.name, "ACLs deny describing it"))
     return list(filter(group_facts.is_described, groups))
+
+
+def _read_progress(kafka: Kafka, group: Group, partitions: list[TopicPartition], tracer: Tracer) -> bool:
+    """Gives the tracer the progress of a share group. Returns False, and notes the group, if that fails."""
+    topics = set(group.topics)
+    # Before Kafka 4.2, a share group comes without offsets, so it may have read any topic.
+    own = [partition for partition in partitions if partition.topic in topics or not group.offsets]
+    try:
+        tracer.add_progress(group, progress_of(kafka, group, own))
+    except ClientError as error:
+        tracer.note(Unread("group", group.name, str(error)))
+        return False
+    return True
 
 
 def _offsets(kafka: Kafka, partitions: list[TopicPartition], timestamp: int, tracer: Tracer) -> Offsets:

@@ -2,6 +2,5 @@
 
 listing   GET /api/groups
 detail    one group: members, offsets, lag over time
-progress  the records that a group reads next, which differ from its offsets in a share group
 changing  sets offsets and deletes groups, using Kafka requests
 """

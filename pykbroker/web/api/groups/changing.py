@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.group_progress import count_spans, progress_of
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.recent_clients import assigned_by_group, assigned_partitions
@@ -31,7 +32,6 @@ from pykbroker.web.api.flow.group import Group
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.flow.topic import Partition
 from pykbroker.web.api.groups.detail import find
-from pykbroker.web.api.groups.progress import count_spans, progress_of
 
 Offsets = dict[str, dict[int, int]]  # by topic and partition
 Partitions = dict[tuple[str, int], Partition]

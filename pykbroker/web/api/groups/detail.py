@@ -5,6 +5,7 @@ from math import ceil
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.group_progress import progress_of
 from pykbroker.admin.groups import coordinator_hint
 from pykbroker.ids import TopicPartition
 from pykbroker.state import model
@@ -13,7 +14,6 @@ from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.group import HISTORY, Group
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.groups.listing import GroupSummary, summary_of
-from pykbroker.web.api.groups.progress import progress_of
 from pykbroker.web.api.listing import page_of
 
 _MAX_LINES = 12

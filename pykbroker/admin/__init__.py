@@ -19,7 +19,6 @@ json_values, failures        arguments, results and exceptions as JSON
 local/, rpc/                 brokers in this process, and in other processes
 lifecycle, leaders, settling starting and stopping brokers, and moving leaders
 topics, records/, groups     topics, records and groups; data_loss logs what an operation has deleted
-group_progress               the records that a group reads next, which differ from its offsets in a share group
 registry                     the cluster's own schema registry, on the topic _schemas
 schemas                      the operations that use the registry
 waits, fetches               waits for groups

@@ -18,5 +18,6 @@ appending    sends many records in order, and auto-creates a topic
 
 schema_uses finds the schema ids for the first part of a download.
 remote_log reads a partition through Kafka's protocol. remote_partitions gets offsets from separate nodes.
+group_progress finds the records that a group reads next, which differ from its offsets in a share group.
 schemas_topic has the broker calls of the schema registry.
 """

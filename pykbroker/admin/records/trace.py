@@ -4,11 +4,11 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.group_progress import progress_of
 from pykbroker.admin.groups import describe_group, read_groups
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.records.found import FoundRecord, whole_record
+from pykbroker.admin.records.group_progress import progress_of
 from pykbroker.admin.records.search import Search, step
 from pykbroker.admin.records.types import topic_types
 from pykbroker.admin.shaken_waits import after_election

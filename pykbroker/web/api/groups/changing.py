@@ -5,10 +5,10 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.group_progress import count_spans, progress_of
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.recent_clients import assigned_by_group, assigned_partitions
+from pykbroker.admin.records.group_progress import count_spans, progress_of
 from pykbroker.admin.records.reader import ABORTED, PartitionReader
 from pykbroker.admin.records.scanner import Scanner
 from pykbroker.coordinator.group.group_types import SHARE

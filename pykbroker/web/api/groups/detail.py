@@ -5,8 +5,8 @@ from math import ceil
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.group_progress import progress_of
 from pykbroker.admin.groups import coordinator_hint
+from pykbroker.admin.records.group_progress import progress_of
 from pykbroker.ids import TopicPartition
 from pykbroker.state import model
 from pykbroker.state.model import Subtopology

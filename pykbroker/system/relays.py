@@ -99,10 +99,10 @@ def _sockets() -> Iterator[_Socket]:
             while at < len(message):
                 length, kind = _ATTRIBUTE.unpack_from(message, at)
                 if kind == _INET_DIAG_INFO and length >= _ATTRIBUTE.size + _COUNTS.size:
-                    *times, acknowledged, received = _COUNTS.unpack_from(message, at + _ATTRIBUTE.size)
+                    sent_ms, received_ms, acknowledged, received = _COUNTS.unpack_from(message, at + _ATTRIBUTE.size)
                     ports = int.from_bytes(port, "big"), int.from_bytes(peer_port, "big")
                     counts = received - unread, acknowledged + unacknowledged
-                    yield _Socket(inode, state == _LISTEN, *ports, *counts, *times, unread)
+                    yield _Socket(inode, state == _LISTEN, *ports, *counts, sent_ms, received_ms, unread)
                 at += _aligned(length)
 
 

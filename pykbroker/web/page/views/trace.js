@@ -157,7 +157,9 @@ function colourOf({ transaction, groups }) {
 function laneState(records) {
   const groups = [...Map.groupBy(records.flatMap((record) => record.groups), (commit) => commit.group)];
   const lines = groups.map(([name, commits]) => verdict(name, commits.every((commit) => commit.is_past)));
-  return [lines.length ? commas(lines) : noGroup(records), tag(records.at(-1))];
+  const tagged = records.find((record) => record.transaction === "open") ??
+    (records.every((record) => record.transaction === "aborted") && records[0]);
+  return [lines.length ? commas(lines) : noGroup(records), tagged && tag(tagged)];
 }
 
 function groupsOf(record) {

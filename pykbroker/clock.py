@@ -16,7 +16,8 @@ _MAX_PAUSES: Final = 100
 class Advancement(Protocol):
     """Describes how far a test has advanced the broker's clock beyond the clients' clocks."""
 
-    advanced_seconds: float
+    @property
+    def advanced_seconds(self) -> float: ...
 
     def dated(self, topic_id: "Uuid", partition: int, offset: int, timestamp: int) -> int:
         """Returns the timestamp that a record would have if its producer's clock had been advanced too."""

@@ -96,7 +96,12 @@ def _expired(log: RetainedLog, segments: Iterable[LogSegment], retention_ms: int
 
 def _newest_ms(log: RetainedLog, segment: LogSegment) -> int:
     largest = segment.largest_timestamp()
-    return log.dated(log.last_offset_of(segment), largest if largest >= 0 else segment.last_modified_ms())
+    return dated_segment(log, segment, largest if largest >= 0 else segment.last_modified_ms())
+
+
+def dated_segment(log: RetainedLog, segment: LogSegment, timestamp: int) -> int:
+    """Returns the time from which a segment's age is measured. Its first records may be those of a snapshot."""
+    return max(log.dated(segment.base_offset, timestamp), log.dated(log.last_offset_of(segment), timestamp))
 
 
 def _surplus(segments: Iterable[LogSegment], retention_bytes: int, size: int) -> list[LogSegment]:

@@ -8,7 +8,6 @@ from pykbroker.controller.producer_id_control import BLOCK_SIZE, MAX_SKIPPED_BLO
 from pykbroker.diagnostics.requests import Peer
 from pykbroker.diagnostics.rules.connections import earlier_cluster
 from pykbroker.diagnostics.view import View
-from pykbroker.events.snapshots import SnapshotRestored
 from pykbroker.metadata.image import ProducerIdsImage
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -33,7 +32,7 @@ async def test_only_a_foreign_id_is_reported_before_the_image_has_the_first_bloc
     assert len(list(earlier_cluster.EarlierCluster().on_response(sampled, View(broker, 1, 0, -1)))) == findings
 
 
-def levels_of_search(*, pause=0.3, software=b"librdkafka", leader=1, creates=False, reads=(), before=None, opened=1):
+def levels_of_search(*, pause=0.3, software=b"librdkafka", leader=1, reads=(), is_member=True, opened=1):
     """Returns the levels of the findings about a client that asks 30 times for the leader of a topic."""
     history = SimpleNamespace(opened_at=opened, written={}, reads=reads)
     topic = SimpleNamespace(name="orders", partitions={0: SimpleNamespace(leader=leader)})
@@ -47,28 +46,24 @@ def levels_of_search(*, pause=0.3, software=b"librdkafka", leader=1, creates=Fal
         sampled = SimpleNamespace(key=request.API_KEY, request=request, peer=peer, history=history, at=view.now)
         return rule.on_response(SimpleNamespace(key=sampled.key, sampled_request=sampled, response=response), view)
 
-    if before == "restore":
-        rule.on_event(SnapshotRestored(), view)
-    elif before == "heartbeat":
+    if is_member:
         respond(HeartbeatRequest("group", 3), SimpleNamespace(error_code=ErrorCode.UNKNOWN_MEMBER_ID))
-    request = MetadataRequest([MetadataRequestTopic(name="orders")], creates)
+    request = MetadataRequest([MetadataRequestTopic(name="orders")], False)
     return {finding.level for _ in range(30) for finding in respond(request)}
 
 
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
-        ({}, {"info"}),
-        ({"before": "heartbeat"}, {"warning"}),
-        ({"before": "restore", "leader": 2, "creates": True}, {"warning"}),
-        ({"leader": 2}, set()),
-        ({"creates": True}, set()),
-        ({"before": "restore", "leader": -1}, set()),
-        ({"before": "restore", "reads": [("orders", 0)]}, set()),
-        ({"before": "restore", "pause": 1}, set()),
-        ({"before": "restore", "pause": 0.01}, set()),
-        ({"before": "restore", "opened": 100}, set()),
-        ({"before": "restore", "software": b"apache-kafka-java"}, set()),
+        ({}, {"warning"}),
+        ({"leader": 2}, {"warning"}),
+        ({"is_member": False}, set()),
+        ({"leader": -1}, set()),
+        ({"reads": [("orders", 0)]}, set()),
+        ({"pause": 1}, set()),
+        ({"pause": 0.01}, set()),
+        ({"opened": 100}, set()),
+        ({"software": b"apache-kafka-java"}, set()),
     ],
 )
 def test_a_search_for_a_leader_that_exists(options, expected):

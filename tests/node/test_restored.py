@@ -196,6 +196,20 @@ def test_a_client_waits_until_the_members_are_gone(files, monkeypatch):
         assert client.receive(describe.API_KEY, 0).groups[0].group_state == "Empty"
 
 
+def test_only_the_records_of_the_snapshot_count_from_the_restore(tmp_path):
+    old_ms = MACHINE.time_ns() // 10**6 - YEAR_MS
+    with a_year_ago() as kafka:
+        kafka.create_topic("empty")
+        kafka.produce("orders", "saved", timestamp=old_ms)
+        file = save(kafka, tmp_path / "old.zip")
+    with KafkaBroker(snapshot=file) as kafka:
+        for topic in ("orders", "empty"):
+            kafka.produce(topic, "new", timestamp=old_ms)
+        kafka.clock.advance(hours=1)
+        assert kafka.records("empty") == []
+        assert [record.text for record in kafka.records("orders")] == ["saved", "new"]  # they share a segment
+
+
 def test_tombstones_schemas_and_a_commit_behind_an_open_transaction_stay(tmp_path):
     def values(kafka):
         return [record.value for record in kafka.records("table")]
@@ -215,12 +229,17 @@ def test_tombstones_schemas_and_a_commit_behind_an_open_transaction_stay(tmp_pat
             assert producer.commit_offset("simple", ORDERS, 5, version=3) == 0
         file = save(kafka, tmp_path / "old.zip")
     with KafkaBroker(snapshot=file) as kafka:
-        kafka.produce("table", "new" * 100, key="other")
-        for _ in range(3):
-            kafka.clock.advance(seconds=20)
+
+        def compact(value):
+            for each in ("superseded" * 100, value):
+                kafka.produce("table", each, key="other")
+            for _ in range(3):
+                kafka.clock.advance(seconds=20)
+            return eventually(lambda: values(kafka), lambda got: b"superseded" * 100 not in got)
+
         kafka.clock.advance(hours=20)
-        assert values(kafka) == [None, b"new" * 100]
+        assert compact("early") == [None, b"early"]
         kafka.clock.advance(hours=5)
-        eventually(lambda: values(kafka) == [b"new" * 100])
+        assert compact("late") == [b"late"]
         assert kafka.committed("simple", "orders") == {0: 1}
         assert kafka.register_schema("other", '"long"') == schema + 1

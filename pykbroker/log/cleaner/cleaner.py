@@ -80,6 +80,7 @@ class Round(NamedTuple):
     now_ms: int
     legacy_horizon_ms: int
     producers: Mapping[int, LastRecord]
+    keeps_deletes: bool
 
 
 class CleanerStats:
@@ -205,7 +206,7 @@ class Cleaner:
             modified_ns = 0
             for segment in group:
                 modified_ns = real_os.stat(native(segment.path)).st_mtime_ns
-                keeps_deletes = modified_ns // 1_000_000 > round_.legacy_horizon_ms
+                keeps_deletes = round_.keeps_deletes or modified_ns // 1_000_000 > round_.legacy_horizon_ms
                 for data, size in self._batches(segment):
                     filtered = self._filter(data, round_, transactions, keeps_deletes)
                     self.stats.bytes_read += size
@@ -225,9 +226,10 @@ class Cleaner:
             return filter_legacy(data, lambda record: self._stays_legacy(record, keeps_deletes))
         header = checked_header(data)
         now_ms = round_.now_ms
+        is_due = header.has_delete_horizon and header.base_timestamp <= now_ms and not round_.keeps_deletes
         if header.is_control:
             may_go = transactions.on_control(header, control_key(data, header))
-            discards = may_go and header.has_delete_horizon and header.base_timestamp <= now_ms
+            discards = may_go and is_due
         else:
             may_go = discards = transactions.on_data(header)
         if _is_last_of_producer(header, round_.producers) or header.next_offset == round_.high_watermark:
@@ -239,7 +241,7 @@ class Cleaner:
         new_horizon_ms = now_ms + round_.config.delete_retention_ms
         if header.is_control:
             return filter_batch(data, header, retention, _all, new_horizon_ms, ends_empty_transaction=may_go)
-        deletes_stay = not header.has_delete_horizon or now_ms < header.base_timestamp
+        deletes_stay = not is_due
         latest = self._latest.among(header.base_offset, header.last_offset) if deletes_stay else None
         if latest is not None:
             return self._filter_mapped(data, header, retention, latest, new_horizon_ms)

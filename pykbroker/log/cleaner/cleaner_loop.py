@@ -87,6 +87,10 @@ class CleanerLoop:
             self._running += 1
         return candidate
 
+    def keeps_deletes(self, log: UnifiedLog) -> bool:
+        """Returns whether tombstones and transaction markers stay although their delete horizon has passed."""
+        return False
+
     async def clean(self, candidate: LogToClean) -> None:
         """Cleans one log. If the cleaning fails, marks the log as uncleanable instead of raising."""
         stop = Event()
@@ -109,7 +113,7 @@ class CleanerLoop:
         generation = log.cleaning.generation
         try:
             began = self.logs.clock.monotonic()
-            cleaning = Cleaning(candidate, self._config(), self._pace(log, stop))
+            cleaning = Cleaning(candidate, self._config(), self._pace(log, stop), keeps_deletes=self.keeps_deletes(log))
             # Recovery would take a gap above the checkpointed recovery point for lost records.
             await flush_sealed(log)
             await write_checkpoint(self.logs, checkpoints.RECOVERY_POINT)

@@ -61,10 +61,12 @@ class Cleaning:
         pace: Callable[[int], None],
         *,
         max_segment_bytes: int = INT32_MAX,
+        keeps_deletes: bool = False,
     ) -> None:
         """Raises ValueError when the map is too small for even one key."""
         self._log = candidate.log
         self._candidate = candidate
+        self._keeps_deletes = keeps_deletes
         self._generation = candidate.log.cleaning.generation
         memory = min(config.log_cleaner_dedupe_buffer_size // config.log_cleaner_threads, MAX_OFFSET_MAP_BYTES)
         max_keys = candidate.first_uncleanable - candidate.first_dirty
@@ -134,6 +136,7 @@ class Cleaning:
                 producer_id: LastRecord(entry.batches[-1].last_offset if entry.batches else -1, entry.epoch)
                 for producer_id, entry in log.producer_state.producers.items()
             },
+            keeps_deletes=self._keeps_deletes,
         )
 
     def _groups(self, end_offset: int) -> list[list[LogSegment]]:

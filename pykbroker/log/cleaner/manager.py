@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from pykbroker.isolation.kit import get_logger
+from pykbroker.log.retention import dated_segment
 from pykbroker.log.segment import LogSegment
 from pykbroker.log.unified_log import UnifiedLog
 
@@ -88,7 +89,7 @@ def cleanable_range(log: UnifiedLog, now_ms: int) -> Range:
         bounds += [
             segment.base_offset
             for segment in segments_between(log, first_dirty, log.active.base_offset)
-            if log.dated(log.last_offset_of(segment), segment.largest_timestamp()) > now_ms - lag
+            if dated_segment(log, segment, segment.largest_timestamp()) > now_ms - lag
         ]
     return Range(first_dirty, max(first_dirty, min(bounds)))
 

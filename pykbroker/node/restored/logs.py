@@ -1,4 +1,4 @@
-"""Makes the retention and the compaction of a snapshot's topics count from the restore."""
+"""Makes the retention and the compaction of a snapshot's records count from the restore."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING
@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 from pykbroker.clock import Clock
 from pykbroker.ids import Uuid
 from pykbroker.log.cleaner.cleaner_loop import CleanerLoop
-from pykbroker.log.cleaner.manager import LogToClean
 from pykbroker.log.log_manager import LogManager
+from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.node.restored.restore import Restore
 
 if TYPE_CHECKING:
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class RestoredClock:
-    """The clock of the logs. By it, no record of a restored topic is older than `restore`, once that is set."""
+    """The clock of the logs. By it, no record of the snapshot is older than `restore`, once that is set."""
 
     def __init__(self, clock: Clock, restore: Restore | None) -> None:
         self._clock, self.restore = clock, restore
@@ -32,32 +32,27 @@ class RestoredClock:
     def dated(self, topic_id: Uuid, partition: int, offset: int, timestamp: int) -> int:
         if (advancement := self._clock.advancement) is not None:
             timestamp = advancement.dated(topic_id, partition, offset, timestamp)
-        return max(timestamp, self.restored_at(topic_id) or timestamp)
+        return max(timestamp, self.restored_at(topic_id, partition, offset) or timestamp)
 
-    def restored_at(self, topic_id: Uuid | None) -> int | None:
+    def restored_at(self, topic_id: Uuid | None, partition: int, offset: int) -> int | None:
+        """Returns the time of the restore if the offset is one of the snapshot's."""
         restore = self.restore
-        return restore.time_ms if restore is not None and str(topic_id) in restore.topic_ids else None
+        if restore is None or offset >= restore.log_ends.get((str(topic_id), partition), 0):
+            return None
+        return restore.time_ms
 
 
 class RestoredCleaner(CleanerLoop):
-    """Leaves a restored topic as it is for its delete.retention.ms.
+    """Keeps the snapshot's tombstones for delete.retention.ms after the restore.
 
-    Its batches have the time at which their tombstones may go, and in an old snapshot that time has passed.
+    Their batches have the time at which they may go, and in an old snapshot that time has passed.
     """
 
     def __init__(self, logs: LogManager, config: "Callable[[], CleanerConfig]", clock: RestoredClock) -> None:
         super().__init__(logs, config)
         self._clock = clock
 
-    def next_log(self) -> LogToClean | None:
-        now_ms, held = self._clock.wall_ms(), []
-        for log in self.logs.awake():
-            restored_at = self._clock.restored_at(log.topic_id)
-            if restored_at and now_ms - restored_at < log.config.delete_retention_ms:
-                held.append((log.cleaning, log.cleaning.is_in_progress))
-                log.cleaning.is_in_progress = True  # the choice skips such a log
-        try:
-            return super().next_log()
-        finally:
-            for state, was_in_progress in held:
-                state.is_in_progress = was_in_progress
+    def keeps_deletes(self, log: UnifiedLog) -> bool:
+        """No later tombstone is due in that time, so the answer holds for the whole log."""
+        restored_at = self._clock.restored_at(log.topic_id, log.topic_partition.partition, log.log_start_offset)
+        return restored_at is not None and self._clock.wall_ms() - restored_at < log.config.delete_retention_ms

@@ -18,11 +18,12 @@ if TYPE_CHECKING:
 class Restore(NamedTuple):
     """`time_ms` is that of the first start. `protected` names the topics whose records would have expired then.
 
+    `log_ends` has the end offset at that time of each local log with records, by topic id and partition.
     `group_log_ends` has the end offset at that time of each local partition of __consumer_offsets.
     """
 
     time_ms: int
-    topic_ids: frozenset[str]
+    log_ends: dict[tuple[str, int], int]
     protected: list[str]
     group_log_ends: dict[int, int]
 
@@ -31,23 +32,26 @@ def load(directories: Sequence[str]) -> Restore | None:
     """Returns None if the directories were never restored, or if their file is damaged."""
     for stored in map(last_start.load_restore, directories):
         with suppress(ValueError, TypeError):
-            time_ms, topic_ids, protected, ends = stored
+            time_ms, rows, protected, ends = stored
+            log_ends = {(str(topic_id), int(partition)): int(end) for topic_id, partition, end in rows}
             ends = {int(partition): int(end) for partition, end in ends}
-            return Restore(int(time_ms), frozenset(topic_ids), list(protected), ends)
+            return Restore(int(time_ms), log_ends, list(protected), ends)
     return None
 
 
 def begin(directories: Sequence[str], logs: "LogManager", now_ms: int) -> Restore:
     """Stores the restore of the loaded logs. Call it before retention begins. Raises LogDirError."""
     topics = [log for log in logs.all() if not is_internal(log.topic_partition.topic)]
-    topic_ids = sorted({str(log.topic_id) for log in topics})
+    filled = (log for log in topics if log.log_end_offset > log.log_start_offset)
+    log_ends = {(str(log.topic_id), log.topic_partition.partition): log.log_end_offset for log in filled}
+    rows = [[*key, end] for key, end in log_ends.items()]
     protected = sorted({log.topic_partition.topic for log in topics if _has_expired(log, now_ms)})
     groups = (log for log in logs.all() if log.topic_partition.topic == GROUP_METADATA_TOPIC)
     ends = {log.topic_partition.partition: log.log_end_offset for log in groups}
     for directory in directories:
         with as_log_dir_error(directory):
-            last_start.save_restore(directory, [now_ms, topic_ids, protected, list(ends.items())])
-    return Restore(now_ms, frozenset(topic_ids), protected, ends)
+            last_start.save_restore(directory, [now_ms, rows, protected, list(ends.items())])
+    return Restore(now_ms, log_ends, protected, ends)
 
 
 def _has_expired(log: "UnifiedLog", now_ms: int) -> bool:

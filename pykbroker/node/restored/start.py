@@ -6,8 +6,6 @@ import trio
 
 from pykbroker.clock import Clock
 from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.events.journal import note
-from pykbroker.events.snapshots import SnapshotRestored
 from pykbroker.isolation.kit import get_logger
 from pykbroker.node.client_gate import ClientGate
 from pykbroker.node.restored import restore
@@ -49,7 +47,6 @@ class RestoredStart:
         if not self._is_pending:
             return
         self.clock.restore = begun = restore.begin(self._directories, broker.logs, self.clock.wall_ms())
-        note(SnapshotRestored())
         if begun.protected:
             LOG.info("The retention of %s counts from now, because of the snapshot's age", words.names(begun.protected))
         if not isinstance(dispatcher.intercept, ClientGate):  # such a gate opens after the broker is ready

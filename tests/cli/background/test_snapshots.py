@@ -107,6 +107,14 @@ def test_data_that_no_snapshot_could_bring_back_is_not_replaced(cli, shop, name,
     assert (data_of(shop), names(cli, shop)) == (before, [])
 
 
+@pytest.mark.linux
+def test_a_restore_that_has_changed_nothing_starts_the_broker_again(cli, shop):
+    cli(shop, "up --port 0")
+    cli(shop, "topics create Payments")
+    assert "nothing was restored" in cli(shop, "snapshot restore 'bug (1).ZIP' --yes", 1)
+    assert "Payments" in cli(shop, "topics")
+
+
 class Killed(BaseException):
     pass
 

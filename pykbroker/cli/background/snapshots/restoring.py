@@ -6,6 +6,7 @@ From the first deletion until the last file is synced, a note in the folder keep
 import os
 from argparse import Namespace
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from pykbroker.cli.background import control, readiness, resetting, starting, status, wiping
@@ -43,7 +44,9 @@ def restore(folder: Folder, options: Namespace) -> None:
         known, environ = starting.last_start(folder)
         if was_running := folder.is_running():
             control.stop(folder)
-        _replace_data(folder, options, snapshot, directory, brokers)
+        start_again = partial(control.start_again, folder, known, let_others_in, environ)
+        with saving.started_after_failure(folder, start_again if was_running else None):
+            _replace_data(folder, options, snapshot, directory, brokers)
         if resetting.has_changelog([directory]):
             remark(streams_state.advise_deleting())
         condition = f"is back at {Path(path).stem}, saved {store.age_of(snapshot.time)} ago"
@@ -53,7 +56,7 @@ def restore(folder: Folder, options: Namespace) -> None:
             )
             return
         try:
-            state = control.start_again(folder, known, let_others_in, environ)
+            state = start_again()
         except control.StartFailed as error:
             raise Failure(f"the snapshot has been restored, but the broker did not start: {error}") from None
     starting.show_started(folder, options, state, condition)
@@ -117,8 +120,8 @@ def _replace_data(folder: Folder, options: Namespace, snapshot: Snapshot, direct
         folder.write(_LAST_RESTORE, {"file": folder.relative(snapshot.path), "time": snapshot.time, "digest": digest})
         folder.note_reset(is_finished=True)
     except (OSError, ConfigError, Failure, log_dir.LogDirError) as error:
-        unchanged = f"nothing was restored, and the broker is stopped. `{folder.command('up')}` starts it"
-        raise Failure(f"{folder.unfinished_change() or unchanged}. The cause: {saving.reason_of(error)}") from None
+        outcome = folder.unfinished_change() or "nothing was restored"
+        raise Failure(f"{outcome}. The cause: {saving.reason_of(error)}") from None
     store.delete_oldest(folder, snapshot.path)
 
 

@@ -2,6 +2,9 @@
 
 import os
 from argparse import Namespace
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 from pykbroker.cli.background import control, starting, status, wiping
@@ -40,20 +43,28 @@ def save(folder: Folder, options: Namespace) -> None:
         if was_running := folder.is_running():
             starting.check_restart(folder, known, environ)
             control.stop(folder)
-        try:
+        start_again = partial(control.start_again, folder, known, let_others_in, environ)
+        with started_after_failure(folder, start_again if was_running else None):
             with wiping.locked([directory]):
                 write(folder, options, directory, brokers, path)
             size = os.path.getsize(path)
             result(options, f"Saved {shown(path)} ({words.size(size)}).", file=path, bytes=size)
-        except (Failure, OSError):
-            if was_running:
-                try:
-                    control.start_again(folder, known, let_others_in, environ)
-                except (Failure, OSError) as failure:
-                    remark(f"The broker did not start again: {failure}")
-            raise
         if was_running:
-            control.start_again(folder, known, let_others_in, environ)
+            start_again()
+
+
+@contextmanager
+def started_after_failure(folder: Folder, start_again: Callable[[], object] | None) -> Iterator[None]:
+    """Starts the broker again if the block fails and leaves whole data."""
+    try:
+        yield
+    except (Failure, OSError):
+        if start_again is not None and not folder.has_unfinished_reset:
+            try:
+                start_again()
+            except (Failure, OSError) as failure:
+                remark(f"The broker did not start again: {failure}")
+        raise
 
 
 def data_of(folder: Folder) -> tuple[str, int]:

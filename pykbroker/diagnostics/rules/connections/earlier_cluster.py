@@ -4,18 +4,17 @@ An unknown topic id is no evidence of empty data, because the topic may have bee
 
 When a broker stops, librdkafka learns that its partitions have no leader, in a new leader epoch. It then ignores the
 lower epochs of older data. It sends that epoch in no request, so the evidence is its endless search for the leader.
+A healthy client may ask as often, so only one that has sent the id of an unknown group member is reported.
 """
 
 from collections import deque
 from collections.abc import Container
-from typing import Literal
 
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Peer, SampledRequest, SampledResponse
 from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.sender import PRODUCER_APIS, sender_of
 from pykbroker.diagnostics.view import View
-from pykbroker.events.snapshots import SnapshotRestored
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
@@ -35,18 +34,12 @@ _RECONNECT_SECONDS = 60.0
 
 class EarlierCluster(Rule):
     APIS = (ApiKey.API_VERSIONS, ApiKey.METADATA, *_MEMBER_APIS, *PRODUCER_APIS)
-    EVENTS = (SnapshotRestored,)
 
     def __init__(self) -> None:
         self._clients: Recent[str, None] = Recent(100)
         self._joined: set[str] | None = set()  # groups that have had a member on this broker; None if incomplete
-        self._is_restored = False
-        self._unknown_members: Recent[str, str] = Recent(100)  # the group, by client id
+        self._unknown_members: Recent[tuple[str, str], str] = Recent(100)  # the group, by host and client id
         self._searches: Recent[Peer, deque[float]] = Recent(100)  # the times of the latest Metadata requests
-
-    def on_event(self, event: object, view: View) -> Findings:
-        self._is_restored = True
-        return ()
 
     def on_response(self, sampled: SampledResponse, view: View) -> Findings:
         request = sampled.sampled_request
@@ -59,39 +52,33 @@ class EarlierCluster(Rule):
             return () if history.written else self._after_search(request, view)
         is_early = view.now - view.started_at <= _RECONNECT_SECONDS
         if is_early and sampled.key in _MEMBER_APIS and _is_unknown_member(sampled):
-            self._unknown_members[request.peer.client] = request.request.group_id
+            self._unknown_members[request.peer.host, request.peer.client] = request.request.group_id
         return ()
 
     def _after_search(self, sampled: SampledRequest, view: View) -> Findings:
-        """Without a sign of older data, it may also be a paused consumer that refreshes its metadata very often."""
         peer, request = sampled.peer, sampled.request
-        if request is None or not request.topics:
+        group = self._unknown_members.get((peer.host, peer.client))
+        if group is None or request is None or not request.topics:
             return
         times = self._searches[peer] = self._searches.get(peer) or deque(maxlen=_SEARCHES)
         times.append(sampled.at)
         # A burst is no search, and a client that looks for a missing topic or leader has a reason.
         if len(times) < _SEARCHES or not _SEARCH_SECONDS / 4 <= times[-1] - times[0] <= _SEARCH_SECONDS:
             return
-        leaders: dict[str, set[int]] = {}
+        names: set[str] = set()
         for entry in request.topics:
             topic = view.broker.image.topics.get(view.topic_name(entry.name, entry.topic_id) or "")
-            if topic is None or min(own := {each.leader for each in topic.partitions.values()}) < 0:
+            if topic is None or any(each.leader < 0 for each in topic.partitions.values()):
                 times.clear()
                 return
-            leaders[topic.name] = own
-        group = self._unknown_members.get(peer.client)
-        is_likely = self._is_restored or group is not None
-        is_consumer = not request.allow_auto_topic_creation
-        should_fetch_here = is_consumer and any(view.broker.node_id in own for own in leaders.values())
-        if (is_likely or should_fetch_here) and _is_idle_librdkafka(peer, leaders, view):
-            cause = "a snapshot was restored" if self._is_restored else "a backup was copied back"
+            names.add(topic.name)
+        if _is_idle_librdkafka(peer, names, view):
             text = (
-                f"{words.client(peer.client, peer.host)} keeps asking for the leaders of {words.names(leaders)}, "
-                f"and does not use them. If it was running before {cause}, it ignores the older leader epochs of "
-                "that data, and waits without an error. Restart it."
+                f"{words.client(peer.client, peer.host)} keeps asking for the leaders of {words.names(sorted(names))}, "
+                "and does not use them. If it was running before a snapshot was restored or a backup was copied back, "
+                "it ignores the older leader epochs of that data, and waits without an error. Restart it."
             )
-            level: Literal["warning", "info"] = "warning" if is_likely else "info"
-            yield Finding(peer, text, level, group, min(leaders), peer.client or None, after=3.0, lasts=5.0)
+            yield Finding(peer, text, "warning", group, min(names), peer.client or None, after=3.0, lasts=5.0)
 
     def _after_empty_start(self, sampled: SampledResponse, view: View) -> Findings:
         if view.now - view.started_at > _STARTUP_SECONDS:

@@ -44,7 +44,8 @@ def run(kafka: Kafka, options: Namespace) -> None:
         advice = ". Narrow the search with --in, --topics or -o" * trace.is_cut
         raise Failure(f"the trace is incomplete. It has searched {searched}{advice}")
     if not trace.records:
-        raise Failure(f"{words.name(options.id)} was not found in {searched}")
+        only = f". It was sought only under {words.names(options.names)}" if options.names else ""
+        raise Failure(f"{words.name(options.id)} was not found in {searched}{only}")
 
 
 def _search(kafka: Kafka, options: Namespace) -> Trace:

@@ -94,6 +94,7 @@ def _check(folder: Folder, snapshot: Snapshot) -> tuple[str, int]:
             option = f"--brokers {snapshot.brokers}" if snapshot.brokers else "--forget"
             steps = [f"`{folder.command('down')}`"] * folder.is_running() + [f"`{folder.command('up')} {option}`"]
             advice = f" Run {words.listed(steps)} first."
+            advice += "" if snapshot.brokers else " Add the other options that it should keep, such as --port."
         raise Failure(f"{words.ended(error)}{advice} Nothing was changed.") from None
     return directory, brokers
 

@@ -51,6 +51,7 @@ def save(folder: Folder, options: Namespace) -> None:
             result(options, f"Saved {shown(path)} ({words.size(size)}).", file=path, bytes=size)
         if was_running:
             start_again()
+            remark("The broker was restarted.")
 
 
 @contextmanager

@@ -91,9 +91,12 @@ def test_nested_binary_data_is_reported_unless_chance_explains_it(text, data, ha
     assert match(IdMatcher(text, ["key"]), value=outbox, headers=[("h", data)]) == ([], None)
 
 
-@pytest.mark.parametrize(("text", "places"), [("4", []), ("14", ["text"]), ("1042", []), ("7", [])])
-def test_text_that_is_not_utf_8_is_searched_for_the_word(text, places):
-    assert match(IdMatcher(text), value="Müller 14 10420 é7".encode("latin-1")) == (places, None)
+@pytest.mark.parametrize(
+    ("text", "data"), [("70412", b"\x82\xa2id\xa570412\xaacustomerId\xa3bob"), ("4", b"\x81\xa5sizes\x914")]
+)
+def test_message_pack_is_reported_as_undecodable_instead_of_read_as_text(text, data):
+    found = match(IdMatcher(text), value=data)
+    assert (found.places, bool(found.problem)) == ([], True)
 
 
 def test_avros_uuid_is_found():

@@ -104,12 +104,6 @@ class IdMatcher:
                 return [(WORD,)], None
             if not CONTROL.search(data):
                 return [], None
-        elif not (decoded.problem or CONTROL.search(data)):  # probably text that is not UTF-8
-            if not is_key and self._word.search(data.decode("latin-1")):
-                return [(WORD,)], None
-            # The digits of a number are part of another word here, but it may still be there in binary.
-            if not self.search.is_likely_in(data.replace(self._text.encode(), b"") if self.search.number else data):
-                return [], None
         is_another_id = any(map(_is_bare_id, [data, *inner_keys])) or any(map(_is_text, inner_keys))
         return [], None if is_another_id and not decoded.type else decoded.problem or _NO_SCHEMA
 

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.ids import ZERO_UUID
+from pykbroker.client import Client, admin
+from pykbroker.ids import ZERO_UUID, TopicPartition
 from pykbroker.log.directory.log_dir import RESTORED
 from pykbroker.node.advanceable_clock import MACHINE, AdvanceableClock
 from pykbroker.node.restored import restore
@@ -243,3 +244,16 @@ def test_tombstones_schemas_and_a_commit_behind_an_open_transaction_stay(tmp_pat
         assert compact("late") == [b"late"]
         assert kafka.committed("simple", "orders") == {0: 1}
         assert kafka.register_schema("other", '"long"') == schema + 1
+
+
+def test_old_records_are_kept_on_a_broker_that_gets_their_partition_after_the_restore(tmp_path):
+    with a_year_ago(brokers=2) as kafka:
+        kafka.create_topic("single", replicas=1)
+        kafka.produce("single", "old", timestamp=MACHINE.time_ns() // 10**6 - YEAR_MS)
+        save(kafka, path := tmp_path / "old.zip")
+    with KafkaBroker(snapshot=path, settings=EAGER) as kafka, Client(kafka.bootstrap_servers.split(","), {}) as client:
+        other = 3 - kafka.leader("single")
+        admin.reassign(client, {TopicPartition("single", 0): [other]})
+        eventually(lambda: kafka.leader("single") == other)
+        kafka.clock.advance(days=6)
+        assert [record.text for record in kafka.records("single")] == ["old"]

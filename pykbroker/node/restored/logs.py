@@ -1,6 +1,7 @@
 """Makes the retention and the compaction of a snapshot's records count from the restore."""
 
 from collections.abc import Callable
+from math import inf
 from typing import TYPE_CHECKING
 
 from pykbroker.clock import Clock
@@ -17,8 +18,10 @@ if TYPE_CHECKING:
 class RestoredClock:
     """The clock of the logs. By it, no record of the snapshot is older than `restore`, once that is set."""
 
-    def __init__(self, clock: Clock, restore: Restore | None) -> None:
+    def __init__(self, clock: Clock, restore: Restore | None, *, is_cluster: bool) -> None:
         self._clock, self.restore = clock, restore
+        # In a cluster, a partition that was not here at the restore may have been moved here from another broker.
+        self._unknown_end = inf if is_cluster else 0
         self.advancement, self.wall_ms = self, clock.wall_ms
 
     def monotonic(self) -> float:
@@ -37,7 +40,7 @@ class RestoredClock:
     def restored_at(self, topic_id: Uuid | None, partition: int, offset: int) -> int | None:
         """Returns the time of the restore if the offset is one of the snapshot's."""
         restore = self.restore
-        if restore is None or offset >= restore.log_ends.get((str(topic_id), partition), 0):
+        if restore is None or offset >= restore.log_ends.get((str(topic_id), partition), self._unknown_end):
             return None
         return restore.time_ms
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 class Restore(NamedTuple):
     """`time_ms` is that of the first start. `protected` names the topics whose records would have expired then.
 
-    `log_ends` has the end offset at that time of each local log with records, by topic id and partition.
+    `log_ends` has the end offset at that time of each local log, by topic id and partition.
     `group_log_ends` has the end offset at that time of each local partition of __consumer_offsets.
     """
 
@@ -42,8 +42,7 @@ def load(directories: Sequence[str]) -> Restore | None:
 def begin(directories: Sequence[str], logs: "LogManager", now_ms: int) -> Restore:
     """Stores the restore of the loaded logs. Call it before retention begins. Raises LogDirError."""
     topics = [log for log in logs.all() if not is_internal(log.topic_partition.topic)]
-    filled = (log for log in topics if log.log_end_offset > log.log_start_offset)
-    log_ends = {(str(log.topic_id), log.topic_partition.partition): log.log_end_offset for log in filled}
+    log_ends = {(str(log.topic_id), log.topic_partition.partition): log.log_end_offset for log in topics}
     rows = [[*key, end] for key, end in log_ends.items()]
     protected = sorted({log.topic_partition.topic for log in topics if _has_expired(log, now_ms)})
     groups = (log for log in logs.all() if log.topic_partition.topic == GROUP_METADATA_TOPIC)

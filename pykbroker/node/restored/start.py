@@ -26,10 +26,10 @@ _MIN_CHECK_INTERVAL_MS: Final = 60_000  # the least offsets.retention.minutes, a
 class RestoredStart:
     """Call the methods in the order of their definitions. `clock` is for the logs."""
 
-    def __init__(self, directories: list[str], clock: Clock) -> None:
+    def __init__(self, directories: list[str], clock: Clock, *, is_cluster: bool) -> None:
         known = None if restore.is_pending(directories) else restore.load(directories)  # a damaged one begins again
         self._directories, self._is_pending = directories, known is None
-        self.clock = RestoredClock(clock, known)
+        self.clock = RestoredClock(clock, known, is_cluster=is_cluster)
         self._groups: RestoredGroups
         self._gate: ClientGate | None = None
 

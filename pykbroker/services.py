@@ -112,6 +112,9 @@ class Services(Protocol):
     def starts_with_all_brokers(self) -> bool:
         """Whether `--brokers N` or a kit runs this broker, and so starts all brokers of the cluster together."""
 
+    def restored_ms(self) -> int | None:
+        """Returns the time at which the data was restored from a snapshot, or None if it never was."""
+
     @property
     def image(self) -> "MetadataImage":
         """The current metadata image. It is immutable, so read it once per request for a consistent view."""

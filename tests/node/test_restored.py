@@ -165,7 +165,6 @@ def test_a_start_that_ends_early_is_repeated(files, tmp_path, monkeypatch):
 @pytest.mark.full
 def test_a_later_leader_removes_the_members_if_the_first_has_not(files, monkeypatch):
     async def skip(groups, number):
-        groups._with_members.clear()
         groups._unprepared.clear()
 
     with ExitStack() as stack:

@@ -3,7 +3,8 @@
 start        the steps that its start adds; the first one delays clients, and then removes the marker file
 restore      what it stores about the restore
 logs         makes retention and compaction count from the restore
-groups_loop  removes the snapshot's members, and makes the expiry of its commits count from the restore
+groups_loop  removes the snapshot's members
 
+The expiry of commits counts from the restore too, in coordinator/group/offset/commit.py.
 No config is changed, so the cluster does not differ from its project. Each broker prepares its own partitions.
 """

@@ -1,6 +1,7 @@
-"""Prepares each partition of __consumer_offsets that a restored broker comes to lead."""
+"""Removes the snapshot's members from each partition of __consumer_offsets that a restored broker comes to lead."""
 
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 import trio
@@ -9,7 +10,6 @@ from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.classic.records import GROUP_METADATA_VERSION
 from pykbroker.coordinator.group.group_shard import GroupShard
 from pykbroker.coordinator.group.member_timers import session_timer
-from pykbroker.coordinator.group.offset.offset_and_metadata import NO_EXPIRATION
 from pykbroker.coordinator.shard import CoordinatorRecord, Outcome
 from pykbroker.errors import KafkaError
 from pykbroker.events.journal import JOURNAL
@@ -23,8 +23,6 @@ if TYPE_CHECKING:
     from pykbroker.services import Services
 
 RETRY_PAUSE: Final = 0.02  # seconds, while a partition loads or lacks replicas
-# Seconds. Old commits return if a partition is loaded again after an error, or if an old transaction commits.
-RENEWAL_PAUSE: Final = 30.0
 
 
 class RestoredGroups:
@@ -36,8 +34,7 @@ class RestoredGroups:
     def __init__(self, broker: "Services", restore: Restore, *, is_pending: bool) -> None:
         self._broker, self._restore, self.is_pending = broker, restore, is_pending
         self._led: set[int] = set()
-        self._unprepared: set[int] = set()
-        self._with_members: set[int] = set()  # those of them that may have members of the snapshot
+        self._unprepared: set[int] = set()  # those of them that may have members of the snapshot
         self._has_work, self._round_ended = trio.Event(), trio.Event()
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
@@ -46,8 +43,7 @@ class RestoredGroups:
             return
         led = {number for number, each in topic.partitions.items() if each.leader == self._broker.node_id}
         elected, self._led = led - self._led, led
-        self._with_members = self._with_members & led | set(filter(self._may_have_members, elected))
-        self._unprepared = self._unprepared & led | elected
+        self._unprepared = self._unprepared & led | set(filter(self._may_have_members, elected))
         self._has_work.set()
 
     def _may_have_members(self, number: int) -> bool:
@@ -65,11 +61,11 @@ class RestoredGroups:
         """Runs until cancelled."""
         JOURNAL.set(None)  # `why` must not report the expired sessions as a problem of clients
         while True:
-            with trio.move_on_after(RETRY_PAUSE if self._unprepared else RENEWAL_PAUSE):
+            with trio.move_on_after(RETRY_PAUSE if self._unprepared else inf):
                 await self._has_work.wait()
             self._has_work = trio.Event()
             async with trio.open_nursery() as nursery:
-                for number in self._unprepared or self._led:
+                for number in self._unprepared:
                     nursery.start_soon(self._prepare, number, name="restored groups")
             self._round_ended.set()
 
@@ -77,12 +73,9 @@ class RestoredGroups:
         runtime = self._broker.groups.runtime
         if number not in runtime.partitions() or runtime.is_loading(number):
             return
-        if runtime.is_active(number):  # otherwise the load has failed, which is logged
-            _renew(runtime.shard(number), self._restore.time_ms)
-            if number in self._with_members and not await self._remove_members(number):
-                return
-        self._with_members.discard(number)
-        self._unprepared.discard(number)
+        # An inactive partition has failed to load, which is logged.
+        if not runtime.is_active(number) or await self._remove_members(number):
+            self._unprepared.discard(number)
 
     async def _remove_members(self, number: int) -> bool:
         """Returns whether they are gone, and that is committed."""
@@ -113,18 +106,3 @@ def _end_sessions(now: float, shard: GroupShard) -> Outcome[None]:
         for member_id in group.members:
             shard.timers.schedule(session_timer(group, member_id), now)
     return Outcome()
-
-
-def _renew(shard: GroupShard, since_ms: int) -> None:
-    """Gives older commits and empty groups the time of the restore.
-
-    It changes only the memory, because a new record would override the commit of an open transaction.
-    """
-    table = shard.offsets.offsets
-    for group in shard.groups:
-        if isinstance(group, ClassicGroup) and 0 <= group.state_timestamp < since_ms:
-            group.state_timestamp = since_ms
-        for tp, commit in list((table.of_group(group.group_id) or {}).items()):
-            if (age_ms := since_ms - commit.commit_timestamp) > 0:
-                expiry = commit.expire_timestamp + (0 if commit.expire_timestamp == NO_EXPIRATION else age_ms)
-                table.put(group.group_id, tp, commit._replace(commit_timestamp=since_ms, expire_timestamp=expiry))

@@ -5,7 +5,6 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from pykbroker.clock import Clock
-from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.isolation.kit import get_logger
 from pykbroker.node.client_gate import ClientGate
 from pykbroker.node.restored import restore
@@ -20,7 +19,6 @@ if TYPE_CHECKING:
 
 LOG = get_logger("pykbroker.broker")
 _LONG_WAIT: Final = 20.0  # seconds
-_MIN_CHECK_INTERVAL_MS: Final = 60_000  # the least offsets.retention.minutes, and more than RENEWAL_PAUSE
 
 
 class RestoredStart:
@@ -35,12 +33,6 @@ class RestoredStart:
 
     def cleaner(self, broker: "Services") -> RestoredCleaner:
         return RestoredCleaner(broker.logs, lambda: broker.config, self.clock)
-
-    @staticmethod
-    def of_coordinators(config: BrokerConfig) -> BrokerConfig:
-        """Returns a config with which the search for expired commits cannot precede their renewal."""
-        interval = max(config.offsets_retention_check_interval_ms, _MIN_CHECK_INTERVAL_MS)
-        return config.with_overrides({"offsets.retention.check.interval.ms": str(interval)})
 
     def on_logs_loaded(self, broker: "Services", dispatcher: "Dispatcher") -> None:
         """Raises LogDirError."""

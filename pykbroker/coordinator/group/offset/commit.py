@@ -1,6 +1,6 @@
 """Commits, deletes and expires offsets (the write side of OffsetMetadataManager). KIP-211, 496, 848."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from pykbroker.coordinator.group.classic.group import (
@@ -75,6 +75,7 @@ class OffsetWriter:
         "_is_before_kafka_4",
         "_max_metadata",
         "_rebalancer",
+        "_restored_ms",
         "_retention_ms",
         "_table",
         "_value_version",
@@ -91,6 +92,7 @@ class OffsetWriter:
         value_version: int,
         max_metadata: int,
         retention_ms: int,
+        restored_ms: Callable[[], int | None],
     ) -> None:
         self._clock = clock
         self._groups = groups
@@ -100,6 +102,7 @@ class OffsetWriter:
         self._value_version = value_version
         self._max_metadata = max_metadata
         self._retention_ms = retention_ms
+        self._restored_ms = restored_ms
 
     # -- OffsetCommit
 
@@ -414,9 +417,12 @@ class OffsetWriter:
         base = expiration_base(group, offset)
         if base is None or is_subscribed(group, tp.topic) or self._table.is_pending(group.group_id, tp):
             return False
+        retention_ms = self._retention_ms
         if offset.expire_timestamp != NO_EXPIRATION:
-            return now_ms >= offset.expire_timestamp
-        return now_ms - base >= self._retention_ms
+            base, retention_ms = offset.commit_timestamp, offset.expire_timestamp - offset.commit_timestamp
+        if (restored_ms := self._restored_ms()) is not None:  # the age of a snapshot does not count
+            base = max(base, restored_ms)
+        return now_ms - base >= retention_ms
 
 
 def expiration_base(group: "Group", offset: OffsetAndMetadata) -> int | None:

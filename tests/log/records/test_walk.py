@@ -1,5 +1,6 @@
 """The fast record walk agrees with the full scan, or gives up."""
 
+import random
 from typing import Any
 
 import pytest
@@ -79,6 +80,25 @@ def test_walk_never_accepts_what_the_full_scan_rejects(
         assert_agrees(bytes(data), len(rows) + more or 1)
     except KafkaError as error:
         pytest.fail(f"the thorough scan says {error}")
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_remembered_layout_of_headers_accepts_only_valid_headers(seed: int) -> None:
+    rng = random.Random(seed)
+    for _ in range(8):
+        sizes = [(rng.randrange(4), rng.choice([None, 0, 1, 3, 70])) for _ in range(rng.choice([1, 2, 3, 64]))]
+
+        def row(sizes: Any = sizes) -> Any:
+            shuffled = rng.sample(sizes, len(sizes)) if rng.random() < 0.1 else sizes  # another layout of that size
+            return None, b"v", [("k" * key, value and rng.randbytes(value) or None) for key, value in shuffled], 0
+
+        valid = payload([row() for _ in range(20)])
+        assert assert_agrees(valid, 20)
+        short = payload([row(), row()])
+        for position in rng.sample(range(len(short)), min(len(short), 40)):
+            for byte in (0, 1, 2, 3, short[position] ^ 2, short[position] ^ 128):
+                assert_agrees(short[:position] + bytes([byte]) + short[position + 1 :], 2)
+            assert not assert_agrees(short[:position], 2)
 
 
 @pytest.mark.parametrize("count", [1, 63, 64, 65, 127, 128, 129, 8191, 8192, 8193, 9000])

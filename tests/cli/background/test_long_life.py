@@ -51,6 +51,16 @@ def test_an_upgrade_leaves_the_background_broker_whole_and_a_plain_one_reports_i
     assert cli.json(shop, "status")["version"] == __version__
 
 
+@pytest.mark.parametrize(("folder", "is_linked"), [("site-packages", True), ("my-packages", False)])
+def test_only_installed_files_are_linked_into_the_copy(tmp_path, monkeypatch, folder, is_linked):
+    (package := tmp_path / folder / "pykbroker").mkdir(parents=True)
+    (package / "ids.py").write_text("old")
+    monkeypatch.setattr(control.code_copy, "PACKAGE", str(package))
+    monkeypatch.setattr(control.code_copy, "_libraries", dict)
+    control.code_copy._create(str(copy := tmp_path / "copy"))
+    assert (copy / "pykbroker/ids.py").samefile(package / "ids.py") == is_linked
+
+
 def test_a_process_imports_no_module_of_another_version(installed):
     script = """
 import pathlib, pykbroker.system.installation as own

@@ -90,7 +90,12 @@ def test_a_remembered_layout_of_headers_accepts_only_valid_headers(seed: int) ->
 
         def row(sizes: Any = sizes) -> Any:
             shuffled = rng.sample(sizes, len(sizes)) if rng.random() < 0.1 else sizes  # another layout of that size
-            return None, b"v", [("k" * key, value and rng.randbytes(value) or None) for key, value in shuffled], 0
+            return (
+                None,
+                b"v",
+                [("k" * key, None if value is None else rng.randbytes(value)) for key, value in shuffled],
+                0,
+            )
 
         valid = payload([row() for _ in range(20)])
         assert assert_agrees(valid, 20)

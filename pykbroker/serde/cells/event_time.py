@@ -33,9 +33,12 @@ class EventTimeReader(TimeReader):
         self.names = [name, field]
         self._declared = declared or Column(())
         self._time_types = [each for each in self._declared.types if each.kind.endswith(("date", "timestamp"))]
+        self._counts_millis = not (self.unit or self._time_types)
 
     def timestamp(self, value: Any, place: str) -> int:
         """Returns the milliseconds since 1970 for a cell, a JSON value or a converted value. Raises ValueError."""
+        if self._counts_millis and (count := self._usual_count(value)):
+            return count
         try:
             millis = self._millis(value, self._time_types)
             if 0 <= millis <= _MAX_MS:
@@ -46,6 +49,18 @@ class EventTimeReader(TimeReader):
         except ValueError as error:
             problem = str(error)
         raise ValueError(f"{place}: the timestamp in {self._context.name!r}: {problem}")
+
+    def _usual_count(self, value: Any) -> int:
+        """Returns a whole number that of_number() would accept without building its other readings, or else 0."""
+        if type(value) is str and len(value) < 20 and value.isdecimal() and value.isascii() and value[0] != "0":
+            value = int(value)
+        if type(value) is not int or not units.has_no_likely_rival(value):
+            return 0
+        if value not in units.LIKELY_EXCEL_DAYS:
+            self._possible_units.clear()
+        elif "excel" in self._possible_units and not self._context.evidence.is_collecting:
+            return 0  # no row has ruled out Excel's dates yet
+        return value
 
     def of_number(self, cell_type: CellType, cell: str, number: Decimal) -> str | int:
         """Reads a number as milliseconds, unless an option gives its unit. Another unit is never assumed."""

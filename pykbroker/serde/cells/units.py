@@ -18,7 +18,7 @@ _EXCEL_DAYS_TO_EPOCH = 25_569
 DAYS_ZERO: Final = (date(1970, 1, 1), date(1899, 12, 30))  # of Unix time and of Excel
 # A number in another unit than its field's is suspected if it then gives a date in these ranges.
 _LIKELY_SECONDS = range(10**8, 4_102_444_800)  # from 1973 to 2099, and as far before 1970
-_LIKELY_EXCEL_DAYS = range(32_874, 73_051)  # from 1990 to 2099; as days since 1970 these are after 2059
+LIKELY_EXCEL_DAYS: Final = range(32_874, 73_051)  # from 1990 to 2099; as days since 1970 these are after 2059
 _POSSIBLE_EXCEL_DAYS = range(10_000, 73_051)  # from 1927
 _INT_LIMITS = (-(2**31), 2**31 - 1)  # programs write them for "no start" and "no end"
 LIKELY_YEARS: Final = range(1900, 2100)
@@ -78,9 +78,9 @@ def likely_readings(
     if cell_type.unit and (own := reading_in(cell_type.unit, number, first_year)) and own.day.year == date.max.year:
         return {}  # the usual value for "no end"
     if cell_type.kind == "date":
-        units += ["excel", *["days"] * (not cell_type.unit)] * (int(number) in _LIKELY_EXCEL_DAYS)
+        units += ["excel", *["days"] * (not cell_type.unit)] * (int(number) in LIKELY_EXCEL_DAYS)
     elif not cell_type.unit or number != int(number):
-        units += ["excel"] * (int(number) in _LIKELY_EXCEL_DAYS)
+        units += ["excel"] * (int(number) in LIKELY_EXCEL_DAYS)
     units += COMPACT_DATES if is_padded or (cell_type.kind == "date" and size > 100_000) else ["yyyymmdd"]
     return _readings(units, number, first_year)
 
@@ -101,9 +101,16 @@ def rivals_of_millis(number: Decimal, first_year: int, *, is_padded: bool) -> di
     return readings and {unit: each for unit, each in readings.items() if not is_ordinary(MILLIS, number, unit)}
 
 
+def has_no_likely_rival(count: int) -> bool:
+    """Returns true for the usual counts for which rivals_of_millis() is empty: small ones, and those since 2001.
+
+    A count below 1000 is left out, because it is evidence about the column's decimal mark."""
+    return 1000 <= count < 10**7 or 10**12 <= count < _LIKELY_SECONDS.stop * 1000
+
+
 def possible_rivals_of_millis(number: Decimal, first_year: int) -> dict[str, Reading]:
     """Works like possible_readings() for a record's timestamp, which test data gives all kinds of small counts."""
-    return _readings(["excel"] * (int(number) in _LIKELY_EXCEL_DAYS), number, first_year)
+    return _readings(["excel"] * (int(number) in LIKELY_EXCEL_DAYS), number, first_year)
 
 
 def is_ordinary(cell_type: CellType, number: Decimal, unit: str) -> bool:

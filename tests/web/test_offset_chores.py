@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from pykbroker.admin.records.group_progress import _between
 from pykbroker.state.model import Count
 from pykbroker.web.api.groups.changing import (
     delete_topic_offsets,
@@ -12,7 +13,6 @@ from pykbroker.web.api.groups.changing import (
     plan_shift,
     set_offsets,
 )
-from pykbroker.web.api.groups.progress import _between
 from pykbroker.web.api.topics.changing import list_matching_topics
 from tests.support.group_clients import member, stopped_group, write_transactions
 from tests.support.waiting import eventually

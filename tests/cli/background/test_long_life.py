@@ -51,9 +51,10 @@ def test_an_upgrade_leaves_the_background_broker_whole_and_a_plain_one_reports_i
     assert cli.json(shop, "status")["version"] == __version__
 
 
-@pytest.mark.parametrize(("folder", "is_linked"), [("site-packages", True), ("my-packages", False)])
-def test_only_installed_files_are_linked_into_the_copy(tmp_path, monkeypatch, folder, is_linked):
-    (package := tmp_path / folder / "pykbroker").mkdir(parents=True)
+@pytest.mark.parametrize(("beside", "is_linked"), [("pykbroker-1.0.dist-info", True), (".git", False)])
+def test_only_installed_files_are_linked_into_the_copy(tmp_path, monkeypatch, beside, is_linked):
+    (package := tmp_path / "packages" / "pykbroker").mkdir(parents=True)
+    package.with_name(beside).mkdir()
     (package / "ids.py").write_text("old")
     monkeypatch.setattr(control.code_copy, "PACKAGE", str(package))
     monkeypatch.setattr(control.code_copy, "_libraries", dict)

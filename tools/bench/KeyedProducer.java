@@ -4,7 +4,10 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** Produces small records with a key and a header at full speed. Arguments: bootstrap servers, topic, record count. */
+/**
+ * Produces small records with a key and a header at full speed, and prints the average bytes of a batch. Arguments:
+ * bootstrap servers, topic, record count.
+ */
 public class KeyedProducer {
     public static void main(String[] arguments) throws Exception {
         var failure = new AtomicReference<Exception>();
@@ -17,6 +20,12 @@ public class KeyedProducer {
                 record.headers().add("trace", trace);
                 producer.send(record, (metadata, error) -> failure.compareAndSet(null, error));
             }
+            producer.flush();
+            producer.metrics().forEach((name, metric) -> {
+                if (name.name().equals("batch-size-avg")) {
+                    System.out.println(metric.metricValue());
+                }
+            });
         }
         if (failure.get() != null) {
             throw failure.get();

@@ -19,6 +19,7 @@ from tools.bench import (
     dumps,
     failover,
     filters,
+    first_up,
     flood,
     java_tools,
     kit,
@@ -47,6 +48,7 @@ Roots = dict[str, Path]  # the folder with the package, for each pykbroker that 
 TABLES: dict[str, Callable[[int], str]] = {
     suite.NAME: suite.table for suite in (projects, offsets, filters, trace, whole_tests)
 }
+STARTS: dict[str, Callable[[Path], suites.Figures]] = {kit.START: kit.starts, first_up.NAME: first_up.measure}
 ALONE = (
     kit.NAME,
     page.NAME,
@@ -64,6 +66,7 @@ ALL = (
     *suites.ON_REQUEST,
     single_kinds.REPLICATED,
     kit.START,
+    first_up.NAME,
     stack.REPLICATED,
     restarts.NAME,
     partitions.NAME,
@@ -175,11 +178,11 @@ def replicate_singles(noted: Rounds, roots: Roots, folders: Iterator[Path], roun
                 noted.note(name, number, single_kinds.replicated(brokers))
 
 
-def start_kits(noted: Rounds, roots: Roots, rounds: int) -> None:
-    print(kit.START, flush=True)
+def start_each(noted: Rounds, suite: str, roots: Roots, rounds: int) -> None:
+    print(suite, flush=True)
     for number in range(rounds + 1):
         for name, root in roots.items():
-            noted.note(name, number, kit.starts(root))
+            noted.note(name, number, STARTS[suite](root))
 
 
 def fail_over_all(noted: Rounds, folders: Iterator[Path], rounds: int) -> None:
@@ -380,8 +383,8 @@ def main() -> int:
         noted = alternate(makers, arguments.suites or list(suites.NAMES), arguments.rounds)
         if single_kinds.REPLICATED in arguments.suites:
             replicate_singles(noted, roots, fresh, arguments.rounds)
-        if kit.START in arguments.suites:
-            start_kits(noted, roots, arguments.rounds)
+        for suite in filter(STARTS.__contains__, arguments.suites):
+            start_each(noted, suite, roots, arguments.rounds)
         if cluster.NAME in arguments.suites:
             cluster_all(noted, fresh, arguments.rounds)
         if stack.REPLICATED in arguments.suites:

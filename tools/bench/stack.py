@@ -18,6 +18,7 @@ from tools.oracle.jars import jars
 
 NAME: Final = "stack"
 GROWTH: Final = "stack-growth"
+JAVA: Final = "stack-java"
 REPLICATED: Final = "stack-replicated"
 SECONDS: Final = 10.0
 WARM_UP_SECONDS: Final = 5.0
@@ -46,6 +47,7 @@ LOADS: Final = {
 _REPLICATED_LOAD: Final = Load(1, 200, 1, 1000)
 _CPU: Final = "stack: {}, CPU %"
 _JAVA: Final = "stack: Java producer, 200 partitions, CPU ns"
+_JAVA_BATCH: Final = "stack: Java producer, bytes in a batch"
 _THREE_BROKERS: Final = _CPU.format("three brokers, 1,000/s")
 _GROWTH: Final = "growth: {}, times 10"
 TARGETS: Final = {
@@ -56,7 +58,7 @@ TARGETS: Final = {
 
 def stack(broker: Broker) -> dict[str, float]:
     figures = {_CPU.format(row): measure(broker, load) for row, load in LOADS.items()}
-    return {**figures, _JAVA: java_producer(broker)}
+    return figures | java_producer(broker)
 
 
 def growth(broker: Broker) -> dict[str, float]:
@@ -73,8 +75,8 @@ def replicated(brokers: Brokers, warm_up: float) -> dict[str, float]:
     return {_THREE_BROKERS: _cpu_percent(brokers.bootstrap, brokers.cpu_seconds, [topic], _REPLICATED_LOAD, warm_up)}
 
 
-def java_producer(broker: Broker) -> float:
-    """Returns the broker's CPU time per record in nanoseconds. The producer has its defaults and no rate limit."""
+def java_producer(broker: Broker) -> dict[str, float]:
+    """Returns the broker's CPU time per record, and the batch size. The producer has its defaults and no rate limit."""
     topic = loads.new_topic(broker.address, 200)
     source = Path(__file__).with_name("KeyedProducer.java")
     command = ["java", "-cp", f"{jars()}/*", str(source), broker.bootstrap, topic, str(JAVA_RECORDS)]
@@ -82,7 +84,7 @@ def java_producer(broker: Broker) -> float:
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
         raise RuntimeError(f"the Java producer failed: {done.stderr}")
-    return (broker.cpu_seconds() - cpu) / JAVA_RECORDS * 1e9
+    return {_JAVA: (broker.cpu_seconds() - cpu) / JAVA_RECORDS * 1e9, _JAVA_BATCH: float(done.stdout)}
 
 
 def measure(broker: Broker, load: Load) -> float:

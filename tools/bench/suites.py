@@ -129,11 +129,12 @@ LOADS: dict[str, Callable[[Broker], Figures]] = {
     "crowd": crowd.crowd,
     stack.NAME: stack.stack,
     stack.GROWTH: stack.growth,
+    stack.JAVA: stack.java_producer,
     "groups": groups.groups,
     application_restart.NAME: application_restart.restart,
 }
 START = "start"
-ON_REQUEST = (single_kinds.NAME, stack.GROWTH, application_restart.NAME)
+ON_REQUEST = (single_kinds.NAME, stack.GROWTH, stack.JAVA, application_restart.NAME)
 NAMES = (START, *(name for name in LOADS if name not in ON_REQUEST))  # these run if no suite is named
 
 

@@ -15,6 +15,7 @@ from tools.bench.loads import LOAD_TIMEOUT
 from tools.bench.whole_tests.programs import Program, running
 from tools.oracle.jars import java
 
+_JAVA_BACKOFF_MS = 100  # the default of retry.backoff.ms
 _PROTOCOLS = ("classic", "consumer")
 _VALUE = b"tea"
 
@@ -39,7 +40,8 @@ def all_clients() -> Iterator[dict[str, Client]]:
             "kafka-python": _kafka_python,
             "aiokafka": lambda *arguments: asyncio.run(_aiokafka(*arguments)),
             **{f"confluent-kafka, {protocol}": partial(_confluent_kafka, protocol) for protocol in _PROTOCOLS},
-            **{f"Java, {protocol}": partial(_java, jvm, protocol) for protocol in _PROTOCOLS},
+            **{f"Java, {protocol}": partial(_java, jvm, protocol, _JAVA_BACKOFF_MS) for protocol in _PROTOCOLS},
+            "Java, consumer, 10 ms": partial(_java, jvm, "consumer", 10),
         }
 
 
@@ -91,8 +93,8 @@ def _confluent_kafka(protocol: str, bootstrap: str, topic: str, partition: int) 
     return Phases(produced - started, received - produced, perf_counter() - received)
 
 
-def _java(jvm: Program, protocol: str, bootstrap: str, topic: str, partition: int) -> Phases:
-    return Phases(*map(float, jvm(f"{protocol} {bootstrap} {topic} {partition}").split()))
+def _java(jvm: Program, protocol: str, backoff_ms: int, bootstrap: str, topic: str, partition: int) -> Phases:
+    return Phases(*map(float, jvm(f"{protocol} {backoff_ms} {bootstrap} {topic} {partition}").split()))
 
 
 def _check(values: list[object]) -> None:

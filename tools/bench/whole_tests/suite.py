@@ -14,7 +14,7 @@ NAME = "tests"
 # (client, broker) → why the test cannot pass. Any other failure ends the run.
 UNSUPPORTED = {
     (client, MOCK): "the mock rejects the client's version of ApiVersions with a malformed response"
-    for client in ("kafka-python", "Java, classic", "Java, consumer")
+    for client in ("kafka-python", "Java, classic", "Java, consumer", "Java, consumer, 10 ms")
 }
 
 

@@ -75,19 +75,8 @@ def build_batch(
     """
     out = bytearray(HEADER_SIZE)
     payload = bytearray() if codec else out
-    base_timestamp = delete_horizon_ms
-    max_timestamp = NO_TIMESTAMP
-    offset_delta = -1
-    record_count = 0
-    for record in records:
-        timestamp = record[3]
-        if base_timestamp is None:
-            base_timestamp = timestamp
-        offset_delta = offsets[record_count] - base_offset if offsets is not None else record_count
-        append_record(payload, record, offset_delta, timestamp - base_timestamp)
-        if timestamp > max_timestamp:
-            max_timestamp = timestamp
-        record_count += 1
+    record_count, base_timestamp, max_timestamp = _append_all(payload, records, offsets, base_offset, delete_horizon_ms)
+    last_delta = offsets[record_count - 1] - base_offset if offsets and record_count else record_count - 1
     if codec:
         out += compress(codec, payload, level)
     attributes = codec
@@ -100,7 +89,7 @@ def build_batch(
         base_offset,
         leader_epoch,
         attributes,
-        last_offset - base_offset if last_offset is not None else max(offset_delta, 0),
+        last_offset - base_offset if last_offset is not None else max(last_delta, 0),
         base_timestamp if base_timestamp is not None else NO_TIMESTAMP,
         log_append_time if log_append_time is not None else max_timestamp,
         producer_id,
@@ -122,25 +111,45 @@ def empty_batch(header: BatchHeader) -> bytearray:
 
 def append_record(out: bytearray, record: RecordLike, offset_delta: int, timestamp_delta: int) -> None:
     """Appends one record, preceded by its length (DefaultRecord.writeTo). Its headers may be encoded already."""
-    key, value, headers, _ = record
-    key_size, value_size = -1 if key is None else len(key), -1 if value is None else len(value)
+    _append_all(out, (record,), (offset_delta,), 0, record[3] - timestamp_delta)
+
+
+def _append_all(
+    out: bytearray,
+    records: Iterable[RecordLike],
+    offsets: Sequence[int] | None,
+    base_offset: int,
+    base_timestamp: int | None,
+) -> tuple[int, int | None, int]:
+    """Appends the records. Returns their number, the base timestamp (default: the first one's) and the highest one."""
+    index, max_timestamp, previous, start = -1, NO_TIMESTAMP, None, b""
     # The lookups are written out, because calls would take a third of the time.
-    start = b"".join(
-        (
-            b"\0",  # the attributes, which are unused
-            _VARINTS[timestamp_delta] if 0 <= timestamp_delta < _READY else _varlong(wrap_int64(timestamp_delta)),
-            _VARINTS[offset_delta] if 0 <= offset_delta < _READY else _varint(offset_delta),
-            _VARINTS[key_size] if key_size < _READY else _varint(key_size),
-            key or b"",
-            _VARINTS[value_size] if value_size < _READY else _varint(value_size),
+    for index, (key, value, headers, timestamp) in enumerate(records):
+        if timestamp != previous:
+            previous = timestamp
+            if base_timestamp is None:
+                base_timestamp = timestamp
+            if timestamp > max_timestamp:
+                max_timestamp = timestamp
+            delta = timestamp - base_timestamp
+            # The first byte has the attributes, which are unused.
+            start = b"\0" + (_VARINTS[delta] if 0 <= delta < _READY else _varlong(wrap_int64(delta)))
+        delta = index if offsets is None else offsets[index] - base_offset
+        key_size, value_size = -1 if key is None else len(key), -1 if value is None else len(value)
+        body = b"".join(
+            (
+                start,
+                _VARINTS[delta] if 0 <= delta < _READY else _varint(delta),
+                _VARINTS[key_size] if key_size < _READY else _varint(key_size),
+                key or b"",
+                _VARINTS[value_size] if value_size < _READY else _varint(value_size),
+                value or b"",
+                encode_headers(headers) if headers else _NO_HEADERS,
+            )
         )
-    )
-    value, end = value or b"", encode_headers(headers) if headers else _NO_HEADERS
-    size = len(start) + len(value) + len(end)
-    out += _VARINTS[size] if size < _READY else _varint(size)
-    out += start
-    out += value
-    out += end
+        out += _VARINTS[size] if (size := len(body)) < _READY else _varint(size)
+        out += body
+    return index + 1, base_timestamp, max_timestamp
 
 
 def encode_headers(

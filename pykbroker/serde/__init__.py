@@ -32,6 +32,7 @@ Files
   text          bytes to lines: encodings, line ends, binary files, Markdown fences
   damage        names what has happened to a file that cannot be read
   json_file     the values of JSON lines or of a JSON document
+  json_blocks   a faster way to the records of ordinary JSON lines
   csv_cells     lines to rows of cells
   csv_layout/   finds the header and the delimiter
   csv_file      CSV rows as objects

@@ -2,11 +2,12 @@
 
 import re
 from collections.abc import Collection, Iterator
-from itertools import chain
+from itertools import chain, islice
 from json import JSONDecoder
 
 from pykbroker.schemas.columns import folded
 from pykbroker.serde import damage
+from pykbroker.serde.json_blocks import record_blocks
 from pykbroker.serde.json_file import Row, bytes_of, is_json, json_lines, json_rows, up_to_text
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord, new_record
@@ -30,12 +31,26 @@ def records_of(
 ) -> Iterator[NewRecord]:
     """Yields a record for each row, with the field `key` as its key. See rows_in(). Raises OSError, ValueError."""
     decoder = None if options.timestamp_field else checking_decoder() if key is None else verbatim_decoder()
+    has_options = options.implies_csv or options.encoding or has_tombstones
+    done = 0  # the rows that were read in blocks
+    if decoder and file.seekable() and suffix not in _CSV_SUFFIXES and not has_options:
+        start = file.tell()
+        for records in record_blocks(file, key, decoder):
+            if records is None:
+                break
+            yield from records
+            done += len(records)
+        else:
+            if done:
+                file.close()
+                return
+        file.seek(start)
     lines = text_lines(file, options)
     rows = rows_in(lines, suffix, key, options, decoder=decoder, is_pipe=is_pipe, has_tombstones=has_tombstones)
     if options.timestamp_field:
         yield from _with_timestamps(rows, key, options, is_pipe=is_pipe)
         return
-    for row in rows:
+    for row in islice(rows, done, None):
         key_bytes = None if key is None else bytes_of(row.value[key_field(row, key, options)], row)
         yield new_record((row.raw, key_bytes, None, None, None, row.line))
 

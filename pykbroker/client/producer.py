@@ -122,12 +122,12 @@ class Producer:
                 batch.lines.append(line)
                 batch.records.append((key, value, encoded_headers, now if timestamp is None else timestamp))
 
-    def send_lines(self, first_line: int, values: list[bytes]) -> None:
-        """Works like send_all() for consecutive lines that are only values."""
+    def send_values(self, lines: Sequence[int | None], values: Sequence[bytes]) -> None:
+        """Works like send_all() for records that are only values. `lines` has the line of each."""
         timestamp = time.time_ns() // 1_000_000
         with self._lock:
             batch = self._open.get(self._sticky)
-            for line, value in enumerate(values, first_line):
+            for line, value in zip(lines, values, strict=True):
                 size = _RECORD_OVERHEAD + len(value)
                 if batch is None or batch.size + size > self._batch_bytes:
                     batch = self._new_batch(None)

@@ -111,10 +111,10 @@ def test_nothing_is_written_after_a_rejected_record(kit):
 def test_lines_are_batched_and_keep_their_numbers(kit):
     topic = kit.create_topic(settings={"max.message.bytes": 1000})
     with producing(kit, topic) as producer:
-        producer.send_lines(1, VALUES[:15])
-        producer.send_lines(21, VALUES[15:])
+        producer.send_values(range(1, 16), VALUES[:15])
+        producer.send_values(range(21, 6 + len(VALUES)), VALUES[15:])
         assert kit.wait_for_records(topic, 1, timeout=60)  # a full batch does not wait for linger.ms
-        producer.send_lines(301, [b"a", b"x" * 1000])
+        producer.send_values([301, 302], [b"a", b"x" * 1000])
         with pytest.raises(DeliveryFailed) as failure:
             producer.flush()
     assert (failure.value.line, stored(kit, topic), producer.written) == (302, [*VALUES, b"a"], len(VALUES) + 1)

@@ -270,14 +270,13 @@ def test_a_project_must_say_whether_its_schema_encodes_the_rows(write, step, val
 
 def test_produce_fails_if_the_topic_loses_its_first_records(kafka, tmp_path, capsys):
     def write_with_a_loss(writer, *_, **__):
-        write_records(writer, [NewRecord(b"a")])
+        writer.write([NewRecord(b"a")])
         kafka.delete_topic("t")
         kafka.create_topic("t", 1)
-        write_records(writer, [NewRecord(b"b")])
+        writer.write([NewRecord(b"b")])
 
     (path := tmp_path / "a.jsonl").write_text("{}", "utf-8")
-    write_records = Writer.write
-    with patch.object(Writer, "write", write_with_a_loss), pytest.raises(Failed):
+    with patch.object(Writer, "write_values", write_with_a_loss), pytest.raises(Failed):
         run(kafka, "produce", "t", path)
     assert "t lacks the first records" in capsys.readouterr().err
 

@@ -14,6 +14,7 @@ from pykbroker.cli.client.destination import RemoteTopic
 from pykbroker.cli.client.records.shown_spool import ShownSpool
 from pykbroker.cli.client.schema_source import RemoteSchemas
 from pykbroker.cli.client.screen import Failure, UsageError, remark
+from pykbroker.cli.client.writer import ValueRun
 from pykbroker.cli.schemas.types import rules_of
 from pykbroker.loading.content import Rows
 from pykbroker.serde import partitioners
@@ -23,7 +24,6 @@ from pykbroker.serde.framing import frame_of
 from pykbroker.serde.input_file import InputFormat, InputReader, with_common_fields
 from pykbroker.serde.options import COMMAND, ReadOptions
 from pykbroker.serde.record import NewRecord
-from pykbroker.serde.text import LineRun
 from pykbroker.system.terminal import is_input_typed
 
 
@@ -62,7 +62,7 @@ class _Records:
         self._has_common_fields = key is not None or bool(options.header) or options.partition is not None
         self._stack = ExitStack()
         self._spool = self._stack.enter_context(closing(ShownSpool(is_optional=True)))
-        self._has_lines = False
+        self._has_lines = self._has_only_values = False
         self._piped: Iterator[Any] = iter(())
 
     def extremes(self) -> Iterable[NewRecord]:
@@ -76,7 +76,8 @@ class _Records:
         with self.file.opened() as file:
             pieces = self._pieces_of(file)
             if not self._has_lines:
-                return _extremes_of(self._spool.passing(pieces))
+                extremes, self._has_only_values = _extremes_of(self._spool.passing(pieces))
+                return extremes
             longest = b""
             for run in pieces:
                 self._spool.add(run)
@@ -118,20 +119,28 @@ class _Records:
     def __iter__(self) -> Iterator[NewRecord]:
         return iter(self._completed(self._records_of(self._pieces())))
 
-    def line_runs(self) -> Iterator[LineRun] | None:
-        """Returns the lines, if each record has nothing but a line as its value."""
-        return self._pieces() if self._has_lines and not self._has_common_fields else None
+    def value_runs(self) -> Iterator[ValueRun] | None:
+        """Returns the values with their lines, if each record has nothing but a value."""
+        if self._has_common_fields:
+            return None
+        if self._has_lines:
+            return ((range(first, first + len(lines)), lines) for first, lines in self._pieces())
+        if self.file.is_regular and self._spool.is_complete and self._has_only_values:
+            return ((columns[-1], columns[0]) for columns in self._spool.blocks() if columns)
+        return None
 
     def close(self) -> None:
         self._stack.close()
 
 
-def _extremes_of(records: Iterator[NewRecord]) -> list[NewRecord]:
-    """Returns the largest record, one without a key, the oldest and the newest."""
+def _extremes_of(records: Iterator[NewRecord]) -> tuple[list[NewRecord], bool]:
+    """Returns the largest record, one without a key, the oldest and the newest, and whether all are only values."""
     largest = keyless = oldest = newest = None
-    most, low, high = -1, 2**63, -1
+    most, low, high, has_only_values = -1, 2**63, -1, True
     for record in records:
-        value, key, _, _, timestamp, _ = record
+        value, key, headers, _, timestamp, _ = record
+        if value is None or key is not None or headers or timestamp is not None:
+            has_only_values = False
         if key is None:
             keyless = record
         if (size := len(value or b"") + len(key or b"")) > most:
@@ -141,7 +150,7 @@ def _extremes_of(records: Iterator[NewRecord]) -> list[NewRecord]:
                 oldest, low = record, timestamp
             if timestamp > high:
                 newest, high = record, timestamp
-    return [record for record in (largest, keyless, oldest, newest) if record]
+    return [record for record in (largest, keyless, oldest, newest) if record], has_only_values
 
 
 class _Topic(RemoteTopic):
@@ -158,8 +167,8 @@ class _Topic(RemoteTopic):
         if options.repeat > 1 or options.rate is not None:
             records = _paced(records, options)
         with closing(self._start_writer(options.compression, partitioner=self._partitioner)) as writer:
-            if records is self._records and (runs := self._records.line_runs()):
-                writer.write_lines(runs)
+            if records is self._records and (runs := self._records.value_runs()):
+                writer.write_values(runs)
             else:
                 writer.write(records, is_ready=self._records.file.is_regular and options.rate is None)
         return writer.written

@@ -7,8 +7,9 @@ writing continues in a new topic of that name, and report() then fails. The erro
 
 import time
 from argparse import Namespace
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from typing import TypeAlias
 
 from pykbroker.cli.client.connection import Kafka, describe, milliseconds
 from pykbroker.cli.client.screen import Failure, remark, result, warn
@@ -22,9 +23,10 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.serde.batches import fitting_batch, size_of
 from pykbroker.serde.partitioners import MURMUR2, Partitioner
 from pykbroker.serde.record import NewRecord
-from pykbroker.serde.text import LineRun
 from pykbroker.state.model import Topic
 from pykbroker.text import words
+
+ValueRun: TypeAlias = tuple[Sequence[int | None], Sequence[bytes]]  # the line of each record, and its value
 
 _BATCH_BYTES = 128 << 10
 _LINGER_MS = 50
@@ -73,15 +75,15 @@ class Writer:
         with self._flushing():
             self._send(records, _BATCH_BYTES if is_ready else 0)
 
-    def write_lines(self, runs: Iterable[LineRun]) -> None:
-        """Works like write() for lines that are only values, but is faster."""
+    def write_values(self, runs: Iterable[ValueRun]) -> None:
+        """Works like write() for records that are only values, but is faster."""
         max_length = self.limits.max_batch_bytes - size_of(NewRecord())
         with self._flushing():
-            for first, lines in runs:
-                if self.limits.needs_key or max(map(len, lines)) > max_length:
-                    self._send((NewRecord(line, line=number) for number, line in enumerate(lines, first)), 0)
+            for lines, values in runs:
+                if self.limits.needs_key or max(map(len, values)) > max_length:
+                    self._send((NewRecord(value, line=line) for line, value in zip(lines, values, strict=True)), 0)
                 else:
-                    self._producer.send_lines(first, lines)
+                    self._producer.send_values(lines, values)
 
     @contextmanager
     def _flushing(self) -> Iterator[None]:

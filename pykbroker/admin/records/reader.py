@@ -1,7 +1,9 @@
 """Reads one partition piece by piece, forwards or backwards."""
 
 from bisect import bisect_left, bisect_right
-from typing import NamedTuple
+from collections.abc import Callable, Iterable
+from itertools import chain
+from typing import NamedTuple, TypeVar
 
 from pykbroker.admin.records.scanner import Hit, Query, Scanner
 from pykbroker.errors import KafkaError
@@ -12,9 +14,12 @@ from pykbroker.log.segment import FIND_CHUNK, LogRead, LogSegment
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.network.file_region import read_region
 from pykbroker.pending import in_thread
+from pykbroker.record.batch import BatchHeader
 from pykbroker.record.damage import CorruptBatch
+from pykbroker.record.reader import BatchRecord, Fields
 from pykbroker.replica.fetch.fetch_read import POSITION
 
+T = TypeVar("T")
 COMMITTED, ABORTED, OPEN = "committed", "aborted", "open"
 _FIRST_PIECE_BYTES, _MAX_PIECE_BYTES = 16 << 10, 1 << 20
 _READ_WORK = 100_000  # the cost of one read, as the number of bytes that could be searched in that time
@@ -28,22 +33,39 @@ class Piece(NamedTuple):
 
 
 class PartitionReader:
-    """Reads the range of `scanner` from `log`."""
+    """Reads the range of `scanner` from `log`. The first piece has about `piece_bytes`, and later ones grow."""
 
-    def __init__(self, log: UnifiedLog, scanner: Scanner) -> None:
+    def __init__(self, log: UnifiedLog, scanner: Scanner, piece_bytes: int = _FIRST_PIECE_BYTES) -> None:
         self.scanner = scanner
         self._log = log
-        self._piece_bytes = _FIRST_PIECE_BYTES
+        self._piece_bytes = piece_bytes
 
     async def read(self, query: Query | None = None) -> Piece:
         """Reads the next piece, which may have no record. Raises KafkaError, OSError."""
+        if query is None:
+            runs = await self._read(self.scanner.scan_all, may_be_slow=False)
+            hits = [Hit(BatchRecord(*fields), batch) for records, batch in runs for fields in records]
+        else:
+            hits = await self._read(lambda piece: self.scanner.scan(piece, query), may_be_slow=True)
+        return Piece(hits, self._transactions_of((record.offset, batch) for record, batch in hits))
+
+    async def read_all(self, *, skips_aborted: bool) -> list[Fields]:
+        """Works like read() without a query, but returns plain tuples, which is much faster."""
+        runs = await self._read(self.scanner.scan_all, may_be_slow=False)
+        if skips_aborted:
+            transactions = self._transactions_of((records[0][0], batch) for records, batch in runs)
+            runs = [run for run in runs if transactions.get(run.records[0][0]) != ABORTED]
+        return list(chain.from_iterable(run.records for run in runs))
+
+    async def _read(self, decode: Callable[[bytes], list[T]], *, may_be_slow: bool) -> list[T]:
+        """Passes the next piece to a method of the scanner. With `may_be_slow`, a small piece needs a thread too."""
         log, scanner = self._log, self.scanner
         scanner.work += _READ_WORK
         # Retention or truncation may have changed the log since the last piece.
         low, high = max(scanner.low, log.log_start_offset), min(scanner.high, log.high_watermark)
         if low >= high:
             scanner.skip(scanner.low, scanner.high)
-            return Piece([], {})
+            return []
         check_at(log, low if scanner.oldest_first else high - 1)
         try:
             end = self._batch_end(high)
@@ -55,24 +77,24 @@ class PartitionReader:
             end, read = high, self._one_batch(low if scanner.oldest_first else high - 1)
         self._piece_bytes = min(4 * self._piece_bytes, _MAX_PIECE_BYTES)
 
-        def scan() -> list[Hit] | None:
+        def scan() -> list[T] | None:
             data = b"".join(map(read_region, read.segments))
             size = sound_prefix(data, -1 if scanner.oldest_first else end)
-            return scanner.scan(data[:size], query) if scanner.oldest_first or size == len(data) else None
+            return decode(data[:size]) if scanner.oldest_first or size == len(data) else None
 
         before = scanner.position
         # Small reads skip the worker thread, which would cost more than it saves. A waiting operation makes such a read
         # after every append.
-        hits = scan() if query is None and read.size <= _FIRST_PIECE_BYTES else await in_thread(scan)
-        if hits is None:
+        decoded = await in_thread(scan) if may_be_slow or read.size > _FIRST_PIECE_BYTES else scan()
+        if decoded is None:
             # The piece has damage, so approach it in smaller pieces. check_at() has verified the last batch.
             self._piece_bytes = read.size // 2
             read = self._one_batch(high - 1)
-            hits = await in_thread(scan) or []
+            decoded = await in_thread(scan) or []
         # The scanner has not moved, because compaction has removed all records of this range.
         if scanner.position == before:
             scanner.skip(read.offset, high - 1)
-        return Piece(hits, self._transactions_of(hits))
+        return decoded
 
     def _one_batch(self, offset: int) -> LogRead:
         return self._log.read(offset, 0, upper_bound=self._log.log_end_offset, min_one_batch=True)
@@ -105,8 +127,9 @@ class PartitionReader:
     def _batch_at(self, offset: int) -> BatchAt | None:
         return self._log.segments[self._log.segment_for(offset)].find(offset)
 
-    def _transactions_of(self, hits: list[Hit]) -> dict[int, str]:
-        producers = {record.offset: batch.producer_id for record, batch in hits if batch and batch.is_transactional}
+    def _transactions_of(self, places: Iterable[tuple[int, BatchHeader | None]]) -> dict[int, str]:
+        """Returns the state of the transaction at each offset whose batch belongs to one."""
+        producers = {offset: batch.producer_id for offset, batch in places if batch and batch.is_transactional}
         aborted: dict[int, list[AbortedTransaction]] = {}  # by producer, in order of offsets
         for transaction in self._log.aborted_transactions(min(producers), max(producers) + 1) if producers else ():
             aborted.setdefault(transaction.producer_id, []).append(transaction)

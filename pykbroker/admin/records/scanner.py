@@ -9,7 +9,7 @@ from pykbroker.admin.records.clues import CLUE_WORK, Clue
 from pykbroker.protocol.primitives import write_varint
 from pykbroker.record.batch import CURRENT_MAGIC, HEADER_SIZE, MAGIC_OFFSET, BatchHeader, iterate_frames, unpack_header
 from pykbroker.record.compression import decompress
-from pykbroker.record.reader import BatchRecord, iterate_batch, iterate_payload, iterate_records
+from pykbroker.record.reader import BatchRecord, Fields, iterate_fields, iterate_payload, iterate_records
 from pykbroker.record.varints import read_varint
 from pykbroker.serde.framing import Headers
 from pykbroker.serde.record import name_bytes
@@ -123,6 +123,13 @@ class Hit(NamedTuple):
     batch: BatchHeader | None
 
 
+class Run(NamedTuple):
+    """Consecutive records of one batch, with its header as in a Hit. Plain tuples are much faster to make."""
+
+    records: list[Fields]
+    batch: BatchHeader | None
+
+
 class Query(NamedTuple):
     """Selects at most `limit` records that match `filter` and `fields`.
 
@@ -168,26 +175,25 @@ class Scanner:
         else:
             self.high = max(self.low, min(self.high, first))
 
-    def scan(self, piece: bytes, query: Query | None) -> list[Hit]:
-        """Returns the records that `query` selects, or all records if it is None. Control records are left out.
+    def scan_all(self, piece: bytes) -> list[Run]:
+        """Returns the records of each batch that has some in the range. Control records are left out.
 
-        Stops early at the query's limit, or after a fixed amount of work. Raises KafkaError for corrupt data.
+        Stops early after a fixed amount of work. Raises KafkaError for corrupt data.
         """
-        if query is not None:
-            return self._select(piece, query)
-        hits: list[Hit] = []
-        for header, records in self._batches(piece, None):
-            for record in records:
-                hits.append(tuple.__new__(Hit, (record, header)))  # twice as fast as the constructor
-            if header is None and hits:  # an old message set has no header by which to move past it
-                self.skip(hits[-1].record.offset, hits[-1].record.offset)
-        return hits
+        runs = []
+        for header, batch in self._batches(piece):
+            if records := self._decode_all(header, batch):
+                runs.append(Run(records, header))
+                if header is None:  # an old message set has no header by which to move past it
+                    self.skip(records[-1][0], records[-1][0])
+        return runs
 
-    def _select(self, piece: bytes, query: Query) -> list[Hit]:
+    def scan(self, piece: bytes, query: Query) -> list[Hit]:
+        """Works like scan_all(), but returns only the records that `query` selects, and stops at its limit."""
         hits: list[Hit] = []
         left, started, untimed_bytes, offset = _MAX_DECODED_RECORDS, time.thread_time(), _TIMED_BYTES, None
-        batches = self._batches(piece, query)
-        for record, header in ((record, header) for header, records in batches for record in records):
+        batches = self._batches(piece)
+        for record, header in ((record, at) for at, batch in batches for record in self._candidates(at, batch, query)):
             offset, left = record.offset, left - 1
             if (verdict := query.verdict(record)) is not False:
                 hits.append(Hit(record, header))
@@ -204,35 +210,37 @@ class Scanner:
             self.work += int((time.thread_time() - started) * _WORK_PER_SECOND)
         return hits
 
-    def _batches(self, piece: bytes, query: Query | None) -> Iterator[tuple[BatchHeader | None, Iterable[BatchRecord]]]:
-        """Yields each header with the records that may match. Moves past a batch when the caller requests the next."""
+    def _batches(self, piece: bytes) -> Iterator[tuple[BatchHeader | None, bytes]]:
+        """Yields each batch with data records, and its header. Moves past a batch when the caller requests the next."""
         max_work, frames = self.work + MAX_PIECE_WORK, iterate_frames(piece)
         for position, size in frames if self.oldest_first else reversed(list(frames)):
             batch = piece[position : position + size]
             header = unpack_header(batch) if batch[MAGIC_OFFSET] == CURRENT_MAGIC else None
             self.work += _BATCH_WORK
-            yield header, self._candidates(header, batch, query)
+            if header is None or (header.record_count and not header.is_control):
+                yield header, batch
             if header is not None:
                 self.skip(header.base_offset, header.last_offset)
             if self.work > max_work:
                 break
 
-    def _candidates(self, header: BatchHeader | None, batch: bytes, query: Query | None) -> Iterable[BatchRecord]:
-        if header is not None and (header.is_control or not header.record_count):
-            return ()
-        if header is None or query is None:
-            return self._decode_all(iterate_records(batch) if header is None else iterate_batch(header, batch, 0))
+    def _candidates(self, header: BatchHeader | None, batch: bytes, query: Query) -> Iterable[BatchRecord]:
+        """Returns the records that may match."""
+        if header is None:
+            return map(BatchRecord._make, self._decode_all(header, batch))
         payload = bytes(decompress(header.codec, batch[HEADER_SIZE:]))
         before, may_match = query.filter.work, query.filter.may_match(payload)
         self.work += len(payload) + query.filter.work - before
         return self._decode_some(header, payload, query) if may_match else ()
 
-    def _decode_all(self, records: Iterator[BatchRecord]) -> list[BatchRecord]:
-        in_range = []
-        for record in records:
-            self.work += _DECODING_WORK + len(record.value or b"")
-            if self.low <= record.offset < self.high:
+    def _decode_all(self, header: BatchHeader | None, batch: bytes) -> list[Fields]:
+        in_range: list[Fields] = []
+        low, high, work = self.low, self.high, 0
+        for record in iterate_records(batch) if header is None else iterate_fields(header, batch, 0):
+            work += _DECODING_WORK + len(record[3] or b"")
+            if low <= record[0] < high:
                 in_range.append(record)
+        self.work += work
         return in_range if self.oldest_first else in_range[::-1]
 
     def _decode_some(self, header: BatchHeader, payload: bytes, query: Query) -> Iterator[BatchRecord]:

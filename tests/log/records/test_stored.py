@@ -39,7 +39,7 @@ async def read_into(offsets: list[int], log: UnifiedLog, reader: str) -> None:
         return
     partition = PartitionReader(log, Scanner(0, COUNT, oldest_first=reader == "forwards"))
     while not partition.scanner.is_done:
-        offsets += [hit.record.offset for hit in (await partition.read()).hits]
+        offsets += [offset for offset, *_ in await partition.read_all(skips_aborted=False)]
 
 
 @pytest.mark.slow

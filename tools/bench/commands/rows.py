@@ -18,6 +18,7 @@ class Row(NamedTuple):
     `source` is the script that fills the topic {source}. A row that `writes` gets an empty topic {target}.
     `target` is the highest ratio to release 0.9.2 with many flat values. That release lacks a row that `is_new`.
     The row has one `share`th of the usual number of records. Its output must contain `shows`.
+    A row that `finds_one` returns only one of the records.
     `project` has the keys of the kit's topic.
     """
 
@@ -35,6 +36,7 @@ class Row(NamedTuple):
     is_new: bool = False
     share: int = 1
     shows: str = ""
+    finds_one: bool = False
     project: str = ""
 
 
@@ -212,4 +214,16 @@ _PAGE = tuple(
         ),
     )
 )
-ROWS = (*_CONSUMING, *_UNBUFFERED, *_DECODING, *_READING, *_PRODUCING, *_KIT, *_PAGE)
+_EMAIL = "customer7@example.com"
+_WHERE, _FIELD = f"{_CONSUME} --decode --where email={_EMAIL}", f"find topic={{source}} where=email={_EMAIL}"
+_FIND_JSON, _FIND_AVRO = f"find_json {{count}} {_EMAIL}", f"find_avro {{count}} {_EMAIL} {{avsc}}"
+_FILTERING = tuple(
+    row._replace(finds_one=True, shows=_EMAIL)
+    for row in (
+        Row("filter JSON, consume --where", _WHERE, _FIND_JSON),
+        Row("filter Avro, consume --where", _WHERE, _FIND_AVRO, source=_AVRO, has_schemas=True),
+        Row("filter JSON, page", _FIELD, _FIND_JSON, front=PAGE),
+        Row("filter Avro, page", _FIELD, _FIND_AVRO, front=PAGE, source=_AVRO, has_schemas=True),
+    )
+)
+ROWS = (*_CONSUMING, *_UNBUFFERED, *_DECODING, *_FILTERING, *_READING, *_PRODUCING, *_KIT, *_PAGE)

@@ -135,6 +135,27 @@ def consume_windows(count: str) -> None:
         sys.stdout.write(f"{json.dumps({'key': key, 'start': start})} {message.value().decode()}\n")
 
 
+def find_json(count: str, email: str) -> None:
+    import json
+
+    for message in read(count):
+        if json.loads(message.value())["email"] == email:
+            sys.stdout.buffer.write(message.value() + b"\n")
+
+
+def find_avro(count: str, email: str, schema_file: str) -> None:
+    import io
+    import json
+
+    from fastavro import schemaless_reader
+
+    schema = avro_schema(schema_file)
+    for message in read(count):
+        value: Any = schemaless_reader(io.BytesIO(message.value()[5:]), schema, None)
+        if value["email"] == email:
+            sys.stdout.write(json.dumps(value, default=str) + "\n")
+
+
 def collect(count: str) -> None:
     records = [(each.partition(), each.offset(), each.key(), each.value(), each.headers()) for each in read(count)]
     sys.stdout.write("\n" * len(records))

@@ -224,8 +224,8 @@ class Run:
             self._server.delete(self._name)
 
     def _check(self, count: int, output: str | None = None) -> None:
-        if count != self._input.records:
-            raise RunFailed(f"{self._row.title} has handled {count} records instead of {self._input.records}")
+        if count != (expected := 1 if self._row.finds_one else self._input.records):
+            raise RunFailed(f"{self._row.title} has handled {count} records instead of {expected}")
         if output is not None and self._row.shows.replace(" ", "") not in output[:100_000].replace(" ", ""):
             raise RunFailed(f"the output of {self._row.title} lacks {self._row.shows}: {output[:300]}")
 
@@ -258,8 +258,8 @@ class Run:
                 self._check(sum(step["records"] for step in _steps(connection, path, body, low="low", high="high")))
             else:
                 steps = _steps(connection, path, body, high="low")
-                keys = [record["key"] for step in steps for record in step["records"]]
-                self._check(len(keys), json.dumps(keys[-1]))
+                records = [record for step in steps for record in step["records"]]
+                self._check(len(records), json.dumps(records[-1:]))
             return self._server.cpu_seconds() - before
 
 

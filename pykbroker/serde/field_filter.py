@@ -4,7 +4,7 @@ Its notices go to standard error in consume, to `notices` over HTTP, and into th
 """
 
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
 from pykbroker.schemas.typed import Branch
@@ -14,11 +14,13 @@ from pykbroker.serde.filtering.comparison import Comparison, Raw
 from pykbroker.serde.filtering.notice import Findings, Notice
 from pykbroker.serde.filtering.paths import Path
 from pykbroker.serde.filtering.plain import decode_plain, json_fault, parse_fields
+from pykbroker.serde.filtering.prefilter import Prefilter, Prefix, needs_text
 from pykbroker.serde.filtering.syntax import HEADERS, KEY, VALUE, Condition, parse
 from pykbroker.serde.framing import Headers, part_has_schema
 from pykbroker.serde.record import name_bytes
 from pykbroker.serde.shown import header_number
 
+FIRST_RECORDS = 50  # are always decoded, for the notices
 _MAX_PROBLEMS = 3
 _LONG_BYTES = 8
 _NOT_JSON = "not JSON"  # a kind of problem
@@ -53,6 +55,23 @@ class FieldFilter:
             return decode(data, headers, lookup, is_key=is_key, is_typed=True, declared=declared)
 
         return self.accepts(key, value, headers, decoded)
+
+    @property
+    def has_doubt(self) -> bool:
+        """Returns whether any record may still disprove a notice, such as that no record has a field."""
+        return any(test.has_doubt for test in self._tests)
+
+    def prefilter(self, prefixes: Collection[Prefix] = ()) -> Prefilter | None:
+        """Returns a new prefilter, or None if no condition needs a stored text. Check reads_any() first.
+
+        It waits for the first records and the end of all doubts, unless it gets the `prefixes` of one that has waited.
+        """
+
+        def is_ready() -> bool:
+            return bool(prefixes) or (self.examined >= FIRST_RECORDS and not self.has_doubt)
+
+        conditions = [test.condition for test in self._tests]
+        return Prefilter(conditions, is_ready, prefixes) if any(map(needs_text, conditions)) else None
 
     def reads_any(self, key_type: object, value_type: object) -> bool:
         """Returns whether a condition reads a part for which the caller has a declared type or a given schema."""

@@ -12,6 +12,8 @@ _GUID_FRAME_BYTES = 17
 MAX_LIKELY_ID = 2**24  # a larger id is probably the start of other binary data
 KEY_HEADER, VALUE_HEADER = "__key_schema_id", "__value_schema_id"
 AVRO_CONTAINER = b"Obj\x01"
+# Matches at the start of data that has a schema only if a header names one.
+NO_SCHEMA_PATTERN = rb"[^\x00\x01O]|O(?!%b)" % AVRO_CONTAINER[1:]
 
 SchemaKey = int | str  # an id, or a GUID in its usual spelling
 Headers = Sequence[tuple[str | bytes, bytes | None]]

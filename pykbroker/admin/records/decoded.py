@@ -3,6 +3,7 @@
 import time
 from collections.abc import Collection
 from contextlib import suppress
+from itertools import takewhile
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
@@ -16,8 +17,9 @@ from pykbroker.pending import in_thread
 from pykbroker.schemas.base import JSON, Schema, SchemaError
 from pykbroker.serde.data_types import NO_TYPES, DataType, TopicTypes, parse_type
 from pykbroker.serde.decoding import Decoded, decode
-from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.field_filter import FIRST_RECORDS, FieldFilter
 from pykbroker.serde.filtering.notice import Notice
+from pykbroker.serde.filtering.prefilter import Prefix
 from pykbroker.serde.framing import (
     AVRO_CONTAINER,
     KEY_HEADER,
@@ -187,7 +189,12 @@ async def filtered_step(cluster: Cluster, search: Search, where: str, given: Giv
     elif not field_filter.reads_any(given.key or given.types.key, given.value or given.types.value):
         search = search._replace(where=where)
         first = await step(cluster, search._replace(cut=UNCUT), field_filter)
-        if len(first.records) < search.limit or await in_thread(lambda: all(map(is_certain, first.records))):
+        if await in_thread(lambda: all(map(is_certain, first.records))):
+            result = first
+        elif first.left and (prefixes := await _prefixes(cluster, search, field_filter, first.records)):
+            limit = max(search.limit, FIRST_RECORDS)
+            result = await step(cluster, search._replace(limit=limit, cut=UNCUT, prefixes=prefixes), field_filter)
+        elif len(first.records) < search.limit:
             result = first
     if result is None:  # Records that need a schema may not match, so the step reads more than the limit of them.
         limit = max(search.limit, MAX_FILTERED_RECORDS * search.work // MAX_STEP_WORK)
@@ -227,6 +234,39 @@ async def filtered_step(cluster: Cluster, search: Search, where: str, given: Giv
         return selected._replace(notices=list(notices), resolved=field_filter.resolved())
 
     return await in_thread(lambda: with_notices(select()))
+
+
+async def _prefixes(
+    cluster: Cluster, search: Search, field_filter: FieldFilter, records: list[FoundRecord]
+) -> tuple[Prefix, ...]:
+    """Returns the prefixes with which a prefilter rules out all of the first `records`, or else none.
+
+    The filter sees these records, so that it has their notices.
+    """
+    if search.text or search.key is not None or (prefilter := field_filter.prefilter()) is None:
+        return ()
+    first = records[:FIRST_RECORDS]
+    known = await _schemas_of(cluster, search.topic, first)
+
+    def can_rule_out(parts: _Parts) -> bool:
+        key, value, headers = parts
+        if prefilter.may_be_in(b"".join(filter(None, [key, value, *(content for _, content in headers)]))):
+            return False
+        try:
+            is_key_allowed = prefilter.allow(key, headers, known.schema, is_key=True)
+            return is_key_allowed and prefilter.allow(value, headers, known.schema, is_key=False)
+        except SchemaError:  # the search reports it
+            return False
+
+    def examine() -> tuple[Prefix, ...]:
+        if not all(map(can_rule_out, map(_parts, first))):
+            return ()
+        deadline = time.thread_time() + MAX_FILTERING_SECONDS
+        for key, value, headers in takewhile(lambda _: time.thread_time() <= deadline, map(_parts, first)):
+            field_filter.matches(key, value, headers, known.schema)
+        return () if field_filter.has_doubt else tuple(prefilter.prefixes)
+
+    return await in_thread(examine)
 
 
 async def _with_schema_signs(cluster: Cluster, search: Search, given: Given) -> Search:

@@ -10,13 +10,14 @@ from pykbroker.protocol.primitives import write_varint
 from pykbroker.record.batch import CURRENT_MAGIC, HEADER_SIZE, MAGIC_OFFSET, BatchHeader, iterate_frames, unpack_header
 from pykbroker.record.compression import decompress
 from pykbroker.record.reader import BatchRecord, Fields, iterate_fields, iterate_payload, iterate_records
-from pykbroker.record.varints import read_varint
+from pykbroker.record.runs import iterate_run, record_starts, split
 from pykbroker.serde.framing import Headers
 from pykbroker.serde.record import name_bytes
 from pykbroker.serde.shown import TypedText, header_value
 
 if TYPE_CHECKING:
     from pykbroker.serde.field_filter import FieldFilter
+    from pykbroker.serde.filtering.prefilter import Prefilter
 
 # The unit of work is the time that searching one byte takes.
 _BATCH_WORK, _RECORD_WORK, _DECODING_WORK = 1000, 200, 2000
@@ -134,11 +135,13 @@ class Query(NamedTuple):
     """Selects at most `limit` records that match `filter` and `fields`.
 
     A record whose match depends on a schema is selected too, because only the caller can decode it.
+    `prefilter` is that of `fields`.
     """
 
     filter: RecordFilter
     limit: int
     fields: "FieldFilter | None" = None
+    prefilter: "Prefilter | None" = None
 
     def verdict(self, record: BatchRecord) -> bool | None:
         """Returns whether the record has the fields. Returns False if it fails `filter`, and None if it is unknown."""
@@ -244,7 +247,7 @@ class Scanner:
         return in_range if self.oldest_first else in_range[::-1]
 
     def _decode_some(self, header: BatchHeader, payload: bytes, query: Query) -> Iterator[BatchRecord]:
-        starts, single = _starts(payload), header._replace(record_count=1)
+        starts, single, prefilter = record_starts(payload), header._replace(record_count=1), query.prefilter
         self.work += _RECORD_WORK * len(starts)
 
         def decode(index: int) -> BatchRecord:
@@ -257,23 +260,12 @@ class Scanner:
         if header.last_offset >= self.high:
             indexes = indexes[: bisect_left(indexes, self.high, key=lambda index: decode(index).offset)]
         if query.filter.matches_all:
-            for first in indexes[::_RUN_RECORDS][:: self._direction]:
-                end = min(first + _RUN_RECORDS, indexes.stop)
-                self.work += 0 if query.fields else _DECODING_WORK * (end - first)  # a field filter's work is timed
-                run = iterate_payload(header._replace(record_count=end - first), payload[starts[first] : starts[end]])
-                yield from list(run)[:: self._direction]
+            direction = self._direction
+            runs = prefilter and prefilter.runs(payload, starts, indexes, direction)
+            for run in runs or split(indexes, _RUN_RECORDS)[::direction]:
+                self.work += 0 if query.fields else _DECODING_WORK * len(run)  # a field filter's work is timed
+                yield from list(iterate_run(header, payload, starts, run))[::direction]
             return
         for index in indexes[:: self._direction]:
             if query.filter.may_match(payload[starts[index] : starts[index + 1]]):
                 yield decode(index)
-
-
-def _starts(payload: bytes) -> list[int]:
-    """Returns the position of each record, and the end of the last."""
-    starts, position, end = [0], 0, len(payload)
-    while position < end:
-        size, position = read_varint(payload, position)
-        if size > 0:
-            position += size
-        starts.append(position)
-    return starts

@@ -40,6 +40,7 @@ class Search(NamedTuple):
     Only filtered_step() applies `shown_key`, which replaces `key` if it cannot be compared as bytes. It decodes the
     keys if `has_key_schemas`. With `is_limit_per_broker`, a step may have more records than `limit`, and so discards
     few of those that the brokers have sent. `traced_id` replaces `key` and `text`; see IdFilter.
+    `prefixes` are those of the schemas with which the brokers may rule out records for `where`; see Prefilter.
     """
 
     topic: str
@@ -61,6 +62,7 @@ class Search(NamedTuple):
     has_key_schemas: bool = False
     is_limit_per_broker: bool = False
     traced_id: str = ""
+    prefixes: tuple[tuple[bool, bytes], ...] = ()
 
 
 class Bounds(NamedTuple):
@@ -283,6 +285,7 @@ async def _merge_partitions(
     record_filter = RecordFilter(search.key, search.text, search.schema_signs, search.clue, search.other_key)
     if search.traced_id:
         record_filter = IdFilter(search.traced_id)
+    prefilter = fields.prefilter(search.prefixes) if fields else None
     queue: list[tuple[int, int]] = []
 
     def enqueue(number: int, cursor: _Cursor) -> None:
@@ -304,7 +307,7 @@ async def _merge_partitions(
             missing, room = missing - 1, room - size
         elif work > 0:
             before = cursor.scanner.work
-            if passed := await cursor.read(Query(record_filter, missing, fields)):
+            if passed := await cursor.read(Query(record_filter, missing, fields, prefilter)):
                 marks.append(passed)
             work -= cursor.scanner.work - before
         elif marks:

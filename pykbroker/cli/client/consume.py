@@ -110,6 +110,8 @@ def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None", peek: 
         reader.takes_new_partitions = not (options.partition or options.exit)
         if decoder:
             reader.on_new_topic = decoder.forget_schemas
+            if not window and options.key is None:  # a window needs every timestamp, and -k may decode every key
+                reader.use_prefilters(decoder.prefilters(options.topic))
         total = 0
         if commits:
             reader.subscribe(options.group, partitions)

@@ -1,8 +1,8 @@
 """Reads records for a command, alone or in a group, up to fixed end offsets or without an end."""
 
 import time
-from collections.abc import Callable, Iterable
-from typing import BinaryIO
+from collections.abc import Callable, Iterable, Mapping
+from typing import TYPE_CHECKING, BinaryIO
 
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
@@ -15,6 +15,11 @@ from pykbroker.client.topic_watch import Change, Layout
 from pykbroker.ids import TopicPartition
 from pykbroker.serde.record import Record
 from pykbroker.text import words
+
+if TYPE_CHECKING:
+    from pykbroker.serde.filtering.prefilter import Prefilter
+
+_FIRST_POLL_RECORDS = 100
 
 
 class Reader:
@@ -46,6 +51,7 @@ class Reader:
             on_batch=on_batch,
         )
         self._reset = reset
+        self._max_records = MAX_POLL_RECORDS  # of the next poll
         self._has_end = ends is not None
         self._stalled_seconds = 0.0
         self._chosen: list[TopicPartition] = []  # the partitions of assign()
@@ -73,6 +79,11 @@ class Reader:
     def is_member(self) -> bool:
         return self._reader.member is not None
 
+    def use_prefilters(self, by_topic: "Mapping[str, Prefilter]") -> None:
+        self._reader.prefilters = by_topic
+        if by_topic:  # they start to work when the filter has seen the first records
+            self._max_records = _FIRST_POLL_RECORDS
+
     def assign(self, starts: Offsets) -> None:
         self._reader.watch({topic for topic, _ in starts})
         self._reader.assign(starts)
@@ -92,7 +103,9 @@ class Reader:
         if not self._is_settled:
             self._await_assignment()
         started_at, before = time.monotonic(), sum(self._reader.positions.values())
-        records = self._reader.poll(POLL_SECONDS, min(limit, MAX_POLL_RECORDS))
+        records = self._reader.poll(POLL_SECONDS, min(limit, self._max_records))
+        if records:
+            self._max_records = MAX_POLL_RECORDS
         self.passed = max(0, sum(self._reader.positions.values()) - before)
         # Only the time of each poll counts, because the process may be blocked or suspended between two polls.
         waited = min(time.monotonic() - started_at, self._client.timeout / 2)

@@ -16,6 +16,7 @@ from pykbroker.schemas.base import Schema
 from pykbroker.serde.data_types import NO_TYPES, DataType, TopicTypes
 from pykbroker.serde.decoding import Decoded, Lookup, decode, without_schema
 from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.filtering.prefilter import Prefilter
 from pykbroker.serde.framing import SchemaKey, frame_of, part_has_schema
 from pykbroker.serde.record import Record
 from pykbroker.serde.shown import with_letters
@@ -50,6 +51,8 @@ class Decoder:
         self._first_problem = ""
         self._filter = FieldFilter(*options.where or ())
         self._typed_topics = {topic for topic, own in types.items() if self._filter.reads_any(*own)}
+        self._prefilters: dict[str, Prefilter] = {}  # by topic
+        self._used: set[tuple[str, bool, SchemaKey | None]] = set()  # the schemas that were offered to them
         self._reported: set[str] = set()
         self._doubt_time: float | None = None
         self._source: Source | None = None
@@ -72,6 +75,16 @@ class Decoder:
         self.close()
         self._source, self._known, self._failure, self._is_missing = None, set(), "", {}
         self._latest.clear()
+        self._used.clear()
+        for prefilter in self._prefilters.values():
+            prefilter.forget_schemas()
+
+    def prefilters(self, topics: list[str]) -> dict[str, Prefilter]:
+        """Returns the prefilters of --where by topic. matches() gives them the schemas that it has used."""
+        for topic in set(topics) - self._typed_topics:
+            if prefilter := self._filter.prefilter():
+                self._prefilters[topic] = prefilter
+        return self._prefilters
 
     @property
     def has_filtered(self) -> bool:
@@ -138,7 +151,11 @@ class Decoder:
         return decode(data, record.headers, lookup, is_key=is_key, as_json=as_json, declared=declared)
 
     def _for_filter(self, record: Record, is_key: bool) -> Decoded:
-        decoded = self._decode(record, is_key, self._part(record, is_key), is_typed=True)
+        decoded = self._decode(record, is_key, part := self._part(record, is_key), is_typed=True)
+        prefilter, use = self._prefilters.get(record.topic), (record.topic, is_key, decoded.key)
+        if prefilter and use not in self._used and decoded.has_schema:
+            self._used.add(use)
+            prefilter.allow(record.key if is_key else record.value, record.headers, part.lookup, is_key=is_key)
         if decoded.has_schema or (decoded.problem and not self._filter.needs_schema(decoded, is_key=is_key)):
             return decoded
         self._report(record, is_key, "cannot match --where", decoded)

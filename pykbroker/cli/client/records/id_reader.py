@@ -4,14 +4,13 @@ from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
 from pykbroker.client import ClientError
 from pykbroker.client.offsets import Offsets
-from pykbroker.client.reader import Jump
+from pykbroker.client.reader import Jump, payload_of
 from pykbroker.client.topic_watch import Change, Layout
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.record.batch import HEADER_SIZE, BatchHeader, Buffer
-from pykbroker.record.compression import decompress
+from pykbroker.record.batch import BatchHeader, Buffer
 from pykbroker.record.control import ControlType, control_type_of
-from pykbroker.record.reader import MAX_RECORD_BYTES, iterate_payload
+from pykbroker.record.reader import iterate_payload
 from pykbroker.serde.filtering.id_matcher import Decode
 from pykbroker.serde.record import Record
 from pykbroker.state.trace import NO_LEADER, Tracer, Unread
@@ -54,7 +53,7 @@ class IdReader(Reader):
         is_needed = (partition, header.producer_id) in self._open if header.is_control else not tracer.is_cut
         if not (is_needed and header.record_count):
             return
-        payload = bytes(decompress(header.codec, data[at + HEADER_SIZE : at + header.size_in_bytes], MAX_RECORD_BYTES))
+        payload = payload_of(header, data, at)
         if header.is_control:
             is_aborted = control_type_of(next(iterate_payload(header, payload)).key) == ControlType.ABORT
             state = "aborted" if is_aborted else "committed"

@@ -54,6 +54,7 @@ pykbroker schemas show orders-value -b {broker} => item
 pykbroker schemas diff orders-value 1 returns-value.avsc -b {broker} => do not differ
 pykbroker produce returns returns.csv --schema returns-value -z lz4 -b {broker} => 1 record
 pykbroker consume returns -g refunds -o start -e --decode -b {broker} => coffee
+pykbroker trace coffee -b {broker} => returns
 pykbroker groups list -b {broker} => refunds
 pykbroker groups describe billing -b {broker} => orders
 pykbroker groups evict refunds -y -b {broker} => no members

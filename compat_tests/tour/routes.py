@@ -7,7 +7,17 @@ from compat_tests.tour.nodes import Node
 from tests.support.waiting import eventually
 
 # The values of required parameters. That of `name` depends on the route's subject.
-VALUES = {"topic": "orders", "partition": 0, "offset": 0, "glob": "*", "to": "start", "by": -1, "old": 1, "new": 1}
+VALUES = {
+    "topic": "orders",
+    "partition": 0,
+    "offset": 0,
+    "glob": "*",
+    "to": "start",
+    "by": -1,
+    "old": 1,
+    "new": 1,
+    "token": "tour",
+}
 NAMES = {"/api/groups": "billing", "/api/schemas": "orders-value"}
 # These responses show that the routes have seen the tour's data.
 TEXTS = {

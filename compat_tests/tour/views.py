@@ -22,6 +22,7 @@ VIEWS = {
     "settings": ("", "log.dirs"),
     "faults": ("", "fault"),
     "find": ("match=bill", "billing"),
+    "trace": ("id=milk", "stock"),
 }
 
 

@@ -56,7 +56,11 @@ def window(n: int) -> dict[str, Any]:
 
 
 def write_records(path: Path, source: Input) -> None:
-    """Writes customers as CSV, values as JSON Lines, or for the name `windows.jsonl` values with a field `window`."""
+    """Writes customers as CSV, or values as JSON Lines. `windows.jsonl` adds a window, and `counts.csv` has times."""
+    if path.stem == "counts":  # all but the last time could be Excel's dates
+        times = (40_000 + n % 30_000 if n + 1 < source.records else 80_000 for n in range(source.records))
+        path.write_text("id,time\n" + "".join(f"{n},{time}\n" for n, time in enumerate(times)), encoding="utf-8")
+        return
     if path.suffix == ".csv":
         path.write_text(codecs.csv_text(source.records), encoding="utf-8")
         return

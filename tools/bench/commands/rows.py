@@ -100,6 +100,13 @@ _PRODUCING = tuple(
             share=2,
         ),
         Row(
+            "produce small timestamps",
+            _PRODUCE + "{counts} --timestamp-field time",
+            "produce_csv {counts}",
+            is_new=True,
+            share=2,
+        ),
+        Row(
             "produce windowed keys",
             _PRODUCE + "{windows} --key window --key-type window:string",
             "produce_windows {windows}",

@@ -27,7 +27,7 @@ _TIMEOUT = 600  # seconds for one run
 _PIPE = " <| "  # in a row's command line, precedes the file that arrives through a pipe
 _SETTINGS = {**SETTINGS, "log.segment.delete.delay.ms": "0", "log.retention.ms": "-1"}
 _UNSET = ("PYTHONUNBUFFERED", "PYTHONDONTWRITEBYTECODE", "PYKBROKER_VERIFY")
-_FILES = {"jsonl": "values.jsonl", "csv": "values.csv", "windows": "windows.jsonl"}
+_FILES = {"jsonl": "values.jsonl", "csv": "values.csv", "windows": "windows.jsonl", "counts": "counts.csv"}
 _SAVED_EXTRA_LINES = 2  # a saved topic has a first and a last line that are not records
 # Prints the CPU seconds of a statement, or else of the start, and the number of records.
 _KIT = """

@@ -1,7 +1,7 @@
 """Records the order of appends in a LocalCluster, and wakes the waiting operations when something changes."""
 
 from bisect import bisect_right
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
@@ -84,9 +84,17 @@ class Arrivals:
 
     def number(self, topic_id: Uuid, partition: int, offset: int) -> int:
         """Returns the number of the append that wrote the record."""
+        return next(self.numbers(topic_id, partition, [offset]))
+
+    def numbers(self, topic_id: Uuid, partition: int, offsets: Iterable[int]) -> Iterator[int]:
+        """Works like number() for ascending offsets."""
         ends, numbers = self._ends.get((topic_id, partition), ([], []))
-        at = bisect_right(ends, offset)
-        return numbers[at] if at < len(numbers) else self._count + 1
+        end = number = -1
+        for offset in offsets:
+            if offset >= end:
+                at = bisect_right(ends, offset)
+                end, number = (ends[at], numbers[at]) if at < len(ends) else (-1, self._count + 1)
+            yield number
 
 
 class Watcher:

@@ -11,7 +11,7 @@ from pykbroker.record.compression import CODEC_NAMES
 from pykbroker.serde.batches import batch_of, size_of
 from pykbroker.serde.data_types import WriteRules
 from pykbroker.serde.partitioners import choose_partition, chosen
-from pykbroker.serde.record import NewRecord
+from pykbroker.serde.record import NewRecord, new_record
 
 _CHUNK_BYTES: Final = 2**20
 
@@ -49,7 +49,7 @@ def chunks_of(
     for number, record in placed(records, file, len(totals)):
         totals[number] += 1
         if totals[number] > skipped[number]:
-            chunk.append(record._replace(partition=number))
+            chunk.append(new_record((record.value, record.key, record.headers, number, record.timestamp, record.line)))
         size += size_of(record)  # skipped records count too, so that the chunks always end at the same records
         if size >= _CHUNK_BYTES:
             yield _encode(chunk, topic, file, is_saved)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pykbroker.admin.records.sending import MAX_BATCH_BYTES
 from pykbroker.serde.batches import size_of
-from pykbroker.serde.record import NewRecord, name_bytes
+from pykbroker.serde.record import NewRecord, name_bytes, new_record
 
 if TYPE_CHECKING:
     from pykbroker.log.log_config import LogConfig
@@ -44,7 +44,7 @@ class KeptRecords:
                 key = None if key_size < 0 else part[at : (at := at + key_size)]
                 if headers:
                     headers = [(_as_bytes(name), _as_bytes(data)) for name, data in headers]
-                yield NewRecord(value, key, headers, partition, timestamp, line)
+                yield new_record((value, key, headers, partition, timestamp, line))
 
 
 def _as_text(data: bytes | None) -> str | None:

@@ -16,7 +16,7 @@ from pykbroker.network.file_region import read_region
 from pykbroker.pending import in_thread
 from pykbroker.record.batch import BatchHeader
 from pykbroker.record.damage import CorruptBatch
-from pykbroker.record.reader import BatchRecord, Fields
+from pykbroker.record.reader import Fields
 from pykbroker.replica.fetch.fetch_read import POSITION
 
 T = TypeVar("T")
@@ -40,17 +40,13 @@ class PartitionReader:
         self._log = log
         self._piece_bytes = piece_bytes
 
-    async def read(self, query: Query | None = None) -> Piece:
-        """Reads the next piece, which may have no record. Raises KafkaError, OSError."""
-        if query is None:
-            runs = await self._read(self.scanner.scan_all, may_be_slow=False)
-            hits = [Hit(BatchRecord(*fields), batch) for records, batch in runs for fields in records]
-        else:
-            hits = await self._read(lambda piece: self.scanner.scan(piece, query), may_be_slow=True)
+    async def read(self, query: Query) -> Piece:
+        """Searches the next piece, which may have no match. Raises KafkaError, OSError."""
+        hits = await self._read(lambda piece: self.scanner.scan(piece, query), may_be_slow=True)
         return Piece(hits, self._transactions_of((record.offset, batch) for record, batch in hits))
 
     async def read_all(self, *, skips_aborted: bool) -> list[Fields]:
-        """Works like read() without a query, but returns plain tuples, which is much faster."""
+        """Returns the records of the next piece, which may have none. Raises KafkaError, OSError."""
         runs = await self._read(self.scanner.scan_all, may_be_slow=False)
         if skips_aborted:
             transactions = self._transactions_of((records[0][0], batch) for records, batch in runs)

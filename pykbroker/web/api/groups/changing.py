@@ -9,7 +9,7 @@ from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.recent_clients import assigned_by_group, assigned_partitions
 from pykbroker.admin.records.group_progress import count_spans, progress_of
-from pykbroker.admin.records.reader import ABORTED, PartitionReader
+from pykbroker.admin.records.reader import PartitionReader
 from pykbroker.admin.records.scanner import Scanner
 from pykbroker.coordinator.group.group_types import SHARE
 from pykbroker.errors import KafkaError
@@ -80,8 +80,7 @@ async def shifted_offset(local: LocalBroker, topic: str, number: int, committed:
     while window := shift.window:
         reader, offsets = PartitionReader(log, Scanner(window.start, window.stop)), []
         while not reader.scanner.is_done:
-            hits, transactions = await reader.read()
-            offsets += [hit.record.offset for hit in hits if transactions.get(hit.record.offset) != ABORTED]
+            offsets += [offset for offset, *_ in await reader.read_all(skips_aborted=True)]
             await give_way()
         shift.take(offsets)
     return shift.finish()

@@ -16,8 +16,7 @@ Keys and values
   schema_cache    parses the schemas of any registry with their references, and caches them
   schema_file     reads a schema file: its encoding, its format, and a REST body around it
   schema_type     infers the format of a schema from its text
-  field_filter    selects records by their fields: customer.id = 7
-  filtering/      its syntax, paths and comparisons
+  filtering/      selects records by their fields, such as customer.id = 7, or by an id
   json_bytes      bytes as JSON: text, or {"base64": ...}
 
 Files

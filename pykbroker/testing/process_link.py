@@ -25,7 +25,7 @@ _LAZY_MODULES = (
     "serde.dumps.decoded",
     "serde.dumps.handwritten",
     "serde.dumps.reader",
-    "serde.field_filter",
+    "serde.filtering.field_filter",
     "serde.input_file",
     "serde.schema_file",
     "serde.schema_records",

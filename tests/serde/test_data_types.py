@@ -7,7 +7,7 @@ import pytest
 from pykbroker.registry.transfer.files import FileError, read_type
 from pykbroker.serde.data_types import TopicTypes, parse_type
 from pykbroker.serde.decoding import decode
-from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.filtering.field_filter import FieldFilter
 from pykbroker.serde.schema_cache import SchemaTexts, StoredSchema
 from tests.support.typed_project import ORDER, ORDER_BYTES, write_schemas
 

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.filtering.field_filter import FieldFilter
 from tests.serde.test_decoding import FRAMED, lookup
 
 VALUE = b"""{"customer": {"id": 7, "name": "Ann and Bob"}, "price": 10.10, "total": "12.50", "big": 9007199254740993,

@@ -6,11 +6,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pykbroker.serde import field_filter
 from pykbroker.serde.data_types import NO_TYPES, TopicTypes, parse_type
 from pykbroker.serde.decoding import decode
-from pykbroker.serde.field_filter import FieldFilter
-from pykbroker.serde.filtering import comparison, plain
+from pykbroker.serde.filtering import comparison, field_filter, plain
+from pykbroker.serde.filtering.field_filter import FieldFilter
 from tests.serde.test_decoding import lookup
 from tests.support import filter_inputs
 

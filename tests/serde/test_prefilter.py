@@ -15,9 +15,8 @@ from pykbroker.record.batch import HEADER_SIZE, parse_header
 from pykbroker.record.builder import build_batch
 from pykbroker.record.damage import InvalidRecord
 from pykbroker.schemas.protobuf.schema import ProtobufSchema
-from pykbroker.serde import field_filter
-from pykbroker.serde.field_filter import FieldFilter
-from pykbroker.serde.filtering import prefilter
+from pykbroker.serde.filtering import field_filter, prefilter
+from pykbroker.serde.filtering.field_filter import FieldFilter
 from pykbroker.serde.framing import KEY_HEADER, VALUE_HEADER, framed
 from pykbroker.testing import KafkaBroker
 from tests.schemas.avro.builders import enum, fixed, parse, record

@@ -13,7 +13,7 @@ from pykbroker.schemas.avro.schema import AvroSchema
 from pykbroker.schemas.protobuf.wire import varint
 from pykbroker.serde.data_types import TopicTypes, parse_type
 from pykbroker.serde.decoding import decode
-from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.filtering.field_filter import FieldFilter
 from pykbroker.serde.schema_cache import SchemaTexts, StoredSchema
 from tests.support.typed_project import USER
 

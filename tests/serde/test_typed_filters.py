@@ -6,7 +6,7 @@ import struct
 import pytest
 
 from pykbroker.serde.decoding import decode, encode
-from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.filtering.field_filter import FieldFilter
 from pykbroker.serde.schema_cache import SchemaTexts, StoredSchema
 from tests.serde.test_avro import record_type
 

@@ -3,7 +3,7 @@
 import pytest
 
 from pykbroker.serde import saved_topic
-from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.filtering.field_filter import FieldFilter
 from pykbroker.serde.filtering.notice import Notice
 from tests.support.kit_notices import captured_notices
 

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from pykbroker.admin.records import decoded, scanner, search, write
 from pykbroker.admin.records.search import MAX_STEP_WORK, Search
-from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.filtering.field_filter import FieldFilter
 from pykbroker.serde.record import NewRecord
 from tests.support import filter_inputs
 

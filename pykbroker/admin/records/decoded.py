@@ -17,7 +17,7 @@ from pykbroker.pending import in_thread
 from pykbroker.schemas.base import JSON, Schema, SchemaError
 from pykbroker.serde.data_types import NO_TYPES, DataType, TopicTypes, parse_type
 from pykbroker.serde.decoding import Decoded, decode
-from pykbroker.serde.field_filter import FIRST_RECORDS, FieldFilter
+from pykbroker.serde.filtering.field_filter import FIRST_RECORDS, FieldFilter
 from pykbroker.serde.filtering.notice import Notice
 from pykbroker.serde.filtering.prefilter import Prefix
 from pykbroker.serde.framing import (

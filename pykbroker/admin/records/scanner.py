@@ -16,7 +16,7 @@ from pykbroker.serde.record import name_bytes
 from pykbroker.serde.shown import TypedText, header_value
 
 if TYPE_CHECKING:
-    from pykbroker.serde.field_filter import FieldFilter
+    from pykbroker.serde.filtering.field_filter import FieldFilter
     from pykbroker.serde.filtering.prefilter import Prefilter
 
 # The unit of work is the time that searching one byte takes.

@@ -18,7 +18,7 @@ from pykbroker.serde.filtering.notice import Notice
 from pykbroker.serde.position import OffsetChanges, Position, parse
 
 if TYPE_CHECKING:
-    from pykbroker.serde.field_filter import FieldFilter
+    from pykbroker.serde.filtering.field_filter import FieldFilter
 
 MAX_STEP_WORK = 64 << 20  # the time limit of a step, as the number of bytes that can be searched in that time
 _MAX_STEP_BYTES = 1 << 20  # bytes of records per step; the last record may exceed it
@@ -215,7 +215,7 @@ async def search_led_partitions(local: LocalBroker, search: Search) -> BrokerRes
 
 
 def _field_filter(where: str) -> "FieldFilter":
-    from pykbroker.serde.field_filter import FieldFilter
+    from pykbroker.serde.filtering.field_filter import FieldFilter
 
     return FieldFilter(where)
 

@@ -15,7 +15,7 @@ from pykbroker.metadata.topic_names import INTERNAL_TOPICS
 from pykbroker.schemas.base import Schema
 from pykbroker.serde.data_types import NO_TYPES, DataType, TopicTypes
 from pykbroker.serde.decoding import Decoded, Lookup, decode, without_schema
-from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.filtering.field_filter import FieldFilter
 from pykbroker.serde.filtering.prefilter import Prefilter
 from pykbroker.serde.framing import SchemaKey, frame_of, part_has_schema
 from pykbroker.serde.record import Record

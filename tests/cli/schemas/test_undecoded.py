@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.filtering.field_filter import FieldFilter
 from pykbroker.serde.framing import framed
 from pykbroker.testing import KafkaBroker
 from tests.schemas.avro.builders import record

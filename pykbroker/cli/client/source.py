@@ -27,6 +27,10 @@ class _Counted(io.FileIO):
         self.bar.add(count)
         return count
 
+    def seekable(self) -> bool:
+        """Windows calls a pipe seekable, although a seek does nothing there."""
+        return stat.S_ISREG(os.fstat(self.fileno()).st_mode)
+
 
 def _stamp_of(file: io.FileIO) -> tuple[int, int]:
     status = os.fstat(file.fileno())

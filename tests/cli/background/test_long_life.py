@@ -56,10 +56,12 @@ def test_only_installed_files_are_linked_into_the_copy(tmp_path, monkeypatch, be
     (package := tmp_path / "packages" / "pykbroker").mkdir(parents=True)
     package.with_name(beside).mkdir()
     (package / "ids.py").write_text("old")
+    (package / "linked.py").symlink_to(package / "ids.py")
     monkeypatch.setattr(control.code_copy, "PACKAGE", str(package))
     monkeypatch.setattr(control.code_copy, "_libraries", dict)
     control.code_copy._create(str(copy := tmp_path / "copy"))
     assert (copy / "pykbroker/ids.py").samefile(package / "ids.py") == is_linked
+    assert not (copy / "pykbroker/linked.py").is_symlink()
 
 
 def test_a_process_imports_no_module_of_another_version(installed):

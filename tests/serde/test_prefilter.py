@@ -191,6 +191,20 @@ def test_a_late_record_still_disproves_or_causes_a_notice(kit, ids, consume, has
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("seed", range(2))
+def test_hints_about_case_and_spaces_are_those_of_decoding_every_record(kit, consume, seed):
+    random, names = Random(seed), ["bob", "иванов", "şahin", "zoë"]
+    rows = [{"a": f"n{number}", "b": f"n{number}"} for number in range(300)]
+    for at, name in zip(random.sample(range(110, 300), 8), names * 2, strict=True):
+        rows[at] = {"a": random.choice([name, name.title(), name.upper(), f" {name}"]), "b": random.choice("yz")}
+    topic = topic_with(kit, [{"value": json.dumps(row, ensure_ascii=seed == 0)} for row in rows])
+    filters = [where for name in names for where in (f"a = {name}", f'a = "{name} "', f"a = {name} and b = y")]
+    expected = [slowly(consume, topic, where) for where in filters]
+    assert any(b"Case and spaces count" in errors for _, _, errors in expected)
+    assert [consume(topic, where) for where in filters] == expected
+
+
+@pytest.mark.slow
 def test_a_group_commits_the_same_offsets_and_sees_no_aborted_record(kit, consume):
     kit.create_topic("aborted", partitions=1)
     producer = Producer({"bootstrap.servers": kit.bootstrap_servers, "transactional.id": "prefilter"})

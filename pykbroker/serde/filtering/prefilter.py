@@ -58,7 +58,7 @@ class Prefilter:
     ) -> None:
         needed = list(filter(needs_text, conditions))
         self._texts = {condition.literal.text for condition in needed}
-        self._searches = list(map(_searches_of, needed))
+        self._searches = [search for condition in needed for search in _searches_of(condition)]
         self._is_ready = is_ready
         # These are by whether it is the key, for the parts that the filter reads.
         self._prefixes: dict[bool, tuple[bytes, ...]] = {}
@@ -94,18 +94,15 @@ class Prefilter:
             self._set_prefixes(is_key)
 
     def may_be_in(self, data: bytes) -> bool:
-        """Returns False if `data` lacks one of the texts, and names no schema in a header.
+        """Returns False if `data` lacks all the texts, and names no schema in a header.
 
-        It ignores case, as the comparison of UUIDs does, and so that the filter can point out a text in another case.
+        Each condition must see its own text, also in another case, because its hint depends on that.
         """
         lower = data.lower()
-        for searches in self._searches:
-            for search in searches:
-                if search.may_be_in(lower):
-                    break
-            else:
-                return any(map(data.__contains__, self._headers))
-        return True
+        for search in self._searches:
+            if search.may_be_in(lower):
+                return True
+        return any(map(data.__contains__, self._headers))
 
     def pauses_for(self, count: int) -> bool:
         """Returns whether the caller should parse all of the next `count` records, because that is faster."""
@@ -170,5 +167,11 @@ class Prefilter:
 def _searches_of(condition: Condition) -> list[ByteSearch]:
     """Returns a search for each spelling of the literal."""
     text, uuid = condition.literal.text, condition.literal.uuid
-    spellings = {text.lower(), str(UUID(bytes=uuid))} if uuid else {max(_NOT_STORED_AS_UTF_8.split(text), key=len)}
+    spellings = {text.lower(), str(UUID(bytes=uuid))} if uuid else {_fixed_piece(text)}
     return [ByteSearch(spelling, is_for_lower_case=True) for spelling in spellings]
+
+
+def _fixed_piece(text: str) -> str:
+    """Returns the longest piece whose bytes differ at most in ASCII's case, whatever the case and the outer spaces."""
+    masked = "".join(char if char.isascii() or char.lower() == char.upper() else "\ufffd" for char in text.strip())
+    return max(_NOT_STORED_AS_UTF_8.split(masked), key=len)

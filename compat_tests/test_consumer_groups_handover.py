@@ -8,7 +8,7 @@ import pytest
 from compat_tests.test_transactions_handover import THREE_STARTS, kafka_on, pykbroker_on
 from pykbroker.protocol.messages.consumer_group_describe import ConsumerGroupDescribeRequest
 from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest, TopicPartitions
-from tests.handlers.broker.test_txn_offset_commit import new_group
+from tests.broker.handlers.broker.test_txn_offset_commit import new_group
 from tests.support.requests.asker import Topic
 from tests.support.requests.socket_asker import SocketAsker
 from tests.support.requests.transactions import LATER

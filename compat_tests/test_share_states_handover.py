@@ -8,17 +8,17 @@ import pytest
 from compat_tests.disk.dumps import check_dir_complaints, complaints
 from compat_tests.disk.handover import SETTINGS, asking, data_of, kafka_on, ours_on
 from compat_tests.test_transactions_handover import LONG_SESSION, THREE_STARTS
-from pykbroker.coordinator.log_records import decode_batches
-from pykbroker.coordinator.shard import CoordinatorRecord
-from pykbroker.coordinator.share.share_partition_key import SharePartitionKey
+from pykbroker.broker.coordinator.log_records import decode_batches
+from pykbroker.broker.coordinator.shard import CoordinatorRecord
+from pykbroker.broker.coordinator.share.share_partition_key import SharePartitionKey
+from pykbroker.broker.metadata.topic_names import SHARE_GROUP_STATE_TOPIC
 from pykbroker.ids import ZERO_UUID
-from pykbroker.metadata.topic_names import SHARE_GROUP_STATE_TOPIC
 from pykbroker.protocol.coordinator_records import frame_key, frame_value
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.hashes import partition_for_id
 from pykbroker.protocol.persisted.share.share_snapshot import ShareSnapshotKey, ShareSnapshotValue
 from pykbroker.protocol.persisted.share.share_update import ShareUpdateKey
-from tests.handlers.broker.test_list_offsets import EARLIEST, LATEST, list_offsets
+from tests.broker.handlers.broker.test_list_offsets import EARLIEST, LATEST, list_offsets
 from tests.support.requests.asker import Topic
 from tests.support.requests.share_state import ShareState, error_of, state, summed
 from tests.support.waiting import eventually

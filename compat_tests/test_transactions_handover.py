@@ -8,7 +8,7 @@ import pytest
 
 from pykbroker.ids import ZERO_UUID
 from pykbroker.protocol.error_codes import ErrorCode
-from tests.handlers.broker.test_txn_offset_commit import committed, new_group
+from tests.broker.handlers.broker.test_txn_offset_commit import committed, new_group
 from tests.support.brokers import begin, pykbroker
 from tests.support.requests.asker import Topic
 from tests.support.requests.socket_asker import SocketAsker

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from pykbroker.dispatch.served import ALL_APIS, FORWARDED
+from pykbroker.broker.dispatch.served import ALL_APIS, FORWARDED
 from tools.bench.loads import first_record
 
 pytestmark = pytest.mark.measures_imports
@@ -52,7 +52,7 @@ sys.exit(serve.main([*sys.argv[1:], "--port", "0", "--host", "127.0.0.1", "--log
 """
 TAKEN_PORT = """
 import socket, sys
-from pykbroker.web.port import _bind_or_free
+from pykbroker.workbench.web.port import _bind_or_free
 
 with socket.create_server(("127.0.0.1", 0)) as taken:
     assert _bind_or_free("127.0.0.1", taken.getsockname()[1])
@@ -89,7 +89,7 @@ async def no_diagnoses(self):
 
 def run(options, run=serve._run):
     # The diagnoses would load their rules a second after the start.
-    from pykbroker.diagnostics.why_loop import Why
+    from pykbroker.workbench.diagnostics.why_loop import Why
     Why.run = no_diagnoses
     return run(options)
 
@@ -98,11 +98,11 @@ sys.exit(serve.main(["--port", "0", "--host", "127.0.0.1", "--ephemeral", "--log
 """
 # A module takes about 0.3 ms to import, a named tuple 0.15 ms and an enum member 0.02 ms. Before you raise a limit, try
 # to import the new code where it is first used.
-MAX_WHEN_READY = {"modules": 297, "named tuples": 86, "enum members": 260}
-MAX_AFTER_FIRST_RECORD = {"modules": 322, "named tuples": 95, "enum members": 360}
+MAX_WHEN_READY = {"modules": 299, "named tuples": 86, "enum members": 260}
+MAX_AFTER_FIRST_RECORD = {"modules": 324, "named tuples": 95, "enum members": 360}
 # Lists what Python's start and Trio import. That differs between machines, and we cannot control it.
 TRIO = "import sys, trio; print('\\n'.join(sys.modules))"
-FIRST_GROUP = "import sys, pykbroker.coordinator.group.group_shard; print('\\n'.join(sys.modules))"
+FIRST_GROUP = "import sys, pykbroker.broker.coordinator.group.group_shard; print('\\n'.join(sys.modules))"
 
 # Standard modules allowed in addition to Trio's: argparse and gettext for the command line, json for the quorum-state
 # file, importlib.util for crc32c, and resource for the open file limit.
@@ -206,7 +206,7 @@ def test_no_garbage_is_collected_during_the_start(costs: tuple[dict[str, Any], d
 
 @pytest.mark.slow
 def test_the_first_record_needs_no_coordinator(costs: tuple[dict[str, Any], dict[str, Any]]) -> None:
-    assert modules_in(set(costs[1]["names"]), "pykbroker.coordinator") <= {"transaction.transaction_metadata"}
+    assert modules_in(set(costs[1]["names"]), "pykbroker.broker.coordinator") <= {"transaction.transaction_metadata"}
 
 
 def modules_in(names: set[str], package: str) -> set[str]:
@@ -253,29 +253,29 @@ def test_records_are_loaded_when_one_is_written_or_read(ours: set[str]) -> None:
 
 
 def test_handlers_are_loaded_with_their_first_request(ours: set[str]) -> None:
-    assert not modules_in(ours, "pykbroker.handlers.broker")
-    assert modules_in(ours, "pykbroker.handlers.controller") <= HANDLERS
+    assert not modules_in(ours, "pykbroker.broker.handlers.broker")
+    assert modules_in(ours, "pykbroker.broker.handlers.controller") <= HANDLERS
 
 
 def test_the_cleaner_is_loaded_with_its_first_log(ours: set[str]) -> None:
-    log = modules_in(ours, "pykbroker.log")
+    log = modules_in(ours, "pykbroker.broker.log")
     assert "cleaner.cleaner_loop" in log
     late = {"cleaner.batch_filter", "cleaner.cleaner", "cleaner.cleaning", "cleaner.offset_map"}
     assert not log & {*late, "records.keys", "records.spans"}
 
 
 def test_the_record_scanner_is_not_loaded_at_startup(ours: set[str]) -> None:
-    assert {"records.walk", "records.scan"} & modules_in(ours, "pykbroker.log") == {"records.walk"}
+    assert {"records.walk", "records.scan"} & modules_in(ours, "pykbroker.broker.log") == {"records.walk"}
 
 
 def test_coordinators_are_not_loaded_at_startup(ours: set[str]) -> None:
-    assert not modules_in(ours, "pykbroker.coordinator")
+    assert not modules_in(ours, "pykbroker.broker.coordinator")
 
 
 def test_handlers_that_use_a_coordinator_import_it_in_their_thread() -> None:
     # An idempotent producer sends InitProducerId, and its first record must not wait for the coordinators.
     names = {*ALL_APIS.values()} - {FORWARDED, "init_producer_id"}
-    handlers = [import_module(f"pykbroker.handlers.broker.{name}") for name in sorted(names)]
+    handlers = [import_module(f"pykbroker.broker.handlers.broker.{name}") for name in sorted(names)]
     users = [each for each in handlers if re.search(r"\bbroker\.(groups|transactions)\b", inspect.getsource(each))]
     assert users
     assert [each.__name__ for each in users if "coordinator.services_loop" not in getattr(each, "NEEDS", ())] == []
@@ -283,26 +283,32 @@ def test_handlers_that_use_a_coordinator_import_it_in_their_thread() -> None:
 
 def test_parts_of_the_broker_are_loaded_with_their_first_use(ours: set[str]) -> None:
     late = {"controller_link.streams_topics_loop", "replica.fetch.fetch_session", "replica.producer_ids"}
-    assert not modules_in(ours, "pykbroker") & late
+    assert not modules_in(ours, "pykbroker.broker") & late
 
 
 @pytest.mark.slow
 def test_share_and_streams_groups_are_not_loaded_with_the_group_coordinator() -> None:
-    group = modules_in(modules_of(FIRST_GROUP), "pykbroker.coordinator.group")
+    group = modules_in(modules_of(FIRST_GROUP), "pykbroker.broker.coordinator.group")
     assert {"classic.protocol", "consumer.group"} <= group
     assert not {name for name in group if name.startswith(("share.", "streams."))}
 
 
 def test_the_share_package_is_not_loaded_at_startup(ours: set[str]) -> None:
-    assert not modules_in(ours, "pykbroker.share")
+    assert not modules_in(ours, "pykbroker.broker.share")
 
 
 def test_documentation_and_json_tables_are_not_loaded_at_startup(ours: set[str]) -> None:
-    assert not ours & {"pykbroker.config.documentation", "pykbroker.protocol.enums", "pykbroker.protocol.json_form"}
+    assert not ours & {
+        "pykbroker.broker.config.documentation",
+        "pykbroker.protocol.enums",
+        "pykbroker.protocol.json_form",
+    }
 
 
 def test_readers_of_external_config_formats_are_not_loaded_at_startup(ours: set[str]) -> None:
-    assert {name for name in modules_in(ours, "pykbroker.config") if name.startswith(("sources.", "releases."))} <= {
+    assert {
+        name for name in modules_in(ours, "pykbroker.broker.config") if name.startswith(("sources.", "releases."))
+    } <= {
         "sources.environment",
         "sources.hosts",
         "sources.setting",

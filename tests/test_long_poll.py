@@ -7,7 +7,7 @@ import pytest
 import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
-from pykbroker.pending import _POLL_TIMER, MAX_LATE_SECONDS, Pending, long_poll
+from pykbroker.broker.pending import _POLL_TIMER, MAX_LATE_SECONDS, Pending, long_poll
 
 
 class Polls:

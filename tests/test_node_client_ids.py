@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from pykbroker.request import ANONYMOUS, NodeClient, is_node
+from pykbroker.broker.request import ANONYMOUS, NodeClient, is_node
 from tools.environment import ROOT
 
 
@@ -24,10 +24,10 @@ def test_acls_and_quotas_never_trust_a_client_id():
     users = {path for path in package.rglob("*.py") if re.search(r"\bis_node\(", path.read_text("utf-8"))}
     # access_log.py only records the checks that the authorizer makes, and topic_stats.py only counts records.
     allowed = (
-        "request.py",
-        "capture/tap.py",
-        "node/client_gate.py",
-        "replica/topic_stats.py",
-        "security/access_log.py",
+        "broker/request.py",
+        "workbench/capture/tap.py",
+        "broker/node/client_gate.py",
+        "broker/replica/topic_stats.py",
+        "broker/security/access_log.py",
     )
     assert users == {package / name for name in allowed}

@@ -18,8 +18,8 @@ from confluent_kafka.schema_registry.avro import AvroDeserializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 
 from compat_tests.cli.running import on_terminal
-from pykbroker.project.reader import read_project
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.project.reader import read_project
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker

@@ -8,21 +8,21 @@ from urllib.parse import unquote, urlencode
 
 import pytest
 
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.client.clone import checking, cluster, command
 from pykbroker.cli.client.clone.topics import TopicCopy
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.schemas import rest
-from pykbroker.client import topic_watch
-from pykbroker.client.connection import Connection
-from pykbroker.config.errors import ConfigError
-from pykbroker.project.reader import read_project
 from pykbroker.protocol.messages import delete_records
 from pykbroker.protocol.messages.fetch import FetchResponse
-from pykbroker.registry.errors import RegistryError
-from pykbroker.registry.rest import decide
-from pykbroker.registry.state import State
-from pykbroker.registry.transfer.calls import in_memory
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.client import topic_watch
+from pykbroker.workbench.client.connection import Connection
+from pykbroker.workbench.project.reader import read_project
+from pykbroker.workbench.registry.errors import RegistryError
+from pykbroker.workbench.registry.rest import decide
+from pykbroker.workbench.registry.state import State
+from pykbroker.workbench.registry.transfer.calls import in_memory
 from tests.support.scripted_http import reply, scripted
 
 pytestmark = pytest.mark.own_broker

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.node import client_files
 from pykbroker.cli.client import client_config
-from pykbroker.node import client_files
 from tests.support.brokers import Served
 
 pytestmark = pytest.mark.own_broker

@@ -9,8 +9,8 @@ from confluent_kafka.admin import AdminClient
 from kafka import KafkaAdminClient
 
 from compat_tests.java.tools import ToolShell
-from pykbroker.node import client_files
-from pykbroker.node.secured import Secured
+from pykbroker.broker.node import client_files
+from pykbroker.broker.node.secured import Secured
 from tests.support.brokers import Served
 
 pytestmark = pytest.mark.own_broker

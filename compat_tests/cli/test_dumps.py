@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
-from pykbroker.serde.partitioners import MURMUR2
+from pykbroker.workbench.serde.partitioners import MURMUR2
 
 pytestmark = pytest.mark.own_broker
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from pykbroker.client import Client
 from pykbroker.testing import KafkaBroker
-from tests.client.test_remove_members import join
-from tests.diagnostics.test_group_advice import DELAY
+from pykbroker.workbench.client import Client
 from tests.support.waiting import eventually
+from tests.workbench.client.test_remove_members import join
+from tests.workbench.diagnostics.test_group_advice import DELAY
 
 pytestmark = pytest.mark.own_broker
 COMMITTING = ["classic", "consumer", "streams"]

@@ -4,12 +4,12 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.client import Client, cluster, topic_watch
-from pykbroker.client.connection import Connection
-from pykbroker.client.producer import Producer
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.messages.fetch import FetchRequest, FetchResponse
-from pykbroker.serde.record import NewRecord
+from pykbroker.workbench.client import Client, cluster, topic_watch
+from pykbroker.workbench.client.connection import Connection
+from pykbroker.workbench.client.producer import Producer
+from pykbroker.workbench.serde.record import NewRecord
 
 pytestmark = pytest.mark.own_broker
 OPTIONAL = ("DescribeConfigs", "DescribeLogDirs", "DescribeProducers", "ListGroups", "InitProducerId")

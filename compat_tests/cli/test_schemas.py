@@ -10,7 +10,7 @@ import pytest
 
 from compat_tests.cli.running import PROGRAM, Commands, on_terminal
 from compat_tests.cli.schema_files import ORDER, SHOP, record, serving, write
-from pykbroker.discovery import running as discovery
+from pykbroker.workbench.discovery import running as discovery
 
 pytestmark = pytest.mark.own_broker
 ORDERS = '{"id":1,"price":"9.50","customer":{"name":"Zoë"}}\n{"id":2,"price":"12.00","customer":{"name":"Al"}}\n'

@@ -16,8 +16,8 @@ from compat_tests.cluster.namespaces import Network
 from compat_tests.cluster.nodes import USUAL, KafkaNode, OurNode, Place, format_by_ours, known_to, properties_file
 from compat_tests.cluster.replicated_load import TIMEOUT_SECONDS
 from compat_tests.confluent.settings import brokers_at
+from pykbroker.broker.metadata.topic_names import CLUSTER_METADATA_TOPIC
 from pykbroker.ids import ZERO_UUID, Uuid
-from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages import describe_quorum

@@ -6,7 +6,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from compat_tests.cluster.nodes import properties_file
 from compat_tests.cluster.quorum import COMBINED, VOTERS, ask, create_topic_at, running_quorum, start
 from compat_tests.confluent.settings import brokers_at
-from pykbroker.metadata.topic_names import INTERNAL_TOPICS, SCHEMAS_TOPIC
+from pykbroker.broker.metadata.topic_names import INTERNAL_TOPICS, SCHEMAS_TOPIC
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from tests.support.waiting import eventually
 from tools.oracle.cluster import read_properties

@@ -8,6 +8,8 @@ from compat_tests.cluster.quorum import COMBINED, VOTERS, Quorum, ask, others, s
 from compat_tests.cluster.replicated_load import TIMEOUT_SECONDS
 from compat_tests.security.server import PLAIN_MODULE
 from compat_tests.security.stores import KEY, TRUSTED, write_key
+from pykbroker.broker.raft.quorum.quorum_messages import QuorumMessages
+from pykbroker.broker.raft.quorum.voter_set import VoterNode
 from pykbroker.ids import ZERO_UUID
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Message
@@ -16,8 +18,6 @@ from pykbroker.protocol.messages.fetch import FetchRequest
 from pykbroker.protocol.messages.fetch_snapshot import FetchSnapshotRequest
 from pykbroker.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
 from pykbroker.protocol.messages.sasl_handshake import SaslHandshakeRequest
-from pykbroker.raft.quorum.quorum_messages import QuorumMessages
-from pykbroker.raft.quorum.voter_set import VoterNode
 from tests.support.certificates import authority, server
 from tests.support.raw_client import ConnectionClosed, RawClient
 from tools.oracle.cluster import HOST

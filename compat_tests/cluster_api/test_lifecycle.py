@@ -5,7 +5,7 @@ import socket
 import pytest
 from kafka import KafkaAdminClient
 
-from pykbroker.web.connection import MAX_BODY_BYTES
+from pykbroker.workbench.web.connection import MAX_BODY_BYTES
 from tests.support.http_broker import served
 
 

@@ -12,7 +12,7 @@ from kafka.admin import NewTopic
 from kafka.errors import InvalidReplicationFactorError, TopicAlreadyExistsError
 
 from pykbroker import system
-from pykbroker.log import housekeeping_loop
+from pykbroker.broker.log import housekeeping_loop
 from pykbroker.testing import KafkaBroker
 from tests.support import subscriptions
 

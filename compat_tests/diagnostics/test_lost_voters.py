@@ -10,7 +10,7 @@ from compat_tests.cluster.quorum import VOTERS, await_log, log_of, others, pause
 from compat_tests.diagnostics.voters import voters_with_pages
 from pykbroker.cli.main import main
 from tests.support.waiting import eventually
-from tests.web.metrics.scraping import scrape
+from tests.workbench.web.metrics.scraping import scrape
 
 pytestmark = pytest.mark.own_broker
 ACTIVE = "kafka_controller_kafkacontroller_activecontrollercount"

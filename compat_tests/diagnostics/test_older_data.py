@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 from confluent_kafka import Consumer
 
-from pykbroker.node.snapshot.file import Snapshot, pack
+from pykbroker.broker.node.snapshot.file import Snapshot, pack
 from pykbroker.testing import KafkaBroker
 from tests.support.waiting import eventually
 

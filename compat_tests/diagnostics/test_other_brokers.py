@@ -11,9 +11,9 @@ from kafka import KafkaProducer
 from compat_tests.diagnostics.test_keys import MANY_KEYS, kafka_python, librdkafka, partitions_by_key
 from compat_tests.diagnostics.test_positions import both_protocols, commit, consumer, events_by_rule, read, retry, run
 from compat_tests.diagnostics.test_waiting_consumers import QUICK_HEARTBEATS, App, events_of
-from pykbroker.diagnostics import why_loop
-from pykbroker.diagnostics.remote.queries_loop import Querier
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
+from pykbroker.workbench.diagnostics import why_loop
+from pykbroker.workbench.diagnostics.remote.queries_loop import Querier
 from tests.support.raw_client import RawClient
 
 pytestmark = pytest.mark.own_broker

@@ -10,7 +10,7 @@ from confluent_kafka.admin import AdminClient
 from kafka import KafkaConsumer
 
 from pykbroker.cli.main import main
-from pykbroker.web.diagnostics.report import diagnose
+from pykbroker.workbench.web.diagnostics.report import diagnose
 
 pytestmark = pytest.mark.own_broker
 both_protocols = pytest.mark.parametrize("protocol", ["classic", "consumer"])

@@ -12,8 +12,8 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AclBinding, AdminClient
 
 from pykbroker.cli.main import main
-from pykbroker.discovery.http_client import Client, RequestFailed
-from pykbroker.discovery.running import running
+from pykbroker.workbench.discovery.http_client import Client, RequestFailed
+from pykbroker.workbench.discovery.running import running
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from compat_tests.disk.handover import asking, data_of, golden, kafka_on, ours_on
-from pykbroker.metadata.image import MetadataImage
-from tests.raft.test_golden_directories import image_of
+from pykbroker.broker.metadata.image import MetadataImage
+from tests.broker.raft.test_golden_directories import image_of
 from tests.support.disk.manifests import check, check_coordinators
 from tests.support.metadata_logs import open_log
 

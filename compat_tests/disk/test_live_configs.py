@@ -9,9 +9,9 @@ import pytest
 from compat_tests.disk.handover import SETTINGS, asking
 from compat_tests.disk.live_configs import CASES, Case, Live
 from compat_tests.disk.restartable import Restartable, restartable
-from pykbroker.config.definitions import BROKER as BROKER_CONFIGS
-from pykbroker.config.definitions import TOPIC as TOPIC_CONFIGS
-from pykbroker.config.definitions import TOPIC_SYNONYMS
+from pykbroker.broker.config.definitions import BROKER as BROKER_CONFIGS
+from pykbroker.broker.config.definitions import TOPIC as TOPIC_CONFIGS
+from pykbroker.broker.config.definitions import TOPIC_SYNONYMS
 from tests.support.requests.configs import BROKER, DELETE, DONE, NODE, SET, TOPIC, incremental
 from tests.support.waiting import eventually
 

@@ -1,7 +1,7 @@
 import pytest
 
 from compat_tests.ended_members.scene import Scene
-from pykbroker.coordinator.group.ended_members import processes_loop
+from pykbroker.broker.coordinator.group.ended_members import processes_loop
 from pykbroker.system import socket_holders
 
 

@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 from compat_tests.ended_members.scene import SESSIONS
-from pykbroker.coordinator.group.ended_members.process_files import ProcessFiles
+from pykbroker.broker.coordinator.group.ended_members.process_files import ProcessFiles
 from pykbroker.system.socket_holders import Holder, has_ended
 from pykbroker.testing import KafkaBroker
 from tests.support.brokers import Served

@@ -11,9 +11,9 @@ import pytest
 
 from compat_tests.ended_members.member import TOPIC
 from compat_tests.ended_members.scene import DESCRIBE, SESSIONS
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.coordinator.group.ended_members import processes_loop
-from pykbroker.network import sweep
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.coordinator.group.ended_members import processes_loop
+from pykbroker.broker.network import sweep
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.describe_groups import DescribeGroupsRequest
 from pykbroker.protocol.messages.heartbeat import HeartbeatRequest

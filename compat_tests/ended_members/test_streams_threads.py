@@ -6,10 +6,10 @@ import pytest
 
 from compat_tests.ended_members.stream_thread import StreamThread, subscription, user_data
 from compat_tests.ended_members.streams_restarter import streams_restarter
+from pykbroker.broker.coordinator.group.classic.member import ClassicMember
+from pykbroker.broker.coordinator.group.ended_members.streams_threads import MAX_SUBSCRIPTION_BYTES, stream_thread
 from pykbroker.cli.client import group_facts
-from pykbroker.client import Client, admin
-from pykbroker.coordinator.group.classic.member import ClassicMember
-from pykbroker.coordinator.group.ended_members.streams_threads import MAX_SUBSCRIPTION_BYTES, stream_thread
+from pykbroker.workbench.client import Client, admin
 from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.unix]

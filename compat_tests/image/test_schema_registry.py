@@ -6,7 +6,7 @@ import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from compat_tests.cluster.nodes import OurNode, broker_settings, controller_settings, properties_file
-from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
+from pykbroker.broker.metadata.topic_names import GROUP_METADATA_TOPIC
 from tests.image.registry_process import STARTED, Caller, Service, fixed, prefixed
 from tools.oracle.cluster import free_ports
 

@@ -7,7 +7,7 @@ from itertools import islice
 import pytest
 
 from compat_tests.install.walk_comparison import NOTHING, cases, compare
-from pykbroker.log.records import walk
+from pykbroker.broker.log.records import walk
 from pykbroker.record.batch import HEADER_SIZE
 from pykbroker.record.builder import build_batch
 

@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.own_broker, pytest.mark.linux, pytest.mark.timeout(180
 
 FLAGS = ("-O2", "-g", "-Wall", "-Wextra", "-Werror", "-fsanitize=address,undefined", "-fno-sanitize-recover=all")
 RUNTIMES = {"gcc": "libasan.so", "clang": f"libclang_rt.asan-{platform.machine()}.so"}
-TESTS = ("tests/log/records/test_walk.py", "tests/record/test_golden_batches.py")
+TESTS = ("tests/broker/log/records/test_walk.py", "tests/record/test_golden_batches.py")
 
 
 @pytest.mark.parametrize(

@@ -16,10 +16,13 @@ pytestmark = [pytest.mark.full, pytest.mark.own_broker, pytest.mark.timeout(TIME
 MODULES = ("trio", "crc32c", "zstandard", "cramjam", "cryptography", "jwt", "h11", "argcomplete", "xxhash", "regex")
 MODULES += ("psutil", "javaproperties", "dns")
 # Tasks, sockets, TLS, records, Avro, patterns, processes, properties files, and a broker with every codec.
-UNIT_TESTS = ("-m", "not slow", "tests/record", "tests/network", "tests/serde/test_avro.py")
-UNIT_TESTS += ("tests/coordinator/group/modern/test_xxh3.py", "tests/security/sasl/test_signed_tokens.py")
-UNIT_TESTS += ("tests/security/tls/test_distinguished_names.py", "tests/schemas/json_schema/test_patterns.py")
-UNIT_TESTS += ("tests/supervisor/test_status.py", "tests/config/test_properties.py")
+UNIT_TESTS = ("-m", "not slow", "tests/record", "tests/broker/network", "tests/workbench/serde/test_avro.py")
+UNIT_TESTS += ("tests/broker/coordinator/group/modern/test_xxh3.py", "tests/broker/security/sasl/test_signed_tokens.py")
+UNIT_TESTS += (
+    "tests/broker/security/tls/test_distinguished_names.py",
+    "tests/workbench/schemas/json_schema/test_patterns.py",
+)
+UNIT_TESTS += ("tests/workbench/supervisor/test_status.py", "tests/broker/config/test_properties.py")
 EVERY_CODEC = ("compat_tests/confluent/test_confluent.py::test_every_codec_round_trips",)
 
 

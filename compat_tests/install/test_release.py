@@ -24,12 +24,12 @@ from tools.environment import ROOT
 pytestmark = [pytest.mark.slow, pytest.mark.own_broker, pytest.mark.timeout(TIMEOUT_SECONDS)]
 
 TESTS_OF_RECORD_MODULES = (
-    "tests/handlers/broker/test_produce_in_turns.py",
-    "tests/log/records",
-    "tests/log/test_validator.py",
+    "tests/broker/handlers/broker/test_produce_in_turns.py",
+    "tests/broker/log/records",
+    "tests/broker/log/test_validator.py",
     "tests/record/test_damage.py",
     "tests/record/test_golden_batches.py",
-    "tests/replica/test_golden_produce.py",
+    "tests/broker/replica/test_golden_produce.py",
 )
 
 

@@ -9,7 +9,7 @@ import sys
 import time
 from collections.abc import Iterator
 
-from pykbroker.log.records import walk
+from pykbroker.broker.log.records import walk
 from pykbroker.record.batch import HEADER_SIZE
 from pykbroker.record.builder import build_batch
 

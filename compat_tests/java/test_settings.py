@@ -1,4 +1,4 @@
-"""Confirms with Kafka itself the accepted and rejected settings that tests/config expects of pykbroker."""
+"""Confirms with Kafka itself the accepted and rejected settings that tests/broker/config expects of pykbroker."""
 
 import subprocess
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from compat_tests.java.tools import OPTIONS
-from tests.config.verdicts import NODE, verdicts
+from tests.broker.config.verdicts import NODE, verdicts
 from tools.oracle.jars import jars
 
 

@@ -13,7 +13,7 @@ from kafka import KafkaProducer
 
 from compat_tests.manual.page import MANUAL
 from compat_tests.manual.person import SECONDS, Person
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.image.schema_registry.variables import PREFIX, read_settings
 from pykbroker.testing import KafkaBroker
 from pykbroker.text.release_option import VERSION_VARIABLE

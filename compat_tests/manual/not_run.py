@@ -33,7 +33,7 @@ NOT_RUN = (
         "why",
         "No rule has a diagnosis",
         "shows clients that the page does not run",
-        "tests/diagnostics/test_recent_clients.py::test_why_prints_the_account_and_keeps_its_exit_codes",
+        "tests/workbench/diagnostics/test_recent_clients.py::test_why_prints_the_account_and_keeps_its_exit_codes",
     ),
     NotRun(
         "ci",
@@ -99,13 +99,13 @@ NOT_RUN = (
         "running",
         "scrape_configs:",
         "needs Prometheus",
-        "tests/web/metrics/test_scrape.py::test_only_health_and_ready_need_no_token",
+        "tests/workbench/web/metrics/test_scrape.py::test_only_health_and_ready_need_no_token",
     ),
     NotRun(
         "security",
         "listener.name.secure.sasl.enabled.mechanisms=OAUTHBEARER",
         "part of a file; needs the keys of an identity provider",
-        "tests/security/sasl/test_signed_tokens.py::test_valid_token_is_accepted",
+        "tests/broker/security/sasl/test_signed_tokens.py::test_valid_token_is_accepted",
     ),
     NotRun(
         "speed",

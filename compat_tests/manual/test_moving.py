@@ -13,7 +13,7 @@ from compat_tests.confluent.settings import brokers_at
 from compat_tests.manual.page import MOVING, blocks, commands
 from compat_tests.manual.person import SECONDS, Person
 from compat_tests.manual.test_pages import consecutive_ports
-from pykbroker.config.definitions import OUR_DEFAULTS
+from pykbroker.broker.config.definitions import OUR_DEFAULTS
 from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.java, pytest.mark.own_broker, pytest.mark.timeout(3600)]

@@ -7,9 +7,9 @@ import pytest
 from confluent_kafka import Producer
 
 from compat_tests.mixed_cluster.real_nodes import STATIC, real_node
-from pykbroker.client import Client, admin
-from tests.registry.memory import optional, record
+from pykbroker.workbench.client import Client, admin
 from tests.support.http_broker import served
+from tests.workbench.registry.memory import optional, record
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.java]
 

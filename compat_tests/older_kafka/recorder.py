@@ -19,7 +19,7 @@ from compat_tests.older_kafka.transcript import Transcript, offered_versions
 from pykbroker.protocol.enums import ResourceType
 from tests.support import raw_client, waiting
 
-TEST_MODULES = ("tests.handlers.", "compat_tests.wire.test_", "tests.support.requests.")
+TEST_MODULES = ("tests.broker.handlers.", "compat_tests.wire.test_", "tests.support.requests.")
 WAIT_SECONDS = 2  # many tests wait for a state that an older release never reaches
 MAX_PARTITIONS = 200  # Kafka with ZooKeeper has no limit, and would run out of memory
 

@@ -13,9 +13,9 @@ from compat_tests.registry import orders
 from compat_tests.registry.orders import FORMATS, ORDER
 from pykbroker.cli.main import main
 from pykbroker.cli.scripts.formats import schema_registry
-from pykbroker.discovery.projects import BrokerProcess
-from pykbroker.discovery.running import RunningBroker
 from pykbroker.image import scripts
+from pykbroker.workbench.discovery.projects import BrokerProcess
+from pykbroker.workbench.discovery.running import RunningBroker
 
 pytestmark = pytest.mark.own_broker
 NAMES = {"AVRO": "avro", "JSON": "json-schema", "PROTOBUF": "protobuf"}

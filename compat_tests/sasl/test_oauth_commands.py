@@ -11,8 +11,8 @@ from compat_tests.cli.running import Commands
 from compat_tests.cluster.nodes import KafkaNode, properties_file
 from compat_tests.sasl.conftest import ALLOWED, OAUTH, settings
 from pykbroker.cli.client import client_config
-from pykbroker.client import Client, connection, tokens
 from pykbroker.image.scripts import main as script
+from pykbroker.workbench.client import Client, connection, tokens
 from tests.support.oauth_tokens import key_set, signed
 from tests.support.scripted_http import Request, reply, scripted
 from tools.oracle.cluster import HOST, free_ports

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from compat_tests.scripts.failure_steps import SETUP, STATES
 from compat_tests.scripts.transcript import VARYING, Run, run_steps
-from pykbroker.client import Client
+from pykbroker.workbench.client import Client
 from tests.support.waiting import eventually
 
 SETTINGS = {

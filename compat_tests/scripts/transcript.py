@@ -13,7 +13,7 @@ from confluent_kafka import Consumer
 
 from compat_tests.scripts.steps import ACTIVE_GROUP, SUBJECTS
 from pykbroker.cli.scripts import users
-from pykbroker.client import Client
+from pykbroker.workbench.client import Client
 from tests.support.golden_data import ROOT
 from tests.support.topic_logs import golden_directory
 

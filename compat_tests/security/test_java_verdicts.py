@@ -1,4 +1,4 @@
-"""Checks the tables of trust stores and principal rules in tests/security/tls against Kafka's own classes."""
+"""Checks the tables of trust stores and principal rules in tests/broker/security/tls against Kafka's own classes."""
 
 import socket
 import subprocess
@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from compat_tests.java.tools import command
-from tests.security.tls.rule_cases import RULES, class_rules
-from tests.security.tls.trust_cases import Case, cases, common_name, peer_context
+from tests.broker.security.tls.rule_cases import RULES, class_rules
+from tests.broker.security.tls.trust_cases import Case, cases, common_name, peer_context
 
 pytestmark = [pytest.mark.full, pytest.mark.java, pytest.mark.own_broker]
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from compat_tests.cli.running import PROGRAM
-from tests.security.tls.trust_cases import CA, SERVER_AUTH, issue, java_store, rsa_key, stored
+from tests.broker.security.tls.trust_cases import CA, SERVER_AUTH, issue, java_store, rsa_key, stored
 from tests.support.brokers import pykbroker
 from tools.oracle.cluster import free_ports
 

@@ -1,4 +1,4 @@
-"""Keeps the speed of the machine out of the verdicts. tests/shake/test_shake_table.py checks the real limits."""
+"""Keeps the speed of the machine out of the verdicts. test_shake_table.py in tests/ checks the real limits."""
 
 import pytest
 
@@ -19,4 +19,4 @@ def wide_margins(monkeypatch: pytest.MonkeyPatch) -> None:
         "mishaps.writes._MAX_BACKOFF_SECONDS": SECONDS,
     }
     for name, seconds in limits.items():
-        monkeypatch.setattr(f"pykbroker.shake.{name}", seconds)
+        monkeypatch.setattr(f"pykbroker.workbench.shake.{name}", seconds)

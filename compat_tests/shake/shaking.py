@@ -8,7 +8,7 @@ from collections.abc import Collection
 from pathlib import Path
 
 from compat_tests.shake.planted_bugs import Bug
-from pykbroker.shake.mishaps import NAMES
+from pykbroker.workbench.shake.mishaps import NAMES
 
 IS_COMPLETE = "PYKBROKER_SHAKES" in os.environ
 ROUNDS = range(int(os.environ.get("PYKBROKER_SHAKES", "1")))

@@ -15,16 +15,16 @@ from confluent_kafka.admin import AdminClient
 
 from compat_tests.shake.margins import wide_margins as wide_margins  # the fixture
 from compat_tests.testing.test_mishaps import member, read
-from pykbroker.project.service import Service
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
-from pykbroker.shake.mishaps import rebalance_mid_input
-from pykbroker.shake.observation import settling
-from pykbroker.shake.runs import run as shaken
-from pykbroker.shake.runs.operations import MishapState
-from pykbroker.shake.runs.service import declare_service
-from pykbroker.shake.runs.table import Ruling, decide
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.link import method
+from pykbroker.workbench.project.service import Service
+from pykbroker.workbench.shake.mishaps import rebalance_mid_input
+from pykbroker.workbench.shake.observation import settling
+from pykbroker.workbench.shake.runs import run as shaken
+from pykbroker.workbench.shake.runs.operations import MishapState
+from pykbroker.workbench.shake.runs.service import declare_service
+from pykbroker.workbench.shake.runs.table import Ruling, decide
 from tests.support.internal_operations import internal
 from tests.support.raw_client import RawClient
 from tests.support.waiting import eventually
@@ -168,10 +168,10 @@ def test_the_correct_service_gets_no_warning(baseline, mishap):
     ids=["written-twice", "never-written", "left-group", "skipped-input", "committed-unwritten"],
 )
 def test_a_bug_is_found_although_the_test_passes(baseline, monkeypatch, bug, mishap, kind, text, advice):
-    monkeypatch.setattr("pykbroker.shake.observation.settling.LOSS_SECONDS", 0.1)
-    monkeypatch.setattr("pykbroker.shake.observation.damage.RETURN_SECONDS", 0)
+    monkeypatch.setattr("pykbroker.workbench.shake.observation.settling.LOSS_SECONDS", 0.1)
+    monkeypatch.setattr("pykbroker.workbench.shake.observation.damage.RETURN_SECONDS", 0)
     if kind == "skipped-input":  # This group never commits again.
-        monkeypatch.setattr("pykbroker.shake.observation.settling.MAX_SECONDS", 0)
+        monkeypatch.setattr("pykbroker.workbench.shake.observation.settling.MAX_SECONDS", 0)
     test = {"left-group": when_evicted_after_a_bill, "skipped-input": when_resumed}.get(kind, when_consumed)
     outcome = observe(Billing(**bug), mishap, baseline, test=test)
     assert list(outcome.damage) == [kind]
@@ -259,7 +259,7 @@ def test_a_consumer_that_gives_up_before_it_can_learn_of_a_rebalance_is_only_lat
 
 
 def test_a_consumer_that_waits_for_the_initial_rebalance_delay_is_only_late(monkeypatch):
-    monkeypatch.setattr("pykbroker.shake.observation.facts.TIMEOUT_SECONDS", 0)
+    monkeypatch.setattr("pykbroker.workbench.shake.observation.facts.TIMEOUT_SECONDS", 0)
     has_polled, remove_members = Event(), rebalance_mid_input.remove_members
 
     async def remove_after_the_poll(*arguments):
@@ -270,7 +270,9 @@ def test_a_consumer_that_waits_for_the_initial_rebalance_delay_is_only_late(monk
     # The records stay held back, even if the join ends before the test looks at the state.
     monkeypatch.setattr(rebalance_mid_input.RebalanceMidInput, "is_over", False)
     joins = count()  # Each join has two requests, and only the return after the eviction is delayed.
-    monkeypatch.setattr("pykbroker.coordinator.group.classic.join.needs_kafkas_delay", lambda *_: next(joins) >= 2)
+    monkeypatch.setattr(
+        "pykbroker.broker.coordinator.group.classic.join.needs_kafkas_delay", lambda *_: next(joins) >= 2
+    )
     with KafkaBroker() as kafka:
         method(shaken.prepare_shaken_run)(kafka, "rebalance-mid-input seconds=600")
         kafka.produce("orders", "a")
@@ -285,7 +287,7 @@ def test_a_consumer_that_waits_for_the_initial_rebalance_delay_is_only_late(monk
 
 @pytest.mark.parametrize(("timeout_seconds", "is_only_late"), [(0.1, True), (600, False)])
 def test_a_pause_is_blamed_only_if_the_consumer_has_not_waited(monkeypatch, timeout_seconds, is_only_late):
-    monkeypatch.setattr("pykbroker.shake.observation.facts.TIMEOUT_SECONDS", timeout_seconds)
+    monkeypatch.setattr("pykbroker.workbench.shake.observation.facts.TIMEOUT_SECONDS", timeout_seconds)
     with KafkaBroker() as kafka:
         method(shaken.prepare_shaken_run)(kafka, "delivery-pause seconds=600")
         kafka.produce("orders", "a")
@@ -309,7 +311,7 @@ def test_a_failure_of_the_commit_of_close_is_excused(monkeypatch):
             assert method(shaken.find_damage)(kafka) == []
             return internal(kafka).mishap_state() if mishap else method(shaken.take_baseline)(kafka)
 
-    monkeypatch.setattr("pykbroker.shake.observation.history._CLOSE_SECONDS", SECONDS)
+    monkeypatch.setattr("pykbroker.workbench.shake.observation.history._CLOSE_SECONDS", SECONDS)
     assert "that of close()" in read_and_close("evict-before-commit", read_and_close(None, None)).excuse
 
 

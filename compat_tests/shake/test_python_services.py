@@ -9,7 +9,7 @@ import pytest
 from compat_tests.shake.planted_bugs import DECLARATIONS, IN_PYTHON, SERVICES
 from compat_tests.shake.shaking import IS_COMPLETE, ROUNDS, TIMEOUT, all_but, assert_all_shaken, left_out_for, run
 from compat_tests.shake.test_bug_shapes import CASES
-from pykbroker.shake.mishaps import NAMES
+from pykbroker.workbench.shake.mishaps import NAMES
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(2 * TIMEOUT)]
 # These take a few seconds each. The other mishaps wait for a heartbeat, or last 3 s.

@@ -16,7 +16,7 @@ from pykbroker.protocol.messages.streams_group_heartbeat import (
     TopicInfo,
     Topology,
 )
-from tests.handlers.broker.test_txn_offset_commit import new_group
+from tests.broker.handlers.broker.test_txn_offset_commit import new_group
 from tests.support.requests.asker import Topic
 from tests.support.requests.socket_asker import SocketAsker
 from tests.support.requests.transactions import LATER

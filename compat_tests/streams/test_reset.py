@@ -9,9 +9,9 @@ import pytest
 
 from compat_tests.streams.word_count import INPUT, OUTPUT, Application, running, say
 from pykbroker.cli.main import main
-from pykbroker.client import Client, offsets
 from pykbroker.ids import TopicPartition
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.client import Client, offsets
 from tools.oracle.jars import java
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.full, pytest.mark.java, pytest.mark.timeout(600)]

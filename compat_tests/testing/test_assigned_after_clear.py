@@ -9,8 +9,8 @@ import pytest
 from confluent_kafka import Consumer, TopicPartition
 from kafka import KafkaConsumer
 
-from pykbroker.admin.fetches import Fetches
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.fetches import Fetches
 from tests.support.waiting import eventually
 
 

@@ -13,12 +13,12 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from kafka import KafkaProducer
 from kafka.errors import InvalidTimestampError
 
-from pykbroker.admin.upgrade.observation import observe_removed
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.testing.container_settings import convert
 from pykbroker.testing.containers import KafkaContainer, RedpandaContainer
 from pykbroker.testing.link import method
 from pykbroker.testing.own_address import OwnAddress
+from pykbroker.workbench.admin.upgrade.observation import observe_removed
 
 pytestmark = pytest.mark.own_broker
 VERSION = "PYKBROKER_KAFKA_VERSION"

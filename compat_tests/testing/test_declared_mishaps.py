@@ -8,10 +8,10 @@ from kafka import KafkaConsumer
 from kafka import TopicPartition as Partition
 
 from compat_tests.testing.test_mishaps import SECONDS, bill, config, fill, member, read, send, stored
-from pykbroker.project.service import Service
-from pykbroker.shake.runs.service import declare_service
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.link import method
+from pykbroker.workbench.project.service import Service
+from pykbroker.workbench.shake.runs.service import declare_service
 from tests.support.internal_operations import internal
 from tests.support.waiting import eventually
 

@@ -6,12 +6,12 @@ from threading import Event
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from pykbroker.admin.records import transfer
-from pykbroker.admin.timing import markers
-from pykbroker.coordinator.transaction.marker_loop import MarkerLoop
-from pykbroker.shake.runs.operations import watch_for_mishaps
+from pykbroker.broker.coordinator.transaction.marker_loop import MarkerLoop
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.link import method
+from pykbroker.workbench.admin.records import transfer
+from pykbroker.workbench.admin.timing import markers
+from pykbroker.workbench.shake.runs.operations import watch_for_mishaps
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker

@@ -10,7 +10,7 @@ from confluent_kafka import Producer
 from kafka import KafkaProducer
 from kafka.errors import TopicAuthorizationFailedError
 
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.testing import KafkaBroker
 from tests.support.http_broker import served
 

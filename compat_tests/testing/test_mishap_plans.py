@@ -9,10 +9,10 @@ from compat_tests.shake.margins import wide_margins as wide_margins  # the fixtu
 from compat_tests.testing.test_mishaps import SECONDS, bill, fill, member, read, send
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
-from pykbroker.shake.mishaps import arrival_order
-from pykbroker.shake.runs.doubt import Doubt
-from pykbroker.shake.runs.table import Fact
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.shake.mishaps import arrival_order
+from pykbroker.workbench.shake.runs.doubt import Doubt
+from pykbroker.workbench.shake.runs.table import Fact
 from tests.support.internal_operations import internal
 from tests.support.raw_client import RawClient
 from tests.support.requests.socket_asker import SocketAsker

@@ -17,8 +17,8 @@ from kafka import KafkaConsumer
 from kafka import TopicPartition as Partition
 
 from compat_tests.shake.margins import wide_margins as wide_margins  # the fixture
-from pykbroker.shake.mishaps import NAMES
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.shake.mishaps import NAMES
 from tests.support.internal_operations import internal
 
 pytestmark = pytest.mark.own_broker
@@ -229,7 +229,7 @@ def test_an_evicted_member_cannot_commit_in_a_transaction(kafka):
 
 
 async def test_settling_waits_until_the_evicted_group_has_committed(kafka, monkeypatch):
-    monkeypatch.setattr("pykbroker.shake.observation.settling.MAX_SECONDS", 600)
+    monkeypatch.setattr("pykbroker.workbench.shake.observation.settling.MAX_SECONDS", 600)
     internal(kafka).inject_mishap("evict-before-commit")
     fill(kafka, values="a")
 
@@ -288,7 +288,7 @@ def test_a_loading_coordinator_rejects_one_commit(kafka):
 
 
 def test_a_rejected_async_commit_counts_as_consumed_while_the_member_stays(kafka, monkeypatch):
-    monkeypatch.setattr("pykbroker.shake.mishaps.coordinator_loading.RETRY_SECONDS", 0.05)
+    monkeypatch.setattr("pykbroker.workbench.shake.mishaps.coordinator_loading.RETRY_SECONDS", 0.05)
     internal(kafka).inject_mishap("coordinator-loading")
     fill(kafka, values="a")
     settings = {"group_id": "g", "auto_offset_reset": "earliest", "enable_auto_commit": False}
@@ -303,7 +303,7 @@ def test_a_rejected_async_commit_counts_as_consumed_while_the_member_stays(kafka
 
 def test_a_late_retry_of_a_rejected_commit_does_not_undo_the_next_one(kafka, monkeypatch):
     """librdkafka sends its asynchronous commits in this order."""
-    monkeypatch.setattr("pykbroker.shake.mishaps.coordinator_loading.RETRY_SECONDS", 0.05)
+    monkeypatch.setattr("pykbroker.workbench.shake.mishaps.coordinator_loading.RETRY_SECONDS", 0.05)
     internal(kafka).inject_mishap("coordinator-loading")
     fill(kafka, values="ab")
     with member(kafka) as consumer:

@@ -22,11 +22,11 @@ import pytest
 from confluent_kafka import Consumer
 from pyfakefs.fake_filesystem_unittest import Patcher
 
-from pykbroker.admin.local.options import Options
-from pykbroker.diagnostics.why_loop import LOG
-from pykbroker.node.shared_server import BrokerFailure
+from pykbroker.broker.node.shared_server import BrokerFailure
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.diagnostics.why_loop import LOG
 
 pytestmark = pytest.mark.own_broker
 # These only compute a path, and every library calls them.

@@ -46,7 +46,7 @@ def get_all_of_separate_node(node: Node) -> None:
 def _get_api(node: Node, statuses: list[int]) -> None:
     paths = node.request("/api/openapi.json")["paths"]
     routes = {path: [] for path, methods in paths.items() if "get" in methods}
-    routes |= node.evaluate("pykbroker.web.api.endpoint", _REQUIRED_PARAMETERS)
+    routes |= node.evaluate("pykbroker.workbench.web.api.endpoint", _REQUIRED_PARAMETERS)
     assert routes.keys() >= TEXTS.keys()
     kit = node.request("/api/kits", {}, [201])["id"]
     node.request("/api/wire/record", {"seconds": 60})
@@ -62,7 +62,7 @@ def _get_api(node: Node, statuses: list[int]) -> None:
 
 
 def _get_registry(node: Node) -> None:
-    paths = node.evaluate("pykbroker.registry.rest", "[path for path in _PATHS if 'GET' in _PATHS[path]]")
+    paths = node.evaluate("pykbroker.workbench.registry.rest", "[path for path in _PATHS if 'GET' in _PATHS[path]]")
     assert "subjects" in paths
     guid = node.request("/registry/subjects/orders-value/versions/1")["guid"]
     values = {"ids": 1, "versions": 1, "guids": guid}  # by the word before the placeholder

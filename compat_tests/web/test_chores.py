@@ -10,9 +10,9 @@ from playwright.sync_api import expect
 
 from compat_tests.web.schemas import register, register_orders
 from compat_tests.web.test_topics import offsets, press, submit, values
-from tests.schemas.avro.builders import logical, record
 from tests.support.http_broker import served
-from tests.web.test_topics import binary
+from tests.workbench.schemas.avro.builders import logical, record
+from tests.workbench.web.test_topics import binary
 
 pytestmark = pytest.mark.own_broker
 

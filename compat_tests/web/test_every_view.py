@@ -6,13 +6,13 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-import pykbroker.web
+import pykbroker.workbench.web
 from compat_tests.node.programs import install
 from compat_tests.web.schemas import register_orders
 from tests.support.http_broker import served
 
 pytestmark = pytest.mark.own_broker
-FOLDER = Path(pykbroker.web.__file__).parent / "page"
+FOLDER = Path(pykbroker.workbench.web.__file__).parent / "page"
 # The query of each view, and a text that it shows once it has its data.
 VIEWS = {
     "events": ("", "mailer"),

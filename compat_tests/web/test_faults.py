@@ -7,12 +7,12 @@ import trio
 from kafka import KafkaProducer
 from kafka.errors import KafkaError, PolicyViolationError
 
-from pykbroker.admin.faults.requests import requests
+from pykbroker.broker.config.parse import load
+from pykbroker.broker.node.loop_clock import LoopClock
 from pykbroker.cli.serve.own_broker import OwnBroker
-from pykbroker.config.parse import load
-from pykbroker.node.loop_clock import LoopClock
-from pykbroker.web.api.cluster.overview import overview
-from pykbroker.web.api.faults import list_faults, switch_off, switch_on
+from pykbroker.workbench.admin.faults.requests import requests
+from pykbroker.workbench.web.api.cluster.overview import overview
+from pykbroker.workbench.web.api.faults import list_faults, switch_off, switch_on
 from tests.support.http_broker import served
 from tests.support.waiting import eventually
 

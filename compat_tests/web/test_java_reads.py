@@ -12,8 +12,8 @@ from playwright.sync_api import expect
 
 from compat_tests.web.schemas import register
 from compat_tests.web.test_topics import offsets, press, submit
-from tests.serde.test_avro import record_type
 from tests.support.http_broker import served
+from tests.workbench.serde.test_avro import record_type
 from tools.oracle.jars import SMALL, jars
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.java]

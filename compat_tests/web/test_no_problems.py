@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.full, pytest.mark.own_broker]
 NONE_DETECTED = "No problem detected"
 WITH_A_FAILED_QUERY = """
 import runpy
-from pykbroker.diagnostics.why_loop import Why
+from pykbroker.workbench.diagnostics.why_loop import Why
 Why.query_errors = lambda self, since: ["a timeout"]
 runpy.run_module("pykbroker", run_name="__main__")
 """

@@ -14,7 +14,7 @@ from compat_tests.web.test_groups import RED, card
 from tests.support.group_clients import create, member, settings, stopped_group
 from tests.support.http_broker import served
 from tests.support.waiting import eventually
-from tests.web.test_transactions import begin, producer_of
+from tests.workbench.web.test_transactions import begin, producer_of
 
 pytestmark = pytest.mark.own_broker
 

@@ -11,9 +11,9 @@ from compat_tests.web.lifecycle.test_dialogs import choose_file
 from compat_tests.web.schemas import register
 from compat_tests.web.test_schemas import PROTO, create, open_editor, stored
 from compat_tests.web.test_topics import press, submit, values
-from pykbroker.serde import saved_topic
-from pykbroker.web.connection import MAX_BODY_BYTES
-from tests.web.test_topics import binary
+from pykbroker.workbench.serde import saved_topic
+from pykbroker.workbench.web.connection import MAX_BODY_BYTES
+from tests.workbench.web.test_topics import binary
 
 pytestmark = pytest.mark.own_broker
 

@@ -15,10 +15,10 @@ from playwright.sync_api import expect
 from pykbroker.record.batch import stamp
 from pykbroker.record.builder import build_batch
 from pykbroker.record.compression import Codec
-from pykbroker.serde import saved_topic
-from tests.serde.test_avro import DATUM, ORDER, SHOWN, encoded
+from pykbroker.workbench.serde import saved_topic
 from tests.support.http_broker import COMMAND, Served, served
-from tests.web.test_topics import binary
+from tests.workbench.serde.test_avro import DATUM, ORDER, SHOWN, encoded
+from tests.workbench.web.test_topics import binary
 
 pytestmark = pytest.mark.own_broker
 NAMES = (f"t{number}" for number in count())

@@ -9,7 +9,7 @@ from playwright.sync_api import expect
 
 from tests.support.group_clients import stopped_group
 from tests.support.waiting import eventually
-from tests.web.test_transactions import producer_of
+from tests.workbench.web.test_transactions import producer_of
 
 pytestmark = pytest.mark.own_broker
 

@@ -9,7 +9,7 @@ from playwright.sync_api import expect
 
 from tests.support.kit_client import produce
 from tests.support.waiting import eventually
-from tests.web.test_wire import connect, rows
+from tests.workbench.web.test_wire import connect, rows
 
 pytestmark = pytest.mark.own_broker
 

@@ -21,8 +21,8 @@ pytestmark = [pytest.mark.windows, pytest.mark.own_broker, pytest.mark.timeout(S
 # These run on Linux too. Add only quick ones: Wine opens files up to 20 times more slowly.
 UNIT_TESTS = (
     "tests/system",
-    "tests/config/sources/test_backslashes.py",
-    "tests/node/test_windows_names.py",
+    "tests/broker/config/sources/test_backslashes.py",
+    "tests/broker/node/test_windows_names.py",
     "tests/testing/test_kafka_broker.py",
     "tests/testing/test_waits.py",
 )

@@ -1,4 +1,4 @@
-"""Runs the tests of tests/handlers over a socket. With --oracle, Apache Kafka confirms their expected responses."""
+"""Runs the tests of tests/broker/handlers over a socket. With --oracle, Apache Kafka confirms their responses."""
 
 from collections.abc import Iterator
 

@@ -19,7 +19,7 @@ from pykbroker.protocol.messages.offset_commit import (
 from pykbroker.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest
 from pykbroker.protocol.messages.streams_group_heartbeat import StreamsGroupHeartbeatRequest, Subtopology, Topology
 from pykbroker.protocol.messages.sync_group import SyncGroupRequest
-from tests.handlers.broker.test_txn_offset_commit import new_group
+from tests.broker.handlers.broker.test_txn_offset_commit import new_group
 from tests.support.requests.asker import Topic
 from tests.support.requests.cluster_asker import unique
 from tests.support.requests.socket_asker import SocketAsker

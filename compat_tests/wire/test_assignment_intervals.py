@@ -8,7 +8,7 @@ import pytest
 from pykbroker.protocol.error_codes import ErrorCode as E
 from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from pykbroker.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest
-from tests.handlers.broker.test_txn_offset_commit import new_group
+from tests.broker.handlers.broker.test_txn_offset_commit import new_group
 from tests.support.requests.asker import Topic
 from tests.support.requests.configs import BROKER, DELETE, DONE, GROUP, SET, entries, incremental
 from tests.support.requests.socket_asker import SocketAsker

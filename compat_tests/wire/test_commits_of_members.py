@@ -31,7 +31,7 @@ from pykbroker.protocol.messages.streams_group_heartbeat import (
     Topology,
 )
 from pykbroker.protocol.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
-from tests.handlers.broker.test_txn_offset_commit import new_group
+from tests.broker.handlers.broker.test_txn_offset_commit import new_group
 from tests.support.requests.asker import Topic
 from tests.support.requests.socket_asker import SocketAsker
 from tests.support.requests.transactions import LATER, begun

@@ -1,7 +1,7 @@
-"""Runs the tests of tests/handlers/broker over a socket, and adds one that needs a real fsync."""
+"""Runs the tests of tests/broker/handlers/broker over a socket, and adds one that needs a real fsync."""
 
-from tests.handlers.broker.test_dead_letters import *  # noqa: F403
-from tests.handlers.broker.test_dead_letters import taken
+from tests.broker.handlers.broker.test_dead_letters import *  # noqa: F403
+from tests.broker.handlers.broker.test_dead_letters import taken
 from tests.support.requests.configs import DONE, TOPIC
 from tests.support.requests.dead_letters import DeadLetters, alter
 from tests.support.requests.share_member import REJECT

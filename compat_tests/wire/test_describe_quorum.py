@@ -1,9 +1,9 @@
-"""Runs the tests of the same name in tests/handlers/controller over a socket."""
+"""Runs the tests of the same name in tests/broker/handlers/controller over a socket."""
 
 import pytest
 
 from pykbroker.clock import SystemClock
-from tests.handlers.controller.test_describe_quorum import *  # noqa: F403
+from tests.broker.handlers.controller.test_describe_quorum import *  # noqa: F403
 
 
 @pytest.fixture

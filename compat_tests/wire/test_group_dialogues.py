@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 import trio
 
-from tests.coordinator.group.dialogues import SETTINGS
-from tests.coordinator.group.record_dialogues import record
-from tests.coordinator.group.recorded import ANSWERS
+from tests.broker.coordinator.group.dialogues import SETTINGS
+from tests.broker.coordinator.group.record_dialogues import record
+from tests.broker.coordinator.group.recorded import ANSWERS
 from tests.support.brokers import pykbroker
 
 pytestmark = pytest.mark.own_broker

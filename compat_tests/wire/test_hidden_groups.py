@@ -1,8 +1,8 @@
-"""Runs the tests of tests/handlers/broker over a socket, and adds one that needs background work in the broker."""
+"""Runs the tests of tests/broker/handlers over a socket, and adds one that needs background work in the broker."""
 
 from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
-from tests.handlers.broker.test_hidden_groups import *  # noqa: F403
-from tests.handlers.broker.test_hidden_groups import GROUP, OP, TOPIC, group_with_offsets
+from tests.broker.handlers.broker.test_hidden_groups import *  # noqa: F403
+from tests.broker.handlers.broker.test_hidden_groups import GROUP, OP, TOPIC, group_with_offsets
 from tests.support.requests.cluster_asker import unique
 from tests.support.requests.group_requests import MEMBER
 from tests.support.requests.restricted import Acl, Restricted

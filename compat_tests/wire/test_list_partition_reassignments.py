@@ -1,3 +1,3 @@
-"""Runs the tests of the same name in tests/handlers/controller over a socket."""
+"""Runs the tests of the same name in tests/broker/handlers/controller over a socket."""
 
-from tests.handlers.controller.test_list_partition_reassignments import *  # noqa: F403
+from tests.broker.handlers.controller.test_list_partition_reassignments import *  # noqa: F403

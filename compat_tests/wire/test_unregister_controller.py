@@ -1,7 +1,7 @@
-"""Runs the tests of the same name in tests/handlers/controller over a socket."""
+"""Runs the tests of the same name in tests/broker/handlers/controller over a socket."""
 
 import pytest
 
-from tests.handlers.controller.test_unregister_controller import *  # noqa: F403
+from tests.broker.handlers.controller.test_unregister_controller import *  # noqa: F403
 
 pytestmark = pytest.mark.since_4_4

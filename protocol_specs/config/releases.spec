@@ -3,7 +3,7 @@
 # A release also accepts everything that 4.4 accepts, so newer configs are listed only for the report of
 # --kafka-versions, at the end. Narrower ranges are not listed. Neither are the old defaults that would turn off or
 # retune pykbroker's coordinators and metadata log. Old values that pykbroker cannot run with are in
-# pykbroker/config/sources/old_values.py.
+# pykbroker/broker/config/sources/old_values.py.
 
 config broker until 4.2
 group.share.enable boolean = false internal inert (removed)

@@ -101,7 +101,7 @@ def _run(options: Namespace) -> int:
 def _no_supervisor_advice() -> str:
     """Returns the advice to print if no supervisor runs. Other running clusters are only listed, not contacted."""
     from pykbroker.cli.serve.directories import shown
-    from pykbroker.supervisor.socket_path import listening
+    from pykbroker.workbench.supervisor.socket_path import listening
 
     others = [f"--data-dir {shown(directory)}" for directory in listening()]
     if others:
@@ -116,7 +116,7 @@ def _show(answer: dict[str, Any], options: Namespace) -> int:
     elif error:
         print(f"pykbroker cluster: {error}", file=sys.stderr)
     elif options.command == "status":
-        from pykbroker.supervisor.status import as_text
+        from pykbroker.workbench.supervisor.status import as_text
 
         print("\n".join(as_text(answer)))
     return BROKEN if error else 0
@@ -124,7 +124,7 @@ def _show(answer: dict[str, Any], options: Namespace) -> int:
 
 def ask(directory: str, command: str, broker: int | None = None) -> dict[str, Any]:
     """Sends a command to the supervisor and returns its response, which has "error" on failure. Raises OSError."""
-    from pykbroker.supervisor import socket_path
+    from pykbroker.workbench.supervisor import socket_path
 
     request = {"command": command} if broker is None else {"command": command, "broker": broker}
     with socket_path.connect(directory) as connection:

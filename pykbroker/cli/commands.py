@@ -42,7 +42,7 @@ COMMANDS = {
     "status": "cli.background.commands:status",
     "logs": "cli.background.commands:logs",
     "env": "cli.background.commands:env",
-    "demo": "demo.main:main",
+    "demo": "workbench.demo.main:main",
     "run": "cli.run.main:main",
     "kits": "cli.kits:main",
     "sdk": "cli.sdk:main",

@@ -89,7 +89,7 @@ def _values(command: str, option: str, parsed_args: Namespace, prefix: str = "",
     elif option in ("offset", "to"):
         words = ["start", "end"]
     elif option in ("set", "unset"):
-        from pykbroker.config.definitions import TOPIC
+        from pykbroker.broker.config.definitions import TOPIC
 
         words = [f"{name}=" if option == "set" else name for name in TOPIC]
     elif option == "names":

@@ -23,13 +23,13 @@ def parser() -> Parser:
 
 def main(arguments: list[str]) -> int:
     options = parser().parse_args(arguments)
-    from pykbroker.admin.local.options import Options
+    from pykbroker.broker.config.errors import ConfigError
+    from pykbroker.broker.log.descriptors import raise_limit
+    from pykbroker.broker.node.shared_server import StartError
+    from pykbroker.broker.observability import line_writer, log_setup
     from pykbroker.cli.run.once import Setup, serving
-    from pykbroker.config.errors import ConfigError
-    from pykbroker.kit_server.kit_projects import KitProjects
-    from pykbroker.log.descriptors import raise_limit
-    from pykbroker.node.shared_server import StartError
-    from pykbroker.observability import line_writer, log_setup
+    from pykbroker.workbench.admin.local.options import Options
+    from pykbroker.workbench.kit_server.kit_projects import KitProjects
 
     log_setup.configure(options.log_level)
     line_writer.unblock()  # the test process may never read standard error
@@ -40,7 +40,7 @@ def main(arguments: list[str]) -> int:
         for line in projects.ignored:
             line_writer.say(line, sys.stderr)
         if path:
-            from pykbroker.admin.local.project import kit_project
+            from pykbroker.workbench.admin.local.project import kit_project
 
             line_writer.say("\n".join(kit_project(path).notices), sys.stderr)
     except ConfigError as error:

@@ -16,11 +16,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from pykbroker import system
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.properties import parse_properties
-from pykbroker.config.sources.environment import settings as broker_settings
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.properties import parse_properties
+from pykbroker.broker.config.sources.environment import settings as broker_settings
+from pykbroker.broker.log.directory.log_dir import LOCK, DirectoryLock, LogDirError, has_zookeeper_data
 from pykbroker.image.mounts import anonymous_volumes, is_read_only, mount_point_of, mount_points
-from pykbroker.log.directory.log_dir import LOCK, DirectoryLock, LogDirError, has_zookeeper_data
 
 VOLUME = Path("/var/lib/kafka/data")  # see the Dockerfile
 WURSTMEISTERS = Path("/kafka")

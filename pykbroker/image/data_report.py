@@ -11,10 +11,10 @@ from collections.abc import Mapping
 from glob import glob
 from pathlib import Path
 
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.log.directory.log_dir import has_zookeeper_data
 from pykbroker.image import data_directory, mounts
 from pykbroker.image.data_directory import META, has_data, warn
-from pykbroker.log.directory.log_dir import has_zookeeper_data
 
 _EDIT, _DOWN = "`docker compose up` after an edit", "`docker compose down`"
 

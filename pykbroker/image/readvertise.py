@@ -14,9 +14,9 @@ from logging import getLogger
 from threading import Event, Thread
 from typing import NoReturn
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.sources.setting import COMMAND_LINE
-from pykbroker.observability import line_writer
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.sources.setting import COMMAND_LINE
+from pykbroker.broker.observability import line_writer
 from pykbroker.system.processes import unix_socket
 
 LOG = getLogger("pykbroker.broker")

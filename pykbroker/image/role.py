@@ -9,7 +9,7 @@ ZooKeeper on port 2181, without the admin server, and logs that.
 import sys
 from collections.abc import Mapping
 
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.image import schema_registry, zookeeper
 
 BROKER, ZOOKEEPER, REGISTRY = "broker", "zookeeper", "schema-registry"

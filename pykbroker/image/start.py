@@ -24,7 +24,7 @@ def main(script: str, arguments: list[str]) -> int:
     """Starts the service. `script` is the name of the link to tools/image/run that was called."""
     # PID 1 ignores signals without a handler, and the services install their handlers only later.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-    from pykbroker.config.errors import ConfigError
+    from pykbroker.broker.config.errors import ConfigError
     from pykbroker.system.exit_codes import MISUSED
 
     try:
@@ -73,9 +73,9 @@ def _server_options(script: str, arguments: list[str]) -> "Namespace":
 
 def _run_broker(script: str, arguments: list[str], *, is_guessed: bool) -> int:
     """Runs `pykbroker serve` with the image's settings. Raises ConfigError."""
+    from pykbroker.broker.config.sources.hosts import OWN_NETWORK_VARIABLE
     from pykbroker.cli import main as cli
     from pykbroker.cli.background.presence import Presence
-    from pykbroker.config.sources.hosts import OWN_NETWORK_VARIABLE
     from pykbroker.image.own_name import is_on_host_network
     from pykbroker.image.settings import prepare
 

@@ -5,7 +5,7 @@ import subprocess
 import sys
 from collections.abc import Mapping, MutableMapping
 
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.text.addresses import split_address
 
 HOST_PLACEHOLDER = "_{HOSTNAME_COMMAND}"

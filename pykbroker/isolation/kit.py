@@ -2,6 +2,7 @@
 
 import logging
 import os
+import re
 import sys
 from collections.abc import Callable
 from contextlib import suppress
@@ -47,12 +48,17 @@ def directed_to_kit(text: str) -> str:
     return text if (use := KIT.get()) is None else use.direct(text)
 
 
+def logger_name(module: str) -> str:
+    """Returns the name of a module's logger. Users configure these names, so they leave out the part's folder."""
+    return re.sub(r"^pykbroker\.(broker|workbench)\.", "pykbroker.", module)
+
+
 def get_logger(name: str) -> logging.Logger:
     """Returns the standard logger. In a kit, it prints the errors of the application's logging instead of raising them.
 
     They come from handlers, filters and record factories, or from a mock of a function that LogRecord calls.
     """
-    logger = logging.getLogger(name)
+    logger = logging.getLogger(name := logger_name(name))
     if "handle" not in vars(logger):
         # The methods are looked up for each call, because libraries patch the class.
         def make_record(*arguments: Any, **named: Any) -> object:

@@ -1,7 +1,7 @@
 """A fast hand-written encoder for offset commit records, the group coordinator's most frequent write.
 
 Tests compare it with the generated codec (tests/protocol/test_fast_offset_record.py) and with Kafka's bytes
-(tests/coordinator/test_log_records.py).
+(tests/broker/coordinator/test_log_records.py).
 """
 
 from functools import lru_cache

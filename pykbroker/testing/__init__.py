@@ -28,22 +28,22 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from pykbroker.admin.acls.least import Acl, NeededAcls
-    from pykbroker.admin.client_settings import ClientCertificate
-    from pykbroker.admin.faults.exchange import Request
-    from pykbroker.admin.faults.match import RuleOptions
-    from pykbroker.admin.topics import Topic
-    from pykbroker.config.errors import ConfigError
-    from pykbroker.diagnostics.event import Event
+    from pykbroker.broker.config.errors import ConfigError
+    from pykbroker.broker.node.shared_server import BrokerFailure, StartError
     from pykbroker.errors import KafkaError
-    from pykbroker.node.shared_server import BrokerFailure, StartError
     from pykbroker.protocol.apis import ApiKey
     from pykbroker.protocol.error_codes import ErrorCode
-    from pykbroker.serde.record import Record
     from pykbroker.testing.api.fault import AsyncFault, Fault
     from pykbroker.testing.api.timing import KafkaClock
     from pykbroker.testing.kafka_broker import AsyncKafkaBroker, KafkaBroker
     from pykbroker.testing.plugin import kafka_fixture
+    from pykbroker.workbench.admin.acls.least import Acl, NeededAcls
+    from pykbroker.workbench.admin.client_settings import ClientCertificate
+    from pykbroker.workbench.admin.faults.exchange import Request
+    from pykbroker.workbench.admin.faults.match import RuleOptions
+    from pykbroker.workbench.admin.topics import Topic
+    from pykbroker.workbench.diagnostics.event import Event
+    from pykbroker.workbench.serde.record import Record
 
 __all__ = [
     "Acl",
@@ -70,25 +70,25 @@ __all__ = [
 if sys.modules.get("pytest") or find_spec("pytest"):
     __all__ += ["kafka_fixture"]
 _PLACES = {
-    "Acl": "admin.acls.least",
+    "Acl": "workbench.admin.acls.least",
     "ApiKey": "protocol.apis",
     "AsyncFault": "testing.api.fault",
     "AsyncKafkaBroker": "testing.kafka_broker",
-    "BrokerFailure": "node.shared_server",
-    "ClientCertificate": "admin.client_settings",
-    "ConfigError": "config.errors",
+    "BrokerFailure": "broker.node.shared_server",
+    "ClientCertificate": "workbench.admin.client_settings",
+    "ConfigError": "broker.config.errors",
     "ErrorCode": "protocol.error_codes",
-    "Event": "diagnostics.event",
+    "Event": "workbench.diagnostics.event",
     "Fault": "testing.api.fault",
     "KafkaBroker": "testing.kafka_broker",
     "KafkaClock": "testing.api.timing",
     "KafkaError": "errors",
-    "NeededAcls": "admin.acls.least",
-    "Record": "serde.record",
-    "Request": "admin.faults.exchange",
-    "RuleOptions": "admin.faults.match",
-    "StartError": "node.shared_server",
-    "Topic": "admin.topics",
+    "NeededAcls": "workbench.admin.acls.least",
+    "Record": "workbench.serde.record",
+    "Request": "workbench.admin.faults.exchange",
+    "RuleOptions": "workbench.admin.faults.match",
+    "StartError": "broker.node.shared_server",
+    "Topic": "workbench.admin.topics",
     "kafka_fixture": "testing.plugin",
 }
 

@@ -3,12 +3,12 @@
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.known_names import KAFKA_VERSION, definition_of, is_effective_without_definition
-from pykbroker.config.listeners import client_listeners
-from pykbroker.config.parse import load
-from pykbroker.config.sources.java_options import JAAS_FILE, system_properties
-from pykbroker.config.values import checked_release
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.known_names import KAFKA_VERSION, definition_of, is_effective_without_definition
+from pykbroker.broker.config.listeners import client_listeners
+from pykbroker.broker.config.parse import load
+from pykbroker.broker.config.sources.java_options import JAAS_FILE, system_properties
+from pykbroker.broker.config.values import checked_release
 from pykbroker.text.release_option import VERSION_VARIABLE
 
 HOST = "localhost"

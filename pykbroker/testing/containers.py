@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, NoReturn, Self
 
-from pykbroker.config.values import checked_release
+from pykbroker.broker.config.values import checked_release
 from pykbroker.testing.container_settings import HOST, convert, version_in
 from pykbroker.text.addresses import port_of
 

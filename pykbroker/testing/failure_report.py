@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterator, Mapping
 from inspect import getattr_static
 from traceback import walk_tb
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.loggers import PACKAGE
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.loggers import PACKAGE
 from pykbroker.testing import forks
 from pykbroker.testing.link import Face
 from pykbroker.testing.running import LAST_REPORTS, RUNNING, report_of

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 
-from pykbroker.network.open_sockets import OPEN_SOCKETS
+from pykbroker.broker.network.open_sockets import OPEN_SOCKETS
 from pykbroker.system.processes import descriptors_below
 from pykbroker.testing.loop_thread import LoopThread
 

@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable
 from functools import wraps
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
-from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.testing.aio import IS_WORKER
 from pykbroker.testing.loop_thread import running_loop
+from pykbroker.workbench.admin.local.cluster import LocalCluster
 
 P = ParamSpec("P")
 T = TypeVar("T")

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 
 import trio
 
-from pykbroker.config import loggers
+from pykbroker.broker.config import loggers
 from pykbroker.testing.monkey_patching import Signal, patching_library
 
 T = TypeVar("T")

@@ -7,9 +7,9 @@ import atexit
 import os
 import sys
 
-from pykbroker.admin.notices.operations import labelled, notices
-from pykbroker.node.shared_server import BrokerFailure
+from pykbroker.broker.node.shared_server import BrokerFailure
 from pykbroker.testing.link import Face, method
+from pykbroker.workbench.admin.notices.operations import labelled, notices
 
 _UNREPORTED: dict[Face, str] = {}  # the running brokers, each with the pytest test that has started it
 _LINES: list[str] = []

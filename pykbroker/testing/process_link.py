@@ -5,30 +5,30 @@ import inspect
 from importlib import import_module
 from typing import cast
 
-from pykbroker.admin import client_settings, lifecycle
-from pykbroker.admin.catalog import entry_of, import_operations
-from pykbroker.admin.json_values import to_json
-from pykbroker.admin.local.options import Options
 from pykbroker.testing.link import Operation, P, T
 from pykbroker.testing.remote import pool
 from pykbroker.testing.remote.lease import lease_child
+from pykbroker.workbench.admin import client_settings, lifecycle
+from pykbroker.workbench.admin.catalog import entry_of, import_operations
+from pykbroker.workbench.admin.json_values import to_json
+from pykbroker.workbench.admin.local.options import Options
 
 # The modules that methods of KafkaBroker and Record import on first use.
 _LAZY_MODULES = (
-    "registry.transfer.files",
-    "registry.transfer.registration",
-    "schemas.avro.schema",
-    "schemas.json_schema.schema",
-    "schemas.protobuf.schema",
-    "serde.decoding",
-    "serde.csv_file",
-    "serde.dumps.decoded",
-    "serde.dumps.handwritten",
-    "serde.dumps.reader",
-    "serde.filtering.field_filter",
-    "serde.input_file",
-    "serde.schema_file",
-    "serde.schema_records",
+    "workbench.registry.transfer.files",
+    "workbench.registry.transfer.registration",
+    "workbench.schemas.avro.schema",
+    "workbench.schemas.json_schema.schema",
+    "workbench.schemas.protobuf.schema",
+    "workbench.serde.decoding",
+    "workbench.serde.csv_file",
+    "workbench.serde.dumps.decoded",
+    "workbench.serde.dumps.handwritten",
+    "workbench.serde.dumps.reader",
+    "workbench.serde.filtering.field_filter",
+    "workbench.serde.input_file",
+    "workbench.serde.schema_file",
+    "workbench.serde.schema_records",
     "testing.failure_report",
 )
 

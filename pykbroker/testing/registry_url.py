@@ -2,9 +2,9 @@
 
 from importlib import import_module
 
-from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.operation import operation
-from pykbroker.pending import in_thread
+from pykbroker.broker.pending import in_thread
+from pykbroker.workbench.admin.cluster import Cluster
+from pykbroker.workbench.admin.operation import operation
 
 
 @operation
@@ -12,5 +12,5 @@ async def schema_registry_url(cluster: Cluster) -> str:
     """Returns the URL of the schema registry on a loopback port of its own, which the first call opens.
 
     From another machine, use the path /registry of the HTTP port, or /api/kits/ID/registry for a fresh kit."""
-    loopback = await in_thread(lambda: import_module("pykbroker.web.registry.loopback"))
+    loopback = await in_thread(lambda: import_module("pykbroker.workbench.web.registry.loopback"))
     return str(await loopback.serve_on_loopback(cluster))

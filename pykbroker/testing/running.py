@@ -6,10 +6,10 @@ import sys
 from collections import deque
 from typing import Protocol
 
-from pykbroker.admin.local.options import Options
-from pykbroker.admin.report import report
 from pykbroker.testing import notices
 from pykbroker.testing.link import Face, method
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.admin.report import report
 
 
 class Watcher(Protocol):

@@ -6,15 +6,15 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
 
-from pykbroker.admin.json_values import shape_of, to_json
-from pykbroker.admin.local.options import Options
-from pykbroker.admin.upgrade.observation import Observation, observe_removed
-from pykbroker.admin.upgrade.summary import fails_run, read_versions, summary
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.testing.link import Face, method
 from pykbroker.testing.private_parts import end_fixture, fixture_definitions
 from pykbroker.testing.running import RUNNING, WATCHERS
 from pykbroker.text import words
+from pykbroker.workbench.admin.json_values import shape_of, to_json
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.admin.upgrade.observation import Observation, observe_removed
+from pykbroker.workbench.admin.upgrade.summary import fails_run, read_versions, summary
 
 if TYPE_CHECKING:
     from pytest import TerminalReporter  # noqa: PT013  # only pytest 8.4 and later export it

@@ -7,15 +7,15 @@ from pathlib import Path
 
 import trio
 
-from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.log.files import Files
+from pykbroker.broker.metadata.features import KRAFT_VERSION, default_levels, highest_metadata_version
+from pykbroker.broker.node.broker import Broker
+from pykbroker.broker.node.controller_node import ControllerNode
+from pykbroker.broker.node.loop_clock import LoopClock
+from pykbroker.broker.raft.formatting import Formatter
+from pykbroker.broker.raft.quorum.dynamic_voters import DynamicVoter
 from pykbroker.ids import Uuid
-from pykbroker.log.files import Files
-from pykbroker.metadata.features import KRAFT_VERSION, default_levels, highest_metadata_version
-from pykbroker.node.broker import Broker
-from pykbroker.node.controller_node import ControllerNode
-from pykbroker.node.loop_clock import LoopClock
-from pykbroker.raft.formatting import Formatter
-from pykbroker.raft.quorum.dynamic_voters import DynamicVoter
 from tools.oracle.cluster import free_ports
 
 LEADER, VOTER, OBSERVER, BROKER, OTHER_BROKER = NODES = 1, 2, 3, 11, 12

@@ -10,9 +10,9 @@ from contextlib import ExitStack
 
 import pytest
 
-from pykbroker.controller.apis import SERVED_BY_CONTROLLER
-from pykbroker.dispatch.responses import error_message
-from pykbroker.dispatch.served import ALL_APIS, ServedApi
+from pykbroker.broker.controller.apis import SERVED_BY_CONTROLLER
+from pykbroker.broker.dispatch.responses import error_message
+from pykbroker.broker.dispatch.served import ALL_APIS, ServedApi
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.apis import API_TABLE, ApiInfo, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode

@@ -5,15 +5,15 @@ from pathlib import Path
 import pytest
 import trio
 
+from pykbroker.broker.security.sasl import client as sasl
+from pykbroker.broker.security.sasl.jaas import LoginModule
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from pykbroker.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
 from pykbroker.protocol.messages.sasl_handshake import SaslHandshakeRequest
-from pykbroker.security.sasl import client as sasl
-from pykbroker.security.sasl.jaas import LoginModule
 from tests.authorization import names
 from tests.authorization.resources import log_in
 from tests.authorization.settings import settings
-from tests.node.test_broker import running
+from tests.broker.node.test_broker import running
 from tests.support.disk.manifests import check_security
 from tests.support.raw_client import RawClient
 from tests.support.topic_logs import golden_directory

@@ -16,7 +16,7 @@ from tests.authorization.interview import interview
 from tests.authorization.questions import LEFT_OUT
 from tests.authorization.settings import settings
 from tests.authorization.verdicts import codes
-from tests.node.test_broker import running
+from tests.broker.node.test_broker import running
 from tests.support.golden_data import golden_lines
 
 # These APIs never deny a request. They filter the response by the user's permissions.

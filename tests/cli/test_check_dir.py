@@ -10,18 +10,18 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.log.directory.stored_partitions import partitions_with_records
+from pykbroker.broker.metadata.image import MetadataImage
+from pykbroker.broker.node.stray_partitions import describe_strays
 from pykbroker.cli.offline.check_dir import main
-from pykbroker.log.directory.stored_partitions import partitions_with_records
-from pykbroker.metadata.image import MetadataImage
-from pykbroker.node.stray_partitions import describe_strays
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from pykbroker.protocol.metadata_records import frame_record
 from pykbroker.protocol.persisted.metadata.remove_topic_record import RemoveTopicRecord
 from pykbroker.record.builder import SimpleRecord, build_batch
-from tests.log.inspection.checking import flip
-from tests.log.inspection.test_lock import answer, broker
-from tests.node.recovering_cluster import BROKER, cluster_in
-from tests.node.test_broker import Client, create, produce, running
+from tests.broker.log.inspection.checking import flip
+from tests.broker.log.inspection.test_lock import answer, broker
+from tests.broker.node.recovering_cluster import BROKER, cluster_in
+from tests.broker.node.test_broker import Client, create, produce, running
 from tests.support.topic_logs import golden_directory
 
 Run = Callable[..., tuple[int, list[str], str]]

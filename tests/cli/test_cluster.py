@@ -13,7 +13,7 @@ import pytest
 
 from pykbroker.cli.main import main
 from pykbroker.cli.serve.directories import shared_directory
-from pykbroker.supervisor import socket_path
+from pykbroker.workbench.supervisor import socket_path
 
 STATUS = {
     "cluster_id": "c",

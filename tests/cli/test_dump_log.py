@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from pykbroker.cli.offline.dump_log import main
-from tests.log.inspection.checking import flip
+from tests.broker.log.inspection.checking import flip
 from tests.support.topic_logs import golden_directory
 
 Run = Callable[..., tuple[int, list[str], str]]

@@ -140,4 +140,10 @@ def test_help_does_not_import_slow_modules(command: str) -> None:
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60, check=True)
     assert "usage: pykbroker" in done.stdout
     loaded = set(done.stdout.splitlines()[-1].split())
-    assert not loaded & {"trio", "pykbroker.config.definitions", "pykbroker.node.broker", "asyncio", "subprocess"}
+    assert not loaded & {
+        "trio",
+        "pykbroker.broker.config.definitions",
+        "pykbroker.broker.node.broker",
+        "asyncio",
+        "subprocess",
+    }

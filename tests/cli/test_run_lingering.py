@@ -5,10 +5,10 @@ from collections import Counter
 
 import pytest
 
-from pykbroker.admin.local.options import Options
 from pykbroker.cli.run.named_kits import RunKits
 from pykbroker.cli.run.once import Setup
 from pykbroker.cli.run.shaken_run import Yardstick, run_unattended
+from pykbroker.workbench.admin.local.options import Options
 from tests.cli import test_run_shake_kits
 from tests.cli.test_run_shake_kits import ONE_MISHAP, Command
 from tests.cli.test_run_suite import named

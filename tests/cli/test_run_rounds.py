@@ -10,11 +10,11 @@ from pykbroker.cli.run.once import Outcome
 from pykbroker.cli.run.reported import Expected, Output, Reported
 from pykbroker.cli.run.rounds import NO_RESULT, NOT_REPEATED, Rounds, Seen, Start
 from pykbroker.cli.run.shaken_run import Run
-from pykbroker.kit_server.fresh_kits import KitTestResult
-from pykbroker.shake.judge import Judging, judge
-from pykbroker.shake.runs.operations import MishapState
-from pykbroker.shake.runs.plan import MishapPlan
-from pykbroker.shake.runs.table import Fact
+from pykbroker.workbench.kit_server.fresh_kits import KitTestResult
+from pykbroker.workbench.shake.judge import Judging, judge
+from pykbroker.workbench.shake.runs.operations import MishapState
+from pykbroker.workbench.shake.runs.plan import MishapPlan
+from pykbroker.workbench.shake.runs.table import Fact
 
 MISHAPS = [f"mishap-{number}" for number in range(14)]
 STATUSES = {None: "passed", "later": "passed", "fail": "failed", "bail": "failed", "stop": "failed", "skip": "skipped"}

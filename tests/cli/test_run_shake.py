@@ -8,9 +8,9 @@ import sys
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.shake.mishaps import NAMES
 from pykbroker.system import foreground
 from pykbroker.system.process_tree import tree
+from pykbroker.workbench.shake.mishaps import NAMES
 from tests.cli.test_run import started
 
 pytestmark = pytest.mark.slow

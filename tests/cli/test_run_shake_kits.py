@@ -68,7 +68,7 @@ def run(monkeypatch, capsys):
 
         monkeypatch.setattr(foreground, "run", start)
         monkeypatch.setattr(foreground, "find_program", str)
-        monkeypatch.setattr("pykbroker.observability.log_setup.configure", lambda _: None)
+        monkeypatch.setattr("pykbroker.broker.observability.log_setup.configure", lambda _: None)
         return main(["run", *options, "--", program]), capsys.readouterr().err
 
     return run

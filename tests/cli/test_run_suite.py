@@ -12,12 +12,12 @@ import pytest
 from confluent_kafka import Producer
 
 from pykbroker import system
-from pykbroker.admin.local.options import Options
 from pykbroker.cli.run.once import Setup, run_once
 from pykbroker.cli.run.printing import _quoted
-from pykbroker.shake.mishaps.text import split_entries
-from pykbroker.shake.runs.target import split_test, with_test
 from pykbroker.system import foreground
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.shake.mishaps.text import split_entries
+from pykbroker.workbench.shake.runs.target import split_test, with_test
 from tests.cli import test_run_shake_kits
 from tests.cli.test_run import started
 from tests.cli.test_run_shake_kits import ONE_MISHAP, Command

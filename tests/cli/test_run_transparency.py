@@ -10,8 +10,8 @@ import pytest
 
 from pykbroker.cli import why
 from pykbroker.cli.client import client_config
-from pykbroker.discovery import running
-from pykbroker.discovery.running import RunningBroker
+from pykbroker.workbench.discovery import running
+from pykbroker.workbench.discovery.running import RunningBroker
 from tests.cli.test_run import CALL, RUN, started
 from tests.support.print_signals import PRINT_SIGNALS
 

@@ -6,18 +6,18 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.log.directory.log_dir import LogDirError, read_meta_properties
+from pykbroker.broker.log.files import Files
+from pykbroker.broker.raft.control import Quorum
+from pykbroker.broker.raft.formatting import read_bootstrap
+from pykbroker.broker.raft.snapshots import snapshot
 from pykbroker.cli.main import main
 from pykbroker.cli.offline.storage import format_fresh
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.errors import ConfigError
 from pykbroker.ids import Uuid
-from pykbroker.log.directory.log_dir import LogDirError, read_meta_properties
-from pykbroker.log.files import Files
 from pykbroker.protocol.persisted.metadata.feature_level_record import FeatureLevelRecord
 from pykbroker.protocol.persisted.metadata.user_scram_credential_record import UserScramCredentialRecord
-from pykbroker.raft.control import Quorum
-from pykbroker.raft.formatting import read_bootstrap
-from pykbroker.raft.snapshots import snapshot
 from tests.support.metadata_logs import FRESH_LEVELS
 
 CLUSTER = "MkU3OEVBNTcwNTJENDM2Qg"

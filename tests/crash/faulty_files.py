@@ -13,7 +13,7 @@ from pathlib import Path
 from random import Random
 from typing import Literal
 
-from pykbroker.log.files import Buffer, Files
+from pykbroker.broker.log.files import Buffer, Files
 from tests.support.descriptors import path_of
 
 Kind = Literal["kill", "power", "error"]

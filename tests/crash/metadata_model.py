@@ -3,16 +3,16 @@
 from pathlib import Path
 from random import Random
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.log.files import Files
+from pykbroker.broker.raft.metadata_log import MetadataLog
+from pykbroker.broker.raft.opening import check_for_damage, open_metadata_log
+from pykbroker.broker.raft.quorum.single_voter import become_leader
+from pykbroker.broker.raft.snapshots import snapshot
+from pykbroker.broker.raft.snapshots.snapshot import SnapshotId
 from pykbroker.clock import ManualClock
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.log.files import Files
 from pykbroker.protocol.metadata_records import frame_record
 from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
-from pykbroker.raft.metadata_log import MetadataLog
-from pykbroker.raft.opening import check_for_damage, open_metadata_log
-from pykbroker.raft.quorum.single_voter import become_leader
-from pykbroker.raft.snapshots import snapshot
-from pykbroker.raft.snapshots.snapshot import SnapshotId
 from tests.crash.models import expect
 from tests.support.metadata_logs import latest, setting
 

@@ -3,10 +3,10 @@
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from pykbroker.broker.log.unified_log import UnifiedLog
 from pykbroker.ids import TopicPartition, Uuid
-from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.record.reader import iterate_records
-from tests.log.cleaner.cleaners import batches, committed
+from tests.broker.log.cleaner.cleaners import batches, committed
 
 Pair = tuple[bytes | None, bytes | None]
 Entry = tuple[int, Pair]

@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from pykbroker.log.files import Files
+from pykbroker.broker.log.files import Files
 
 
 class PowerCut(Files):

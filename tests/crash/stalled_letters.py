@@ -7,7 +7,7 @@ import runpy
 import sys
 from unittest import mock
 
-from pykbroker.share.dead_letters.dead_letter_queue import DeadLetterQueue
+from pykbroker.broker.share.dead_letters.dead_letter_queue import DeadLetterQueue
 
 STALLS = {
     "before-append": mock.patch.object(DeadLetterQueue, "next_steps", return_value=[]),

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.share.in_flight import RecordState
 from pykbroker.protocol.messages.share_acknowledge import AcknowledgementBatch, AcknowledgePartition, AcknowledgeTopic
-from pykbroker.share.in_flight import RecordState
 from tests.crash.stalled_letters import launcher
 from tests.support.brokers import pykbroker
 from tests.support.requests.asker import batch, produce

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.log.closed_logs import close_all
+from pykbroker.broker.log.closed_logs import close_all
 from pykbroker.record.control import end_transaction_batch
 from tests.crash.broker.disk import Disk
 from tests.support.topic_logs import NOW, append, batch, open_log

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pykbroker.log.unified_log import UnifiedLog
+from pykbroker.broker.log.unified_log import UnifiedLog
 from pykbroker.record.builder import build_batch
 from pykbroker.record.reader import iterate_records
 from tests.crash.power import PowerCut

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from pykbroker.log.unified_log import UnifiedLog
+from pykbroker.broker.log.unified_log import UnifiedLog
 from pykbroker.record.reader import iterate_records
 from tests.crash.appender import CONFIG, PRODUCER_ID
 from tests.support.topic_logs import open_log, read_all

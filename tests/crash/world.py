@@ -12,26 +12,26 @@ from random import Random
 from typing import Any
 from unittest.mock import patch
 
+from pykbroker.broker.log import resume_point
+from pykbroker.broker.log.cleaner.state import CleaningAborted
+from pykbroker.broker.log.directory.checkpoints import CLEANER_OFFSET
+from pykbroker.broker.log.directory.log_copy import CopyError
+from pykbroker.broker.log.directory.log_dir import LogDirError
+from pykbroker.broker.log.directory.offset_checkpoints import OFFSET_OF, CheckpointWrite
+from pykbroker.broker.log.inspection.report import LogFinding, Report, Severity
+from pykbroker.broker.log.log_manager import LogDirectory, LogManager
+from pykbroker.broker.log.retention import deletable_segments
+from pykbroker.broker.log.unified_log import UnifiedLog
+from pykbroker.broker.raft.inspection.data_check import DataCheck
 from pykbroker.clock import ManualClock
 from pykbroker.errors import KafkaError
 from pykbroker.ids import DIRECTORY_UNASSIGNED, TopicPartition, Uuid
-from pykbroker.log import resume_point
-from pykbroker.log.cleaner.state import CleaningAborted
-from pykbroker.log.directory.checkpoints import CLEANER_OFFSET
-from pykbroker.log.directory.log_copy import CopyError
-from pykbroker.log.directory.log_dir import LogDirError
-from pykbroker.log.directory.offset_checkpoints import OFFSET_OF, CheckpointWrite
-from pykbroker.log.inspection.report import LogFinding, Report, Severity
-from pykbroker.log.log_manager import LogDirectory, LogManager
-from pykbroker.log.retention import deletable_segments
-from pykbroker.log.unified_log import UnifiedLog
-from pykbroker.raft.inspection.data_check import DataCheck
 from pykbroker.record.builder import build_batch
 from pykbroker.record.control import end_transaction_batch
+from tests.broker.log.cleaner.cleaners import clean
 from tests.crash.faulty_files import Crash, FaultyFiles, Kind
 from tests.crash.metadata_model import MetadataModel
 from tests.crash.models import IDEMPOTENT, TRANSACTIONAL, LogModel, Pair, Written, expect
-from tests.log.cleaner.cleaners import clean
 from tests.support.topic_logs import NOW, topic_config
 
 COMMON: dict[str, Any] = {

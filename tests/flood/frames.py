@@ -3,8 +3,8 @@
 import struct
 from collections.abc import Callable, Iterator
 
-from pykbroker.dispatch.served import SERVED, TELEMETRY
-from pykbroker.dispatch.session import MAX_CONTROL_REQUEST_BYTES
+from pykbroker.broker.dispatch.served import SERVED, TELEMETRY
+from pykbroker.broker.dispatch.session import MAX_CONTROL_REQUEST_BYTES
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.damage import MAX_ELEMENTS
 from pykbroker.protocol.enums import CoordinatorType

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.controller.result import MAX_RECORDS_PER_USER_OP
+from pykbroker.broker.controller.result import MAX_RECORDS_PER_USER_OP
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.enums import (
     AclOperation,
@@ -35,11 +35,11 @@ from pykbroker.protocol.messages import (
     metadata,
     produce,
 )
+from tests.broker.node.test_broker import running
 from tests.flood.frames import framed
 from tests.flood.loop_meter import LoopMeter
 from tests.flood.requests import BATCH
 from tests.flood.test_flood import IS_FULL, longest_pass, too_long
-from tests.node.test_broker import running
 
 pytestmark = [pytest.mark.full, pytest.mark.slow]
 

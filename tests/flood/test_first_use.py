@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from pykbroker.dispatch.served import SERVED, TELEMETRY
+from pykbroker.broker.dispatch.served import SERVED, TELEMETRY
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.headers import decode_response_header
 from pykbroker.protocol.message import Message

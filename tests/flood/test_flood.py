@@ -19,9 +19,9 @@ import trio
 
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.protocol.messages.heartbeat import HeartbeatRequest
+from tests.broker.node.test_broker import Client, produce, running
 from tests.flood import frames
 from tests.flood.loop_meter import LoopMeter
-from tests.node.test_broker import Client, produce, running
 
 pytestmark = pytest.mark.slow
 

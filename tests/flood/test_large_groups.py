@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import trio
 
-from pykbroker.dispatch.session import MAX_CONTROL_REQUEST_BYTES
+from pykbroker.broker.dispatch.session import MAX_CONTROL_REQUEST_BYTES
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_response_header
 from pykbroker.protocol.message import Message
@@ -24,10 +24,10 @@ from pykbroker.protocol.messages.create_topics import CreatableTopic, CreateTopi
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from pykbroker.protocol.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
+from tests.broker.node.test_broker import running
 from tests.flood.frames import framed
 from tests.flood.loop_meter import LoopMeter
 from tests.flood.test_flood import IS_FULL, TOPICS, neighbour_of, too_long
-from tests.node.test_broker import running
 
 pytestmark = [pytest.mark.full, pytest.mark.slow]
 

@@ -8,11 +8,11 @@ from pykbroker.ids import ZERO_UUID
 from pykbroker.protocol.messages.get_telemetry_subscriptions import GetTelemetrySubscriptionsRequest
 from pykbroker.protocol.messages.push_telemetry import PushTelemetryRequest
 from pykbroker.record.compression import Codec, compress
+from tests.broker.node.test_broker import create, running
+from tests.broker.telemetry.payloads import field, fixed64, payload
 from tests.flood.frames import framed
 from tests.flood.loop_meter import LoopMeter
 from tests.flood.test_flood import longest_pass, too_long
-from tests.node.test_broker import create, running
-from tests.telemetry.payloads import field, fixed64, payload
 
 pytestmark = [pytest.mark.full, pytest.mark.slow]
 

@@ -32,7 +32,7 @@ LATE = (', build "', "broker: Data in ", " slow: ", "coordinator.group", "why: "
 LOOPBACK_ADDRESSES = 250 if sys.platform == "linux" else 1
 LOG_EVERY_PROBLEM = """
 import runpy, sys
-from pykbroker.observability import repeats
+from pykbroker.broker.observability import repeats
 repeats.QUIET = 0
 del sys.argv[1 : sys.argv.index("pykbroker") + 1]
 runpy.run_module("pykbroker", run_name="__main__")

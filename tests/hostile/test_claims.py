@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pykbroker.dispatch.served import SERVED, TELEMETRY
+from pykbroker.broker.dispatch.served import SERVED, TELEMETRY
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.primitives import write_uvarint
 from tests.hostile.broker_process import WatchedBroker, framed, header

@@ -7,8 +7,8 @@ import pytest
 import trio
 import trio.testing
 
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.node.broker import Broker
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.node.broker import Broker
 from pykbroker.protocol.apis import ApiKey
 from tests.hostile.broker_process import framed, header
 from tests.support.waiting import advancing_while_idle

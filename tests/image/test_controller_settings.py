@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from pykbroker.config.definitions import BROKER, GROUP_SYNONYMS, TOPIC_SYNONYMS
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.known_names import EMULATION_SETTINGS, KAFKA_VERSION
+from pykbroker.broker.config.definitions import BROKER, GROUP_SYNONYMS, TOPIC_SYNONYMS
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.known_names import EMULATION_SETTINGS, KAFKA_VERSION
 from pykbroker.ids import Endpoint
 from pykbroker.image.zookeeper.controller_settings import combined, controller_settings, is_passed
 from tests.support.certificates import authority
@@ -50,7 +50,9 @@ def settings_for(written, *listeners):
 
 
 def test_each_setting_that_the_controller_reads_is_passed_or_has_a_reason():
-    code = "".join(path.read_text("utf-8") for glob in CONTROLLER_CODE for path in (ROOT / "pykbroker").glob(glob))
+    code = "".join(
+        path.read_text("utf-8") for glob in CONTROLLER_CODE for path in (ROOT / "pykbroker/broker").glob(glob)
+    )
     attributes = {name.replace("_", ".") for name in re.findall(r"config\.(\w+)", code)}
     read = BROKER.keys() & {*attributes, *re.findall(r'"([a-z.]+)"', code)}
     read.update(EMULATION_SETTINGS, *TOPIC_SYNONYMS.values(), *GROUP_SYNONYMS.values())

@@ -9,7 +9,7 @@ from contextlib import nullcontext
 
 import pytest
 
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.image import data_directory, mounts
 from pykbroker.image.data_report import report
 

@@ -9,10 +9,10 @@ from threading import enumerate as all_threads
 
 import pytest
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.sources.environment import ALONE_REASON_VARIABLE
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.sources.environment import ALONE_REASON_VARIABLE
+from pykbroker.broker.raft.snapshots import snapshot
 from pykbroker.image.zookeeper import member, real_zookeeper
-from pykbroker.raft.snapshots import snapshot
 from tests.support.mock_zookeeper import MockZooKeeper, Node, mock_zookeeper
 from tests.support.waiting import eventually
 

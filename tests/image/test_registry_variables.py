@@ -4,7 +4,7 @@ import logging
 
 import pytest
 
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.image.schema_registry import is_wanted
 from pykbroker.image.schema_registry.variables import choose_endpoints, read_settings
 from tests.image.registry_process import prefixed

@@ -8,9 +8,9 @@ from contextlib import ExitStack, closing
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.client import Client
 from pykbroker.image.schema_registry.writer_lock import WriterLock
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.client import Client
 from tests.image.registry_process import ORDER, Service, fixed
 from tests.support.brokers import pykbroker
 from tools.oracle.cluster import free_ports

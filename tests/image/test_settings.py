@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.parse import load
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.parse import load
 from pykbroker.image import confluent_local, data_directory, settings
 from pykbroker.image.settings import prepare
 

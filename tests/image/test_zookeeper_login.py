@@ -7,7 +7,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from pykbroker.config.parse import given
+from pykbroker.broker.config.parse import given
 from pykbroker.image.zookeeper import login
 from pykbroker.image.zookeeper.link import BROKER_LOGIN, Link
 from pykbroker.protocol.apis import ApiKey

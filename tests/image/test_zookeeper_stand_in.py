@@ -7,8 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.sources.environment import ALONE_REASON_VARIABLE
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.sources.environment import ALONE_REASON_VARIABLE
+from pykbroker.broker.log.directory.log_dir import METADATA_DIRECTORY, MetaProperties, write_meta_properties
+from pykbroker.broker.log.files import Files
+from pykbroker.broker.raft import control
+from pykbroker.broker.raft.quorum import quorum_state
+from pykbroker.broker.raft.quorum.voter_set import VoterNode, to_record
 from pykbroker.ids import Uuid
 from pykbroker.image import zookeeper
 from pykbroker.image.zookeeper import member, settings
@@ -16,11 +21,6 @@ from pykbroker.image.zookeeper.broker_ids import BrokerIds
 from pykbroker.image.zookeeper.health import admin_handler
 from pykbroker.image.zookeeper.link import parse_connect
 from pykbroker.image.zookeeper.metadata_copy import History
-from pykbroker.log.directory.log_dir import METADATA_DIRECTORY, MetaProperties, write_meta_properties
-from pykbroker.log.files import Files
-from pykbroker.raft import control
-from pykbroker.raft.quorum import quorum_state
-from pykbroker.raft.quorum.voter_set import VoterNode, to_record
 
 
 @pytest.mark.parametrize(

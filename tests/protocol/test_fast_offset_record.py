@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pykbroker.coordinator.log_records import FrameRecord
+from pykbroker.broker.coordinator.log_records import FrameRecord
 from pykbroker.ids import ZERO_UUID, Uuid
 from pykbroker.protocol.coordinator_records import frame_record
 from pykbroker.protocol.fast_offset_record import OFFSET_COMMIT, VALUE_VERSION, frame_group_record

@@ -3,7 +3,7 @@
 import crc32c
 
 from pykbroker.protocol.hashes import java_string_hash, murmur2, partition_for_id
-from pykbroker.serde.partitioners import MURMUR2
+from pykbroker.workbench.serde.partitioners import MURMUR2
 from tests.support.golden_data import golden_lines
 
 

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any
 
 import trio
 
+from pykbroker.broker.network.node_channel import ConnectTimeout, SocketChannel
 from pykbroker.errors import NodeUnreachable
 from pykbroker.ids import TopicPartition, Uuid
-from pykbroker.network.node_channel import ConnectTimeout, SocketChannel
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.protocol.message import Message

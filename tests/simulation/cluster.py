@@ -8,18 +8,18 @@ from typing import TYPE_CHECKING, Any
 import outcome
 import trio
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.metadata.image import MetadataImage
+from pykbroker.broker.metadata.initial_features import initial_levels
+from pykbroker.broker.metadata.topics import PartitionImage
+from pykbroker.broker.node.broker import Broker
+from pykbroker.broker.node.controller_node import ControllerNode
+from pykbroker.broker.node.shared_server import BrokerFailure, StartError
+from pykbroker.broker.node.unsynced_files import UnsyncedFiles
+from pykbroker.broker.raft.formatting import Formatter
+from pykbroker.broker.raft.quorum.dynamic_voters import DynamicVoter
 from pykbroker.clock import SystemClock
-from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.ids import Uuid
-from pykbroker.metadata.image import MetadataImage
-from pykbroker.metadata.initial_features import initial_levels
-from pykbroker.metadata.topics import PartitionImage
-from pykbroker.node.broker import Broker
-from pykbroker.node.controller_node import ControllerNode
-from pykbroker.node.shared_server import BrokerFailure, StartError
-from pykbroker.node.unsynced_files import UnsyncedFiles
-from pykbroker.raft.formatting import Formatter
-from pykbroker.raft.quorum.dynamic_voters import DynamicVoter
 from tests.simulation.disk import NodeDisk, fresh_disk
 from tests.simulation.processes import Process
 from tests.simulation.world import BROKER, CONTROLLER

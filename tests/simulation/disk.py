@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 from random import Random
 
-from pykbroker.log.files import Buffer
+from pykbroker.broker.log.files import Buffer
 from tests.crash.broker.disk import Disk, after_power_failure
 from tests.crash.faulty_files import Folder
 from tests.support.descriptors import path_of

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from pykbroker.metadata.features import allows_directories
+from pykbroker.broker.metadata.features import allows_directories
 from tests.simulation.cluster import CLIENT_HOST, Node
 from tests.simulation.network import Connection, Link
 from tests.simulation.verdict import check_directories

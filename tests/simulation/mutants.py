@@ -15,25 +15,27 @@ class Edit(NamedTuple):
 # Faults that the engine has had.
 PAST_FAULTS = {
     "removed-replica-stays-eligible": [
-        Edit("controller.election.leader_election:_target", "candidates.intersection_update(", "(")
+        Edit("broker.controller.election.leader_election:_target", "candidates.intersection_update(", "(")
     ],
     "verification-outlives-leadership": [
-        Edit("replica.partition:Partition.apply", "abandon(self.verifications)", "pass")
+        Edit("broker.replica.partition:Partition.apply", "abandon(self.verifications)", "pass")
     ],
     "marker-ends-next-verification": [
         Edit(
-            "replica.transaction.verifications:end_verification",
+            "broker.replica.transaction.verifications:end_verification",
             " and not (verification.bumps_epochs and verification.epoch == marker_epoch)",
         )
     ],
-    "unflushed-records-are-published": [Edit("replica.partition:Partition.on_flushed", ", self.log.recovery_point")],
+    "unflushed-records-are-published": [
+        Edit("broker.replica.partition:Partition.on_flushed", ", self.log.recovery_point")
+    ],
     "overdue-flush-is-skipped": [
-        Edit("node.broker:Broker._load_logs", "await flush_overdue(", "("),
-        Edit("log.recovery:load_log", "log.flush()", "pass"),
+        Edit("broker.node.broker:Broker._load_logs", "await flush_overdue(", "("),
+        Edit("broker.log.recovery:load_log", "broker.log.flush()", "pass"),
     ],
     "directories-are-reported-late": [
         Edit(
-            "node.broker:Broker._run_broker",
+            "broker.node.broker:Broker._run_broker",
             'await data.start(directories.run, name="log directories")\n'
             "            await self._live(lifecycle.unfence)",
             "await self._live(lifecycle.unfence)\n            data.start_soon(directories.run)",
@@ -41,64 +43,75 @@ PAST_FAULTS = {
     ],
     "cleaning-precedes-checkpoint": [
         Edit(
-            "log.cleaner.cleaner_loop:CleanerLoop._try_to_clean",
+            "broker.log.cleaner.cleaner_loop:CleanerLoop._try_to_clean",
             "await write_checkpoint(self.logs, checkpoints.RECOVERY_POINT)",
         )
     ],
     "shorter-log-is-elected": [
         Edit(
-            "controller.election.longest_log.election:LongestLogElections.postpones",
+            "broker.controller.election.longest_log.election:LongestLogElections.postpones",
             "not self._is_doubtful(image, partition, rules, election)",
             "True",
         )
     ],
     "empty-replica-is-accepted": [
-        Edit("controller.directory_control:assign_replicas", "_is_empty(image, partition, broker_id)", "False")
+        Edit("broker.controller.directory_control:assign_replicas", "_is_empty(image, partition, broker_id)", "False")
     ],
-    "deleted-records-return": [Edit("handlers.broker.delete_records:handle", "await save(broker, response)")],
-    "recovery-continues-after-a-hole": [Edit("log.recovery:Recovery._cut", "lost_records.is_hole(segments)", "False")],
+    "deleted-records-return": [Edit("broker.handlers.broker.delete_records:handle", "await save(broker, response)")],
+    "recovery-continues-after-a-hole": [
+        Edit("broker.log.recovery:Recovery._cut", "lost_records.is_hole(segments)", "False")
+    ],
     "deposed-coordinator-commits": [
-        Edit("coordinator.context:CoordinatorContext._on_high_watermark", "not self._writer.leads(self.tp)", "False")
+        Edit(
+            "broker.coordinator.context:CoordinatorContext._on_high_watermark",
+            "not self._writer.leads(self.tp)",
+            "False",
+        )
     ],
     "coordinator-trusts-its-whole-log": [
         Edit(
-            "coordinator.transaction.transaction_shard:TransactionShard.on_loaded",
+            "broker.coordinator.transaction.transaction_shard:TransactionShard.on_loaded",
             "self._inherited = {",
             "self.timeline.commit(self.timeline.offset); self._inherited = {",
         )
     ],
-    "min-isr-change-clears-elr": [Edit("controller.configuration_control:_clear_elr", "cleared += _restore_elr(", "(")],
+    "min-isr-change-clears-elr": [
+        Edit("broker.controller.configuration_control:_clear_elr", "cleared += _restore_elr(", "(")
+    ],
     "reassignment-awaits-removed-replica": [
         Edit(
-            "controller.election.leader_election:completed",
+            "broker.controller.election.leader_election:completed",
             "replica in adding if replica not in removing",
             "replica in adding",
         )
     ],
     "late-retry-blocks-next-batch": [
-        Edit("replica.transaction.verifications:check_first_sequence", " and not _follows_last_batch(entry, header)")
+        Edit(
+            "broker.replica.transaction.verifications:check_first_sequence",
+            " and not _follows_last_batch(entry, header)",
+        )
     ],
-    "returning-records-lack-epochs": [Edit("log.recovery:_restore_first_epochs", "leader_epochs.prepend(", "(")],
+    "returning-records-lack-epochs": [Edit("broker.log.recovery:_restore_first_epochs", "leader_epochs.prepend(", "(")],
     "former-follower-acknowledges": [
-        Edit("replica.partition:Partition.has_led_since", " and self.leader_since <= leader_epoch")
+        Edit("broker.replica.partition:Partition.has_led_since", " and self.leader_since <= leader_epoch")
     ],
     "cleaner-offset-outlives-its-log": [
         Edit(
-            "log.directory.offset_checkpoints:OffsetCheckpoints.lists_removed_cleaner_offset",
+            "broker.log.directory.offset_checkpoints:OffsetCheckpoints.lists_removed_cleaner_offset",
             "bool(",
             "bool(False and ",
         )
     ],
     "moved-snapshots-are-not-synced": [
-        Edit("log.directory.log_copy:copy_file", "files.fsync(", 'target.endswith(".snapshot") or files.fsync(')
+        Edit("broker.log.directory.log_copy:copy_file", "files.fsync(", 'target.endswith(".snapshot") or files.fsync(')
     ],
-    "time-index-stays-stale": [Edit("log.segment:LogSegment.flush_indexes", " or self._has_older_time_entry")],
+    "time-index-stays-stale": [Edit("broker.log.segment:LogSegment.flush_indexes", " or self._has_older_time_entry")],
     "recovered-aborts-are-not-synced": [
-        Edit("log.recovery:Recovery._recover_unflushed", "segment.transaction_index.flush()", "pass")
+        Edit("broker.log.recovery:Recovery._recover_unflushed", "segment.transaction_index.flush()", "pass")
     ],
     "deposed-coordinator-rejects": [
         Edit(
-            "coordinator.transaction.service:TransactionCoordinatorService._confirm_leadership",
+            "broker.coordinator.transaction.service:TransactionCoordinatorService._confirm_leadership",
             "self._elsewhere.is_replicated(tp)",
             "False",
         )
@@ -108,26 +121,30 @@ PAST_FAULTS = {
 BROKEN_RULES = {
     "no-truncation-at-a-diverging-epoch": [  # KIP-101
         Edit(
-            "replica.fetcher.follower:Follower._truncate_diverging",
+            "broker.replica.fetcher.follower:Follower._truncate_diverging",
             "log = self.partition.log",
             "self.last_fetched_epoch = epoch; return",
         )
     ],
     "truncation-to-the-high-watermark": [  # KIP-101
         Edit(
-            "replica.fetcher.fetcher_manager:ReplicaFetcherManager.add",
+            "broker.replica.fetcher.fetcher_manager:ReplicaFetcherManager.add",
             "self.remove([partition])",
             "self.remove([partition]); partition.log.truncate_to(partition.log.high_watermark)",
         )
     ],
     "truncation-leaves-a-record": [
-        Edit("log.unified_log:UnifiedLog.truncate_to", "if offset >= self.log", "if (offset := offset + 1) >= self.log")
+        Edit(
+            "broker.log.unified_log:UnifiedLog.truncate_to",
+            "if offset >= self.log",
+            "if (offset := offset + 1) >= self.log",
+        )
     ],
     "commit-below-min-isr": [  # KIP-966
-        Edit("replica.isr:InSyncReplicas.is_under_min", "return ", "return False and ")
+        Edit("broker.replica.isr:InSyncReplicas.is_under_min", "return ", "return False and ")
     ],
     "followers-forget-producers": [
-        Edit("log.producer.state:ProducerStateManager.replay", "not header.has_producer_id", "True")
+        Edit("broker.log.producer.state:ProducerStateManager.replay", "not header.has_producer_id", "True")
     ],
 }
 MUTANTS = PAST_FAULTS | BROKEN_RULES

@@ -18,8 +18,8 @@ import trio
 from greenlet import greenlet
 from trio._core._run import GLOBAL_RUN_CONTEXT
 
+from pykbroker.broker.node.loop_clock import LoopClock
 from pykbroker.clock import SystemClock
-from pykbroker.node.loop_clock import LoopClock
 
 START = 1000.0  # not 0, which the broker uses for "never"
 _TIMER_LAG = 0.00001  # a real timer never fires exactly at its deadline

@@ -6,13 +6,13 @@ from typing import Any
 
 import trio
 
-from pykbroker.admin.records.remote_log import _records_of
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.record.builder import build_batch
+from pykbroker.workbench.admin.records.remote_log import _records_of
 from tests.simulation.client import NEWEST, TIMEOUT_MS, Client, Rejected
 from tests.simulation.ledger import Log
 

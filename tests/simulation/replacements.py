@@ -15,12 +15,11 @@ from typing import Any
 
 import trio
 
-import pykbroker
 from pykbroker import system
+from pykbroker.broker.log import flushing
+from pykbroker.broker.network import listener, node_channel
+from pykbroker.broker.node.advanceable_clock import MACHINE
 from pykbroker.clock import SystemClock
-from pykbroker.log import flushing
-from pykbroker.network import listener, node_channel
-from pykbroker.node.advanceable_clock import MACHINE
 from tests.simulation.network import Network
 from tests.simulation.processes import Scheduler
 
@@ -34,11 +33,12 @@ _GLOBALS: list[tuple[dict[str, Any], str, Any]] = []  # the functions, classes a
 
 def import_engine() -> None:
     """Imports the engine once for all seeds. A lazy import would also take a different path in each run."""
-    for package in pkgutil.iter_modules(pykbroker.__path__):
-        if package.name not in _UNUSED:
-            module = import_module(f"pykbroker.{package.name}")
-            for inner in pkgutil.walk_packages(getattr(module, "__path__", []), f"{module.__name__}."):
-                import_module(inner.name)
+    for part in map(import_module, ("pykbroker", "pykbroker.broker", "pykbroker.workbench")):
+        for package in pkgutil.iter_modules(part.__path__):
+            if package.name not in _UNUSED | {"broker", "workbench"}:
+                module = import_module(f"{part.__name__}.{package.name}")
+                for inner in pkgutil.walk_packages(getattr(module, "__path__", []), f"{module.__name__}."):
+                    import_module(inner.name)
     modules = [vars(module) for name, module in sorted(sys.modules.items()) if name.startswith("pykbroker.")]
     _GLOBALS.extend(
         (namespace, name, value)

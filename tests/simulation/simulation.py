@@ -11,9 +11,9 @@ from typing import NamedTuple
 
 import trio
 
-from pykbroker.controller.controller import Controller
+from pykbroker.broker.controller.controller import Controller
+from pykbroker.broker.metadata.topics import RECOVERING
 from pykbroker.ids import TopicPartition
-from pykbroker.metadata.topics import RECOVERING
 from pykbroker.protocol.persisted.metadata.partition_change_record import PartitionChangeRecord
 from tests.simulation import faults, verdict
 from tests.simulation.client import Rejected

@@ -4,11 +4,11 @@ from typing import TYPE_CHECKING, Any
 
 import trio
 
-from pykbroker.diagnostics.event import BROKEN_BROKER_RULES
+from pykbroker.broker.log.inspection.report import Report, Severity
+from pykbroker.broker.raft.inspection.data_check import DataCheck
 from pykbroker.ids import TopicPartition
-from pykbroker.log.inspection.report import Report, Severity
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.raft.inspection.data_check import DataCheck
+from pykbroker.workbench.diagnostics.event import BROKEN_BROKER_RULES
 from tests.simulation.client import Client
 from tests.simulation.cluster import Node
 from tests.simulation.ledger import Cleanup, Log

@@ -5,7 +5,7 @@ from enum import Enum
 from random import Random
 from typing import NamedTuple
 
-from pykbroker.metadata.features import default_levels
+from pykbroker.broker.metadata.features import default_levels
 from pykbroker.protocol.feature_levels import METADATA_VERSIONS
 
 BROKER, CONTROLLER, COMBINED = "broker", "controller", "broker,controller"

@@ -8,15 +8,16 @@ from typing import Any, TypeVar
 
 import trio
 
+from pykbroker.broker.controller.controller import Controller
+from pykbroker.broker.controller.result import ControllerResult
+from pykbroker.broker.controller_link.local import LocalControllerLink
+from pykbroker.broker.log.files import Files
+from pykbroker.broker.metadata.image import MetadataImage
+from pykbroker.broker.metadata.publisher import MetadataPublisher
+from pykbroker.broker.metadata.topics import PartitionImage
+from pykbroker.broker.raft.opening import open_metadata_log
 from pykbroker.clock import Clock, ManualClock
-from pykbroker.controller.controller import Controller
-from pykbroker.controller.result import ControllerResult
-from pykbroker.controller_link.local import LocalControllerLink
 from pykbroker.ids import Endpoint, Uuid
-from pykbroker.log.files import Files
-from pykbroker.metadata.image import MetadataImage
-from pykbroker.metadata.publisher import MetadataPublisher
-from pykbroker.metadata.topics import PartitionImage
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
@@ -24,8 +25,7 @@ from pykbroker.protocol.messages.broker_registration import BrokerRegistrationRe
 from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
 from pykbroker.protocol.persisted.metadata.partition_record import PartitionRecord
 from pykbroker.protocol.persisted.metadata.topic_record import TopicRecord
-from pykbroker.raft.opening import open_metadata_log
-from tests.metadata.history import uuid
+from tests.broker.metadata.history import uuid
 from tests.support.descriptors import path_of
 from tests.support.metadata_logs import NOW, SUPPORTED, config
 

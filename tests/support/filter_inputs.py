@@ -2,8 +2,8 @@
 
 from hypothesis import strategies as st
 
-from pykbroker.serde.framing import AVRO_CONTAINER, KEY_HEADER, VALUE_HEADER, framed
-from tests.serde.test_decoding import FRAMED
+from pykbroker.workbench.serde.framing import AVRO_CONTAINER, KEY_HEADER, VALUE_HEADER, framed
+from tests.workbench.serde.test_decoding import FRAMED
 
 _FRAMED = [data for data, _ in FRAMED.values()]
 _NUMBERS = ["7", "7.0", "70e-1", "0.7E+1", "0", "-0", "-0.0", "0.1", "0.10000000000000000001", "8", "1e400"]

@@ -3,10 +3,10 @@
 from functools import partial
 from types import SimpleNamespace
 
-from pykbroker.admin.catalog import import_operations
-from pykbroker.admin.operation import INTERNAL_OPERATIONS
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.link import method
+from pykbroker.workbench.admin.catalog import import_operations
+from pykbroker.workbench.admin.operation import INTERNAL_OPERATIONS
 
 
 def internal(kafka: KafkaBroker) -> SimpleNamespace:

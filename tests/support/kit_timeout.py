@@ -11,5 +11,5 @@ from tests.support.waiting import TIMEOUT_SECONDS
 def _kit_timeout() -> Iterator[None]:
     """Does not reach a kit in another process."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("pykbroker.admin.timing.timeouts.DEFAULT_TIMEOUT", TIMEOUT_SECONDS)
+        patch.setattr("pykbroker.workbench.admin.timing.timeouts.DEFAULT_TIMEOUT", TIMEOUT_SECONDS)
         yield

@@ -6,41 +6,41 @@ from pathlib import Path
 
 import trio
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.dynamic import DynamicBrokerConfig
+from pykbroker.broker.controller.activation import controller_registration
+from pykbroker.broker.controller.controller import Controller
+from pykbroker.broker.controller.result import ControllerResult
+from pykbroker.broker.controller_link.auto_topic_creation import AutoTopicCreation, InternalTopic
+from pykbroker.broker.controller_link.lifecycle_loop import LifecycleLoop
+from pykbroker.broker.controller_link.local import LocalControllerLink
+from pykbroker.broker.controller_link.streams_topics_loop import StreamsTopicCreation
+from pykbroker.broker.coordinator.elections import Elections
+from pykbroker.broker.coordinator.group.service import OFFSETS_TOPIC, GroupCoordinatorService
+from pykbroker.broker.coordinator.group.share.service import ShareGroupService
+from pykbroker.broker.coordinator.share.persister_loop import StatePersister
+from pykbroker.broker.coordinator.share.service import ShareCoordinatorService
+from pykbroker.broker.coordinator.transaction.marker_writer import MarkerWriter
+from pykbroker.broker.coordinator.transaction.service import TransactionCoordinatorService
+from pykbroker.broker.log.log_manager import LogManager
+from pykbroker.broker.metadata.image import MetadataImage
+from pykbroker.broker.metadata.publisher import MetadataPublisher
+from pykbroker.broker.metadata.topic_names import SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC
+from pykbroker.broker.raft.opening import open_metadata_log
+from pykbroker.broker.replica.fetch.fetch_session import FetchSessionCache
+from pykbroker.broker.replica.list_offsets import latest_offset
+from pykbroker.broker.replica.producer_ids import ProducerIdManager
+from pykbroker.broker.replica.replica_manager import ReplicaManager
+from pykbroker.broker.request import RequestContext
+from pykbroker.broker.security.authorizer import make_authorizer
+from pykbroker.broker.share.dead_letters.dead_letter_loop import dead_letter_queue
+from pykbroker.broker.share.group_limits import GroupLimits
+from pykbroker.broker.share.share_partition_manager import SharePartitionManager
+from pykbroker.broker.share.share_session import ShareSessionCache
 from pykbroker.clock import ManualClock
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.dynamic import DynamicBrokerConfig
-from pykbroker.controller.activation import controller_registration
-from pykbroker.controller.controller import Controller
-from pykbroker.controller.result import ControllerResult
-from pykbroker.controller_link.auto_topic_creation import AutoTopicCreation, InternalTopic
-from pykbroker.controller_link.lifecycle_loop import LifecycleLoop
-from pykbroker.controller_link.local import LocalControllerLink
-from pykbroker.controller_link.streams_topics_loop import StreamsTopicCreation
-from pykbroker.coordinator.elections import Elections
-from pykbroker.coordinator.group.service import OFFSETS_TOPIC, GroupCoordinatorService
-from pykbroker.coordinator.group.share.service import ShareGroupService
-from pykbroker.coordinator.share.persister_loop import StatePersister
-from pykbroker.coordinator.share.service import ShareCoordinatorService
-from pykbroker.coordinator.transaction.marker_writer import MarkerWriter
-from pykbroker.coordinator.transaction.service import TransactionCoordinatorService
 from pykbroker.ids import Endpoint, Uuid
-from pykbroker.log.log_manager import LogManager
-from pykbroker.metadata.image import MetadataImage
-from pykbroker.metadata.publisher import MetadataPublisher
-from pykbroker.metadata.topic_names import SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
-from pykbroker.raft.opening import open_metadata_log
-from pykbroker.replica.fetch.fetch_session import FetchSessionCache
-from pykbroker.replica.list_offsets import latest_offset
-from pykbroker.replica.producer_ids import ProducerIdManager
-from pykbroker.replica.replica_manager import ReplicaManager
-from pykbroker.request import RequestContext
-from pykbroker.security.authorizer import make_authorizer
-from pykbroker.share.dead_letters.dead_letter_loop import dead_letter_queue
-from pykbroker.share.group_limits import GroupLimits
-from pykbroker.share.share_partition_manager import SharePartitionManager
-from pykbroker.share.share_session import ShareSessionCache
 from tests.support.memory_replicas import NODE_ID, UnsyncedFiles
 
 

@@ -4,28 +4,28 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.topic_config import TopicConfig
+from pykbroker.broker.coordinator.group.service import GroupCoordinatorService
+from pykbroker.broker.coordinator.share.service import ShareCoordinatorService
+from pykbroker.broker.coordinator.transaction.marker_writer import MarkerWriter
+from pykbroker.broker.coordinator.transaction.service import TransactionCoordinatorService
+from pykbroker.broker.log.files import Files
+from pykbroker.broker.log.log_manager import LogManager
+from pykbroker.broker.metadata.image import METADATA_VERSION, BrokerRegistration, FeaturesImage
+from pykbroker.broker.metadata.local_changes import LocalChanges
+from pykbroker.broker.metadata.topic_names import TRANSACTION_STATE_TOPIC
+from pykbroker.broker.metadata.topics import EMPTY_TOPICS, PartitionImage, TopicImage, TopicsImage
+from pykbroker.broker.replica.fetch.fetch_session import FetchSessionCache
+from pykbroker.broker.replica.partition import Partition
+from pykbroker.broker.replica.producer_ids import ProducerIdManager
+from pykbroker.broker.replica.replica_manager import ReplicaManager
+from pykbroker.broker.request import RequestContext
 from pykbroker.clock import ManualClock
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.topic_config import TopicConfig
-from pykbroker.coordinator.group.service import GroupCoordinatorService
-from pykbroker.coordinator.share.service import ShareCoordinatorService
-from pykbroker.coordinator.transaction.marker_writer import MarkerWriter
-from pykbroker.coordinator.transaction.service import TransactionCoordinatorService
 from pykbroker.errors import KafkaError
 from pykbroker.ids import DIRECTORY_UNASSIGNED, TopicIdPartition, TopicPartition, Uuid
-from pykbroker.log.files import Files
-from pykbroker.log.log_manager import LogManager
-from pykbroker.metadata.image import METADATA_VERSION, BrokerRegistration, FeaturesImage
-from pykbroker.metadata.local_changes import LocalChanges
-from pykbroker.metadata.topic_names import TRANSACTION_STATE_TOPIC
-from pykbroker.metadata.topics import EMPTY_TOPICS, PartitionImage, TopicImage, TopicsImage
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.feature_levels import LATEST_PRODUCTION_METADATA_VERSION as LEVEL
-from pykbroker.replica.fetch.fetch_session import FetchSessionCache
-from pykbroker.replica.partition import Partition
-from pykbroker.replica.producer_ids import ProducerIdManager
-from pykbroker.replica.replica_manager import ReplicaManager
-from pykbroker.request import RequestContext
 
 NODE_ID = 1
 

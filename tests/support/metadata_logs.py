@@ -5,15 +5,15 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.log.files import Files
+from pykbroker.broker.metadata.features import default_levels, record_version, supported_features
+from pykbroker.broker.raft.metadata_log import MetadataLog
+from pykbroker.broker.raft.opening import open_metadata_log
 from pykbroker.clock import ManualClock
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.log.files import Files
-from pykbroker.metadata.features import default_levels, record_version, supported_features
 from pykbroker.protocol.feature_levels import LATEST_PRODUCTION_METADATA_VERSION as LEVEL
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
-from pykbroker.raft.metadata_log import MetadataLog
-from pykbroker.raft.opening import open_metadata_log
 from tests.support.descriptors import path_of
 
 NOW = 1_795_478_060_000

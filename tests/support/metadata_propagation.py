@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from functools import partial
 
-from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC
+from pykbroker.broker.metadata.topic_names import CLUSTER_METADATA_TOPIC
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.protocol.messages.describe_quorum import DescribeQuorumRequest, PartitionData, TopicData
 from tests.support.raw_client import RawClient

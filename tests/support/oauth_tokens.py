@@ -10,7 +10,7 @@ import jwt
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from jwt.algorithms import ECAlgorithm, RSAAlgorithm
 
-from pykbroker.security.sasl.web_keys import for_pyjwt
+from pykbroker.broker.security.sasl.web_keys import for_pyjwt
 
 ISSUER: Final = "https://provider.example"
 AUDIENCE: Final = "brokers"

@@ -7,12 +7,12 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from pykbroker.broker.config.topic_config import TopicConfig
+from pykbroker.broker.log.files import Files
+from pykbroker.broker.log.recovery import load_log
+from pykbroker.broker.log.unified_log import UnifiedLog
 from pykbroker.clock import ManualClock
-from pykbroker.config.topic_config import TopicConfig
 from pykbroker.ids import TopicPartition
-from pykbroker.log.files import Files
-from pykbroker.log.recovery import load_log
-from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.record.batch import BatchHeader, iterate_batches
 from pykbroker.record.builder import build_batch
 from tests.support.golden_data import golden_path

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from pykbroker import system
-from pykbroker.log.files import Files
+from pykbroker.broker.log.files import Files
 
 # Windows has neither this module nor fcntl.
 resource = pytest.importorskip("resource")

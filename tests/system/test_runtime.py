@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from pykbroker.discovery.running import RunningBroker, published, running
 from pykbroker.system import runtime
+from pykbroker.workbench.discovery.running import RunningBroker, published, running
 
 pytestmark = pytest.mark.linux
 BROKER = RunningBroker("http://127.0.0.1:1", "token", ["localhost:1"])

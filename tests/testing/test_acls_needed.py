@@ -6,14 +6,14 @@ import sys
 
 import pytest
 
-from pykbroker.admin.acls.least import least_acls
+from pykbroker.broker.request import RequestContext
+from pykbroker.broker.security import access_log
+from pykbroker.broker.security.access_log import Access, AccessLog
 from pykbroker.ids import ZERO_UUID
 from pykbroker.protocol.enums import AclOperation as Op
 from pykbroker.protocol.enums import ResourceType
-from pykbroker.request import RequestContext
-from pykbroker.security import access_log
-from pykbroker.security.access_log import Access, AccessLog
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.acls.least import least_acls
 from tests.support.kit_client import Wire, produce
 from tests.support.requests import group_requests
 from tests.support.requests.asker import Topic

@@ -5,10 +5,10 @@ import socket
 import pytest
 import trio
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.controller.controller import Controller
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.controller.controller import Controller
+from pykbroker.broker.node.shared_server import BrokerFailure, StartError
 from pykbroker.errors import KafkaError
-from pykbroker.node.shared_server import BrokerFailure, StartError
 from pykbroker.testing import KafkaBroker
 from tools.oracle.cluster import free_ports
 

@@ -9,9 +9,7 @@ import trio
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from pykbroker.admin.project import dormant
-from pykbroker.admin.topics import add_partitions, alter_configs
-from pykbroker.log.housekeeping_loop import Housekeeping
+from pykbroker.broker.log.housekeeping_loop import Housekeeping
 from pykbroker.protocol.messages.delete_records import DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic
 from pykbroker.protocol.messages.describe_log_dirs import DescribeLogDirsRequest
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
@@ -23,9 +21,11 @@ from pykbroker.protocol.messages.offset_for_leader_epoch import (
     OffsetForLeaderTopic,
 )
 from pykbroker.record.batch import iterate_batches
-from pykbroker.serde import saved_topic
-from pykbroker.serde.record import NewRecord
 from pykbroker.testing import ConfigError, KafkaBroker, KafkaError
+from pykbroker.workbench.admin.project import dormant
+from pykbroker.workbench.admin.topics import add_partitions, alter_configs
+from pykbroker.workbench.serde import saved_topic
+from pykbroker.workbench.serde.record import NewRecord
 
 DAY_MS = 86_400_000
 NAMES = ("a", "b", "c")

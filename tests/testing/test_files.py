@@ -3,8 +3,8 @@
 import pytest
 
 from pykbroker.errors import KafkaError
-from pykbroker.serde.record import NewRecord
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.serde.record import NewRecord
 
 ORDERS = [(b"1", {"id": "1", "item": "Tee, grün"}), (b"007", {"id": "007", "item": "5 €"})]
 CSV = 'id,item\n1,"Tee, grün"\n007,5 €\n'

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from pykbroker.admin.records import sending
 from pykbroker.errors import KafkaError
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.records import sending
 
 
 @pytest.fixture

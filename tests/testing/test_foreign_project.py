@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.kit_server.fresh_kits import FreshKits, KitHook, KitOptions
-from pykbroker.kit_server.kit_projects import KitProjects
-from pykbroker.project.location import FILE_NAME, PROJECT_VARIABLE, find_project
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.kit_server.fresh_kits import FreshKits, KitHook, KitOptions
+from pykbroker.workbench.kit_server.kit_projects import KitProjects
+from pykbroker.workbench.project.location import FILE_NAME, PROJECT_VARIABLE, find_project
 from tests.support.brokers import ROOT
 from tests.support.http_broker import served
 
@@ -81,7 +81,7 @@ def test_an_unreadable_file_is_left_to_the_reader(file, monkeypatch):
     def deny(*_):
         raise PermissionError
 
-    monkeypatch.setattr("pykbroker.project.foreign.open", deny, raising=False)  # root can read any file
+    monkeypatch.setattr("pykbroker.workbench.project.foreign.open", deny, raising=False)  # root can read any file
     assert find_project(notify=pytest.fail) == str(file)
 
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from pykbroker.admin.records import read
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.records import read
 
 
 @pytest.mark.slow

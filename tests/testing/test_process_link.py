@@ -11,13 +11,13 @@ from pathlib import Path
 import pytest
 
 from pykbroker import testing
-from pykbroker.admin.catalog import catalog
-from pykbroker.admin.local.options import Options
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.node.shared_server import BrokerFailure
 from pykbroker.errors import KafkaError
-from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.testing.process_link import ProcessLink
 from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.workbench.admin.catalog import catalog
+from pykbroker.workbench.admin.local.options import Options
 
 
 def call(link, name, *arguments, **named):

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.admin.local.project import kit_project
-from pykbroker.admin.records.read import records
-from pykbroker.admin.topics import describe_topic, topics
-from pykbroker.kit_server.fresh_kits import FreshKits, KitHook, KitOptions
-from pykbroker.kit_server.kit_projects import KitProjects
 from pykbroker.testing import ConfigError, KafkaBroker, KafkaError
-from pykbroker.web.messages import HttpError
+from pykbroker.workbench.admin.local.project import kit_project
+from pykbroker.workbench.admin.records.read import records
+from pykbroker.workbench.admin.topics import describe_topic, topics
+from pykbroker.workbench.kit_server.fresh_kits import FreshKits, KitHook, KitOptions
+from pykbroker.workbench.kit_server.kit_projects import KitProjects
+from pykbroker.workbench.web.messages import HttpError
 from tests.cli.test_run import CALL, started
 from tests.support.brokers import ROOT
 
@@ -78,7 +78,7 @@ def test_a_kit_can_leave_out_only_the_records(file, process):
 @pytest.mark.parametrize("is_rehearsed", [True, False])
 def test_a_saved_topic_without_its_records_keeps_its_shape_and_schemas(file, monkeypatch, is_rehearsed):
     if not is_rehearsed:  # the schemas are then registered one by one
-        monkeypatch.setattr("pykbroker.admin.project.schemas.Rehearsal.records", lambda _: None)
+        monkeypatch.setattr("pykbroker.workbench.admin.project.schemas.Rehearsal.records", lambda _: None)
     with KafkaBroker(project=True) as kafka:
         kafka.produce("orders", {"id": 2}, key="2", schema="orders-value", timestamp=1)
         kafka.save("orders", "saved.jsonl")

@@ -2,9 +2,9 @@
 
 import pytest
 
-from pykbroker.serde import saved_topic
-from pykbroker.serde.filtering.field_filter import FieldFilter
-from pykbroker.serde.filtering.notice import Notice
+from pykbroker.workbench.serde import saved_topic
+from pykbroker.workbench.serde.filtering.field_filter import FieldFilter
+from pykbroker.workbench.serde.filtering.notice import Notice
 from tests.support.kit_notices import captured_notices
 
 pytestmark = pytest.mark.filterwarnings("error")

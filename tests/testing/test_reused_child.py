@@ -12,9 +12,9 @@ from unittest import mock
 
 import pytest
 
-from pykbroker.admin import lifecycle
 from pykbroker.testing import BrokerFailure, ConfigError, KafkaBroker, defaults, process_link
 from pykbroker.testing.remote import pool
+from pykbroker.workbench.admin import lifecycle
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.slow

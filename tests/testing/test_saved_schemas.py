@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.serde import saved_topic
 from pykbroker.testing import KafkaBroker
-from tests.registry.test_transfer import FIRST, ORDER, PERSON, VALUE
+from pykbroker.workbench.serde import saved_topic
 from tests.support.http_broker import served
+from tests.workbench.registry.test_transfer import FIRST, ORDER, PERSON, VALUE
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("error::UserWarning")]
 GOLDEN = Path(__file__).parents[1] / "golden" / "released" / "orders-with-schemas.kafka"

@@ -13,11 +13,11 @@ import pytest
 from pykbroker.errors import KafkaError
 from pykbroker.record.batch import parse_header
 from pykbroker.record.compression import Codec
-from pykbroker.serde import saved_topic
-from pykbroker.serde.batches import fitting_batch
-from pykbroker.serde.record import NewRecord
-from pykbroker.serde.text import in_memory, text_lines
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.serde import saved_topic
+from pykbroker.workbench.serde.batches import fitting_batch
+from pykbroker.workbench.serde.record import NewRecord
+from pykbroker.workbench.serde.text import in_memory, text_lines
 
 RELEASED = Path(__file__).parents[1] / "golden" / "released" / "2" / "orders.kafka"  # from `pykbroker save orders -`
 LIMIT = {"max.message.bytes": "1000"}

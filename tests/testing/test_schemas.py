@@ -9,7 +9,7 @@ import pytest
 import trio
 
 from pykbroker.testing import KafkaBroker, Record
-from tests.serde.test_avro import DATUM, ORDER, encoded, record_type
+from tests.workbench.serde.test_avro import DATUM, ORDER, encoded, record_type
 
 pytestmark = pytest.mark.slow
 PROTO = 'syntax = "proto3"; import "c.proto"; message A { string a = 1; } message B { C c = 1; }'
@@ -119,6 +119,7 @@ from pykbroker.testing import KafkaBroker, Record
 with KafkaBroker() as kafka:
     kafka.produce("t", bytes(8))
     assert type(kafka.records("t")[0]) is Record
-assert not [name for name in sys.modules if name.startswith(("pykbroker.registry", "pykbroker.schemas.avro"))]
+lazy = "pykbroker.workbench.registry", "pykbroker.workbench.schemas.avro"
+assert not [name for name in sys.modules if name.startswith(lazy)]
 """
     subprocess.run([sys.executable, "-c", program], check=True)

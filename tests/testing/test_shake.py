@@ -21,7 +21,7 @@ pytest_plugins = ["pytester"]
 PRELUDE = """
 import pytest
 from confluent_kafka import Producer
-from pykbroker.shake.mishaps import NAMES
+from pykbroker.workbench.shake.mishaps import NAMES
 
 pytestmark = pytest.mark.kafka(topics=["bills"], shake_except=[name for name in NAMES if name != "write-unconfirmed"])
 
@@ -89,7 +89,7 @@ def test_bills(kafka, shared, fresh):
     assert marker in failure.text
 
     others = """
-from pykbroker.admin.shaken_waits import extra_wait_seconds
+from pykbroker.workbench.admin.shaken_waits import extra_wait_seconds
 
 @pytest.mark.kafka(mishap="write-unconfirmed topic=other")
 def test_not_reached(kafka): write(kafka)

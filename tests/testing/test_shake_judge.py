@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 import pytest
 
-from pykbroker.project.service import Service
-from pykbroker.shake.judge import Judging, judge
-from pykbroker.shake.observation.damage import Damage
-from pykbroker.shake.report import (
+from pykbroker.workbench.project.service import Service
+from pykbroker.workbench.shake.judge import Judging, judge
+from pykbroker.workbench.shake.observation.damage import Damage
+from pykbroker.workbench.shake.report import (
     NOTHING_SHAKEN,
     NOTHING_TO_SHAKE,
     has_failed_to_shake,
@@ -17,13 +17,13 @@ from pykbroker.shake.report import (
     summary,
     write_report,
 )
-from pykbroker.shake.runs.inference import Feeder
-from pykbroker.shake.runs.operations import MishapState
-from pykbroker.shake.runs.plan import ALL_LEFT_OUT, NO_CLIENT, MishapPlan
-from pykbroker.shake.runs.steps import drive
-from pykbroker.shake.runs.tally import tally_of
-from pykbroker.shake.runs.target import split_broker, with_broker
-from pykbroker.shake.runs.verdict import Verdict
+from pykbroker.workbench.shake.runs.inference import Feeder
+from pykbroker.workbench.shake.runs.operations import MishapState
+from pykbroker.workbench.shake.runs.plan import ALL_LEFT_OUT, NO_CLIENT, MishapPlan
+from pykbroker.workbench.shake.runs.steps import drive
+from pykbroker.workbench.shake.runs.tally import tally_of
+from pykbroker.workbench.shake.runs.target import split_broker, with_broker
+from pykbroker.workbench.shake.runs.verdict import Verdict
 
 PLAN = MishapPlan(["a topic=x", "b topic=x"], None, ["a topic=#1", "b topic=#1"], [])
 IDLE, FAULTY = MishapPlan([], NO_CLIENT, [], []), MishapPlan([], "it injects faults", [], [])

@@ -5,16 +5,16 @@ from importlib import import_module
 
 import pytest
 
-from pykbroker.shake.judge import Judging, judge
-from pykbroker.shake.observation.damage import damage_under_mishap
-from pykbroker.shake.observation.facts import Strike, facts_of
-from pykbroker.shake.runs.inference import Feeder
-from pykbroker.shake.runs.operations import MishapState
-from pykbroker.shake.runs.plan import MishapPlan
-from pykbroker.shake.runs.steps import drive
 from pykbroker.testing.shake.own_clients import own_clients
-from tests.shake.test_shake_damage import evidence
+from pykbroker.workbench.shake.judge import Judging, judge
+from pykbroker.workbench.shake.observation.damage import damage_under_mishap
+from pykbroker.workbench.shake.observation.facts import Strike, facts_of
+from pykbroker.workbench.shake.runs.inference import Feeder
+from pykbroker.workbench.shake.runs.operations import MishapState
+from pykbroker.workbench.shake.runs.plan import MishapPlan
+from pykbroker.workbench.shake.runs.steps import drive
 from tests.testing.test_shake_judge import Run
+from tests.workbench.shake.test_shake_damage import evidence
 
 REORDERED, IN_ORDER, DUPLICATED = "a! b a", "a! a b", "a? a b"
 

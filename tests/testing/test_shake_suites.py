@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from pykbroker.shake.mishaps import NAMES
+from pykbroker.workbench.shake.mishaps import NAMES
 from tests.testing.test_plugin import run as run  # the fixture
 from tests.testing.test_shake import NO_ASYNC, PRELUDE
 from tests.testing.test_shake_brokers import IMPORTS, verdicts

@@ -2,10 +2,10 @@
 
 import pytest
 
-from pykbroker.admin import shaken_waits
-from pykbroker.admin.operation import OPERATIONS
-from pykbroker.shake.runs import operations
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin import shaken_waits
+from pykbroker.workbench.admin.operation import OPERATIONS
+from pykbroker.workbench.shake.runs import operations
 from tests.support.internal_operations import internal
 
 pytestmark = pytest.mark.slow

@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.admin.records.read import records
-from pykbroker.kit_server.kit_projects import KitProjects, ServedKitProjects
-from pykbroker.node.snapshot.file import pack
+from pykbroker.broker.node.snapshot.file import pack
 from pykbroker.testing import ConfigError, KafkaBroker
-from pykbroker.web.messages import HttpError
+from pykbroker.workbench.admin.records.read import records
+from pykbroker.workbench.kit_server.kit_projects import KitProjects, ServedKitProjects
+from pykbroker.workbench.web.messages import HttpError
 from tests.testing.test_project import fresh
 
 pytestmark = pytest.mark.slow

@@ -4,8 +4,8 @@ import socket
 
 import pytest
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.dispatch.served import TELEMETRY
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.dispatch.served import TELEMETRY
 from pykbroker.protocol import LATEST_KAFKA
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode

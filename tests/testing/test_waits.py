@@ -5,11 +5,11 @@ from functools import partial
 import pytest
 import trio
 
-from pykbroker.admin.timing import timeouts
 from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.timing import timeouts
 from tests.support.kit_notices import captured_notices
 from tests.support.raw_client import RawClient
 from tests.support.waiting import eventually

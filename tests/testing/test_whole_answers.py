@@ -2,10 +2,10 @@
 
 import pytest
 
-from pykbroker.admin import shaken_waits
 from pykbroker.protocol.messages import offset_commit as commits
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin import shaken_waits
 from tests.support.http_broker import HttpPort
 from tests.support.raw_client import RawClient
 from tests.support.waiting import eventually

@@ -4,16 +4,16 @@ import json
 
 import pytest
 
+from pykbroker.broker.config.sources import kafka_file
 from pykbroker.cli.client import client_config
 from pykbroker.cli.client.screen import UsageError
 from pykbroker.cli.scripts.command import read_properties
-from pykbroker.client.tokens import read_token
-from pykbroker.config.sources import kafka_file
 from pykbroker.image.zookeeper import settings as zookeeper
-from pykbroker.serde.file_records import records_of
-from pykbroker.serde.options import ReadOptions
-from pykbroker.serde.text import in_memory, line_runs, text_lines
 from pykbroker.text.files import decode
+from pykbroker.workbench.client.tokens import read_token
+from pykbroker.workbench.serde.file_records import records_of
+from pykbroker.workbench.serde.options import ReadOptions
+from pykbroker.workbench.serde.text import in_memory, line_runs, text_lines
 
 UNICODE = ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "utf-32-le", "utf-32-be"]
 

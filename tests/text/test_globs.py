@@ -1,11 +1,11 @@
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.state.deleting import select_topics
 from pykbroker.text.globs import UnsupportedGlob, matches_glob, select
-from pykbroker.web.api.groups.changing import matching_groups
-from pykbroker.web.api.listing import name_matches
-from pykbroker.web.api.topics.changing import list_matching_topics
+from pykbroker.workbench.state.deleting import select_topics
+from pykbroker.workbench.web.api.groups.changing import matching_groups
+from pykbroker.workbench.web.api.listing import name_matches
+from pykbroker.workbench.web.api.topics.changing import list_matching_topics
 
 
 @pytest.mark.parametrize("glob", ["[^p]*", "[!p]*"])

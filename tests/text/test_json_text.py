@@ -2,8 +2,8 @@
 
 import pytest
 
-from pykbroker.admin.json_values import shape_of
 from pykbroker.text.json_text import dumps, dumps_plain, loads
+from pykbroker.workbench.admin.json_values import shape_of
 
 
 @pytest.mark.parametrize(

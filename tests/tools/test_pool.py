@@ -25,14 +25,14 @@ def test_each_test_file_is_in_exactly_one_job(recorded):
 
 
 def test_the_recorded_times_divide_the_next_run_with_the_longest_job_first(tmp_path):
-    seconds = {"tests/log": 60, "tests/test_layers.py": 90, "tests": 5, "tests/deleted.py": 100}
+    seconds = {"tests/broker/log": 60, "tests/test_layers.py": 90, "tests": 5, "tests/deleted.py": 100}
     recorded = tmp_path / "durations.txt"
     recorded.write_text(jobs.format_durations({path: jobs.Duration(time, 7) for path, time in seconds.items()}))
-    assert "  60    7 tests/log\n" in recorded.read_text()
+    assert "  60    7 tests/broker/log\n" in recorded.read_text()
     assert jobs.divide(jobs.read_durations(recorded)) == [
         ("tests/test_layers.py", []),
-        ("tests/log", []),
-        ("tests", ["tests/test_layers.py", "tests/log"]),
+        ("tests/broker/log", []),
+        ("tests", ["tests/test_layers.py", "tests/broker/log"]),
         ("compat_tests", []),
     ]
 

@@ -6,15 +6,15 @@ import sys
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from pykbroker.admin.upgrade.observation import Observation, observe_removed
-from pykbroker.admin.upgrade.summary import summary
+from pykbroker.broker.config.parse import load
 from pykbroker.cli.main import main
 from pykbroker.cli.serve import main as serve
-from pykbroker.config.parse import load
 from pykbroker.events.removed import MAX_CLIENTS, MAX_USES, RemovedInKafka4, RemovedUses
 from pykbroker.image.settings import add_defaults
 from pykbroker.testing import ConfigError, KafkaBroker
 from pykbroker.testing.link import method
+from pykbroker.workbench.admin.upgrade.observation import Observation, observe_removed
+from pykbroker.workbench.admin.upgrade.summary import summary
 
 OLD_CLIENT = """
 import json, os, socket

@@ -10,15 +10,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from pykbroker.admin.report import diagnoses
-from pykbroker.admin.upgrade.observation import Observation, observe_removed
-from pykbroker.admin.upgrade.summary import fails_run, summary
-from pykbroker.config.definitions import BROKER, GROUP, TOPIC
-from pykbroker.config.parse import load
-from pykbroker.controller_link.auto_topic_creation import creatable_topic
-from pykbroker.controller_link.internal_replicas import is_our_count
+from pykbroker.broker.config.definitions import BROKER, GROUP, TOPIC
+from pykbroker.broker.config.parse import load
+from pykbroker.broker.controller_link.auto_topic_creation import creatable_topic
+from pykbroker.broker.controller_link.internal_replicas import is_our_count
+from pykbroker.broker.metadata.image import MetadataImage
 from pykbroker.events.removed import Tolerated
-from pykbroker.metadata.image import MetadataImage
 from pykbroker.protocol.enums import AclOperation, AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.create_acls import AclCreation, CreateAclsRequest
@@ -29,6 +26,9 @@ from pykbroker.protocol.releases.configs import ADDED, CHANGES
 from pykbroker.protocol.releases.release import RELEASES
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.link import method
+from pykbroker.workbench.admin.report import diagnoses
+from pykbroker.workbench.admin.upgrade.observation import Observation, observe_removed
+from pykbroker.workbench.admin.upgrade.summary import fails_run, summary
 from tests.support.raw_client import RawClient
 from tests.support.requests import configs, group_requests
 from tests.support.requests.asker import Topic, batch, fetch, produce, wants

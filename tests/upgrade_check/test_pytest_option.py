@@ -11,7 +11,7 @@ pytest_plugins = ["pytester"]
 
 HELPERS = r"""
 import socket, pytest
-from pykbroker.admin.upgrade.observation import observe_removed
+from pykbroker.workbench.admin.upgrade.observation import observe_removed
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.link import method
 

@@ -14,7 +14,7 @@ from typing import Any
 
 import fastavro
 
-from pykbroker.schemas.avro.schema import AvroSchema
+from pykbroker.workbench.schemas.avro.schema import AvroSchema
 from tools.bench.processes import ROOT, Pykbroker
 
 NAME = "codecs"

@@ -13,7 +13,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from pykbroker.serde.partitioners import MURMUR2
+from pykbroker.workbench.serde.partitioners import MURMUR2
 from tools.bench.loads import new_topic
 from tools.bench.processes import ROOT, Pykbroker
 

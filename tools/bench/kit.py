@@ -12,8 +12,8 @@ from contextlib import chdir
 from pathlib import Path
 from statistics import median
 
-from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.local.cluster import LocalCluster
 from tools.bench.processes import launch
 from tools.bench.wire import Wire, batch_of, create_topic_frame, produce_error, produce_frame
 

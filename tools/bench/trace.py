@@ -21,7 +21,7 @@ from random import Random
 from confluent_kafka import Producer
 
 from pykbroker.protocol.primitives import write_varint
-from pykbroker.serde.framing import framed
+from pykbroker.workbench.serde.framing import framed
 from tools.bench import loads, report
 from tools.bench.processes import ROOT, Pykbroker, compile_pykbroker
 

@@ -38,7 +38,9 @@ def main(argv: list[str] | None = None) -> int:
         name, commit = git.find_base(ROOT, arguments.base)
         changes, code = git.changes_since(ROOT, commit), git.read_code(ROOT)
     except git.GitError as error:
-        if arguments.base and split_arguments([arguments.base])[0]:  # `--changed tests/log` gives the path as the base
+        if (
+            arguments.base and split_arguments([arguments.base])[0]
+        ):  # `--changed tests/broker/log` gives the path as the base
             parser.error(NO_PATHS)
         sys.exit(str(error))
     since = f"since {name} ({commit[:8]})"

@@ -115,6 +115,6 @@ def _path_keys(path: str) -> set[tuple[str, ...]]:
     file = PurePosixPath(path)
     folders, name = file.parent.parts, file.stem.removeprefix("test_")
     if path.startswith("pykbroker/") or is_test_code(path):
-        folders = folders[1:]
+        folders = folders[2:] if folders[1:2] in (("broker",), ("workbench",)) else folders[1:]
     beginnings = {(*folders, name)[: end + 1] for end in range(len(folders) + 1)}
     return beginnings | {key for folder in folders for key in ((folder,), (folder, name))}

@@ -14,13 +14,13 @@ from typing import Any
 import trio
 import trio.testing
 
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.dispatch.dispatcher import Dispatcher
-from pykbroker.dispatch.responses import FirstRequest, LargeRequest, Suspended
-from pykbroker.dispatch.session import Session
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.dispatch.dispatcher import Dispatcher
+from pykbroker.broker.dispatch.responses import FirstRequest, LargeRequest, Suspended
+from pykbroker.broker.dispatch.session import Session
+from pykbroker.broker.node.broker import Broker
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import Uuid
-from pykbroker.node.broker import Broker
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
 from pykbroker.protocol.message import Message

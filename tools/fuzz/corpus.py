@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any, NamedTuple
 
-from pykbroker.dispatch.served import SERVED
+from pykbroker.broker.dispatch.served import SERVED
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
 from pykbroker.protocol.apis import ApiKey

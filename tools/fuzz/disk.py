@@ -10,8 +10,8 @@ from typing import TypeVar
 import trio
 import trio.testing
 
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.node.broker import Broker, StartError
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.node.broker import Broker, StartError
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from pykbroker.protocol.messages.offset_commit import (
     OffsetCommitRequest,

@@ -7,18 +7,18 @@ readable batch, and an old consumer must get the same keys and values back.
 import zlib
 from collections.abc import Iterator
 
-from pykbroker.config.topic_config import TopicConfig
+from pykbroker.broker.config.topic_config import TopicConfig
+from pykbroker.broker.log.records.message_set import batch_of
+from pykbroker.broker.log.validator import check
+from pykbroker.broker.replica.produce_checks import is_empty
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
-from pykbroker.log.records.message_set import batch_of
-from pykbroker.log.validator import check
 from pykbroker.record.batch import LOG_OVERHEAD, MAGIC_OFFSET, Buffer, iterate_frames
 from pykbroker.record.compression import Codec, compress
 from pykbroker.record.legacy import codec_at, is_message_set
 from pykbroker.record.legacy_builder import message
 from pykbroker.record.legacy_conversion import down_convert
 from pykbroker.record.reader import iterate_records
-from pykbroker.replica.produce_checks import is_empty
 from tools.fuzz import records
 from tools.fuzz.findings import Finding, Stall, stopwatch
 from tools.fuzz.mutate import Mutator

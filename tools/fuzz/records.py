@@ -7,13 +7,13 @@ only some of their fields and pykbroker accepts exactly what Kafka accepts.
 from collections.abc import Iterator
 from functools import cache
 
-from pykbroker.config.topic_config import TopicConfig
+from pykbroker.broker.config.topic_config import TopicConfig
+from pykbroker.broker.log.validator import validate_and_stamp
+from pykbroker.broker.replica.produce_checks import check_one_batch
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import TopicPartition
-from pykbroker.log.validator import validate_and_stamp
 from pykbroker.record.batch import CURRENT_MAGIC, HEADER_SIZE, compute_crc, iterate_frames
 from pykbroker.record.reader import iterate_records
-from pykbroker.replica.produce_checks import check_one_batch
 from tests.support.golden_data import golden_lines
 from tools.fuzz.findings import Finding, Stall, stopwatch
 from tools.fuzz.mutate import Mutator

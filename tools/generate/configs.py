@@ -1,4 +1,4 @@
-"""Config definitions: protocol_specs/config/*.spec → pykbroker/config/{definitions,documentation,…_config}.py.
+"""Config definitions: protocol_specs/config/*.spec → pykbroker/broker/config/{definitions,documentation,…_config}.py.
 
 The notation is described in protocol_specs/config/README.md. `generate()` is called by tools/generate/__main__.
 """
@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 ROOT = Path(__file__).resolve().parents[2]
 SPECS = ROOT / "protocol_specs" / "config"
 RELEASES_SPEC = "releases.spec"
-TARGET = "pykbroker/config"
+TARGET = "pykbroker/broker/config"
 
 # Ids of DescribeConfigsResponse.ConfigType.
 TYPES = {
@@ -250,8 +250,8 @@ BROKER_HEAD = f'''"""BrokerConfig: one attribute per broker config.
 
 # fmt: off
 # ruff: noqa: E501, RUF012 - one config per line; the defaults are shared and never changed
-from pykbroker.config.definitions import BROKER
-from pykbroker.config.values import BrokerValues
+from pykbroker.broker.config.definitions import BROKER
+from pykbroker.broker.config.values import BrokerValues
 
 
 '''
@@ -263,8 +263,8 @@ TOPIC_HEAD = f'''"""TopicConfig and GroupConfig: one attribute per config of a t
 
 # fmt: off
 # ruff: noqa: RUF012 - the defaults are shared and never changed
-from pykbroker.config.definitions import GROUP, TOPIC
-from pykbroker.config.levels import GroupValues, TopicValues
+from pykbroker.broker.config.definitions import GROUP, TOPIC
+from pykbroker.broker.config.levels import GroupValues, TopicValues
 
 
 '''

@@ -4,12 +4,12 @@ import inspect
 import sys
 import textwrap
 
-from pykbroker.shake.mishaps import NAMES, is_on_by_default
-from pykbroker.shake.mishaps.text import kind_of
+from pykbroker.workbench.shake.mishaps import NAMES, is_on_by_default
+from pykbroker.workbench.shake.mishaps.text import kind_of
 
 PAGE = "pykbroker/manual/reference-mishaps.md"
 _INTRODUCTION = """\
-<!-- Generated from pykbroker/shake/mishaps/ by `python3 tools/dev.py generate`; do not edit. -->
+<!-- Generated from pykbroker/workbench/shake/mishaps/ by `python3 tools/dev.py generate`; do not edit. -->
 # Mishap reference
 
 Every mishap, in the order in which [shaking](shake.md) tries them.

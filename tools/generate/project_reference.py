@@ -1,4 +1,4 @@
-"""Generates the JSON Schema and the manual's reference of pykbroker.toml from pykbroker/project/keys.py."""
+"""Generates the JSON Schema and the manual's reference of pykbroker.toml from pykbroker/workbench/project/keys.py."""
 
 import json
 import re
@@ -6,13 +6,13 @@ import tomllib
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from pykbroker.config.documentation import DOCUMENTATION
-from pykbroker.project.keys import PROJECT_KEYS, Key
+from pykbroker.broker.config.documentation import DOCUMENTATION
 from pykbroker.protocol.releases.release import RELEASES
+from pykbroker.workbench.project.keys import PROJECT_KEYS, Key
 
 PAGE = "pykbroker/manual/reference-project.md"
-SCHEMA = "pykbroker/project/pykbroker.schema.json"
-_MARK = "Generated from pykbroker/project/keys.py by `python3 tools/dev.py generate`; do not edit."
+SCHEMA = "pykbroker/workbench/project/pykbroker.schema.json"
+_MARK = "Generated from pykbroker/workbench/project/keys.py by `python3 tools/dev.py generate`; do not edit."
 _INTRODUCTION = f"""\
 <!-- {_MARK} -->
 # Project file reference

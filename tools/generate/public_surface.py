@@ -18,25 +18,25 @@ import pytest
 
 import pykbroker
 from pykbroker import testing
-from pykbroker.admin.catalog import catalog
+from pykbroker.broker.config import definitions, known_names
+from pykbroker.broker.config.listeners import STAND_IN_LISTENER
+from pykbroker.broker.config.sources import java_options
+from pykbroker.broker.config.sources.environment import setting_of
 from pykbroker.cli import commands as program
 from pykbroker.cli.client.arguments.common import VERBS
 from pykbroker.cli.scripts import REPLACED
-from pykbroker.config import definitions, known_names
-from pykbroker.config.listeners import STAND_IN_LISTENER
-from pykbroker.config.sources import java_options
-from pykbroker.config.sources.environment import setting_of
-from pykbroker.diagnostics.diagnosis import rule_names
 from pykbroker.image import scripts
 from pykbroker.image.schema_registry import variables as registry_variables
-from pykbroker.kit_server import openapi
-from pykbroker.project.keys import PROJECT_KEYS, Key
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.registry import rest
-from pykbroker.shake import mishaps
 from pykbroker.testing import containers, plugin, registry_url  # noqa: F401  # registry_url registers an operation
-from pykbroker.web.api import metrics
-from pykbroker.web.api.metrics.table import Table
+from pykbroker.workbench.admin.catalog import catalog
+from pykbroker.workbench.diagnostics.diagnosis import rule_names
+from pykbroker.workbench.kit_server import openapi
+from pykbroker.workbench.project.keys import PROJECT_KEYS, Key
+from pykbroker.workbench.registry import rest
+from pykbroker.workbench.shake import mishaps
+from pykbroker.workbench.web.api import metrics
+from pykbroker.workbench.web.api.metrics.table import Table
 from tools.generate import public_fields, public_sdk_names
 from tools.generate.command_reference import help_of
 

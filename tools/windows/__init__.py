@@ -7,8 +7,8 @@ make   builds the environment from Debian's Wine, a CPython from Maven Central a
 # The unit tests that also run on Windows. Add only quick ones: Wine opens files up to 20 times more slowly.
 UNIT_TESTS = (
     "tests/system",
-    "tests/config/sources/test_backslashes.py",
-    "tests/node/test_windows_names.py",
+    "tests/broker/config/sources/test_backslashes.py",
+    "tests/broker/node/test_windows_names.py",
     "tests/testing/test_kafka_broker.py",
     "tests/testing/test_waits.py",
 )

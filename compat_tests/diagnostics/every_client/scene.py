@@ -4,8 +4,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from compat_tests.diagnostics.every_client.running import Client, Process
-from pykbroker.diagnostics.event import Event
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.diagnostics.event import Event
 from tests.support.waiting import TIMEOUT_SECONDS, eventually
 
 

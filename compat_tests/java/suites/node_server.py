@@ -17,8 +17,8 @@ from typing import NoReturn
 
 import pykbroker
 from compat_tests.java.suites import probe, stand_ins
+from pykbroker.broker.config.properties import parse_properties
 from pykbroker.cli.main import entry_point
-from pykbroker.config.properties import parse_properties
 
 NOT_FOR_NODES = ("__main__", "testing", "kit_server", "image", "demo", "sdk", "shake", "web", "client", "schemas")
 OPTIONS = (

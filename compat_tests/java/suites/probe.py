@@ -14,20 +14,20 @@ from pathlib import Path
 
 import trio
 
-from pykbroker.coordinator.group.consumer.settings import ConsumerSettings
-from pykbroker.dispatch import metered_request
-from pykbroker.dispatch.sasl_session import SaslSession
+from pykbroker.broker.coordinator.group.consumer.settings import ConsumerSettings
+from pykbroker.broker.dispatch import metered_request
+from pykbroker.broker.dispatch.sasl_session import SaslSession
+from pykbroker.broker.handlers.broker import describe_configs
+from pykbroker.broker.network import address_quotas
+from pykbroker.broker.network.socket_server import SocketServer
+from pykbroker.broker.node.broker import Broker
+from pykbroker.broker.node.shared_server import SharedServer
+from pykbroker.broker.quota.client_quota_manager import ClientQuotaManager
+from pykbroker.broker.quota.quota_managers import Usage
+from pykbroker.broker.request import NODE, RequestContext
 from pykbroker.errors import AuthenticationFailed
-from pykbroker.handlers.broker import describe_configs
 from pykbroker.ids import TopicPartition
-from pykbroker.network import address_quotas
-from pykbroker.network.socket_server import SocketServer
-from pykbroker.node.broker import Broker
-from pykbroker.node.shared_server import SharedServer
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
-from pykbroker.quota.client_quota_manager import ClientQuotaManager
-from pykbroker.quota.quota_managers import Usage
-from pykbroker.request import NODE, RequestContext
 
 
 class Probe:

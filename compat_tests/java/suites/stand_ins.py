@@ -8,11 +8,11 @@ import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from pykbroker.dispatch.dispatcher import Dispatcher
-from pykbroker.dispatch.session import Session
+from pykbroker.broker.dispatch.dispatcher import Dispatcher
+from pykbroker.broker.dispatch.session import Session
+from pykbroker.broker.request import ANONYMOUS, RequestContext
+from pykbroker.broker.security.authorizer import StandardAuthorizer
 from pykbroker.protocol.apis import ApiKey
-from pykbroker.request import ANONYMOUS, RequestContext
-from pykbroker.security.authorizer import StandardAuthorizer
 
 UNAUTHORIZED = "User:Unauthorized"
 # Gets the name of the listener and the principal that the node has determined, and returns the client's principal.

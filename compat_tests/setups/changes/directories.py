@@ -20,7 +20,7 @@ from compat_tests.setups.settings import PARTITIONS, authorization
 from compat_tests.setups.stand_in import TIMEOUT_SECONDS
 from compat_tests.setups.table import AUTHORIZER, PROJECT, Way
 from compat_tests.setups.workload import TOPIC, client_config
-from pykbroker.config.known_names import LOST_DIRECTORIES
+from pykbroker.broker.config.known_names import LOST_DIRECTORIES
 from tests.support.waiting import eventually
 
 

@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 from compat_tests.setups.changes.change import all_changes
-from pykbroker.config.definitions import BROKER
+from pykbroker.broker.config.definitions import BROKER
 from tests.support.brokers import ROOT
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.quick]

@@ -17,7 +17,7 @@ from pykbroker.system import terminal
 from pykbroker.system.exit_codes import INTERRUPTED, exit_with
 
 if TYPE_CHECKING:
-    from pykbroker.network.listener import BindError
+    from pykbroker.broker.network.listener import BindError
 
 
 def _serve() -> int:

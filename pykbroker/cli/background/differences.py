@@ -13,13 +13,13 @@ from pykbroker.cli.client.screen import Failure, remark, warn
 from pykbroker.cli.common.output import as_json
 from pykbroker.cli.common.progress import shown_if_slow
 from pykbroker.cli.serve.directories import client_file_in, shown
-from pykbroker.discovery.http_client import RequestFailed
-from pykbroker.project.difference import FEATURE_LEVELS, Difference, Kind, Obstacle
-from pykbroker.project.location import FILE_NAME
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.text import words
 from pykbroker.text.advice import Target
 from pykbroker.text.escaping import one_line
+from pykbroker.workbench.discovery.http_client import RequestFailed
+from pykbroker.workbench.project.difference import FEATURE_LEVELS, Difference, Kind, Obstacle
+from pykbroker.workbench.project.location import FILE_NAME
 
 _TIMEOUT = 600.0  # seconds, in which the broker may check and load large records files
 _ALTERED = Kind.CONFIG, Kind.PARTITIONS  # by `topics alter`

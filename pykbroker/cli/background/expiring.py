@@ -5,14 +5,14 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.deleting import deleting_configs
+from pykbroker.broker.config.directories import log_directories, metadata_directory
+from pykbroker.broker.config.topic_config import TopicConfig
+from pykbroker.broker.node.setup import last_start
+from pykbroker.broker.node.setup.last_start import DELETING
+from pykbroker.broker.node.setup.retention import kept_settings
 from pykbroker.cli.serve.config import Start, cluster_directory, project_config
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.deleting import deleting_configs
-from pykbroker.config.directories import log_directories, metadata_directory
-from pykbroker.config.topic_config import TopicConfig
-from pykbroker.node.setup import last_start
-from pykbroker.node.setup.last_start import DELETING
-from pykbroker.node.setup.retention import kept_settings
 from pykbroker.system.paths import native
 
 
@@ -37,14 +37,14 @@ def shrinking_topics(start: Start) -> list[str]:
 def _shrinking(
     directories: list[str], metadata: str, node_id: int, before: BrokerConfig, after: BrokerConfig
 ) -> Iterator[str]:
-    from pykbroker.config.dynamic import config_of
-    from pykbroker.loading.limits import expiry_margin_ms
-    from pykbroker.log.directory.stored_partitions import partitions_with_records
-    from pykbroker.log.log_manager import METADATA_DIRECTORY
-    from pykbroker.metadata.image import MetadataImage
-    from pykbroker.metadata.topic_names import is_internal
-    from pykbroker.raft.inspection.stored_image import read_image
-    from pykbroker.raft.opening import has_records
+    from pykbroker.broker.config.dynamic import config_of
+    from pykbroker.broker.log.directory.stored_partitions import partitions_with_records
+    from pykbroker.broker.log.log_manager import METADATA_DIRECTORY
+    from pykbroker.broker.metadata.image import MetadataImage
+    from pykbroker.broker.metadata.topic_names import is_internal
+    from pykbroker.broker.raft.inspection.stored_image import read_image
+    from pykbroker.broker.raft.opening import has_records
+    from pykbroker.workbench.loading.limits import expiry_margin_ms
 
     # Without readable metadata, no topic counts as having a retention of its own.
     image = (read_image(metadata) if has_records(metadata) else None) or MetadataImage.empty()
@@ -63,7 +63,7 @@ def _shrinking(
 
 def _extent(directory: str) -> tuple[float, float]:
     """Returns the age in ms and the size that a retention must stay below to delete the log's first segment."""
-    from pykbroker.log.inspection.batches import ByteFile, FoundBatch, scan
+    from pykbroker.broker.log.inspection.batches import ByteFile, FoundBatch, scan
 
     segments = sorted((path.name, path.stat()) for path in Path(native(directory)).glob("*.log"))
     (name, first), *others = [(name, status) for name, status in segments if status.st_size] or segments

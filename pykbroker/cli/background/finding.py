@@ -6,15 +6,15 @@ import time
 from collections.abc import Sequence
 from functools import cache
 
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.background.folder import POLL_INTERVAL, Folder, find_folder, is_locked
 from pykbroker.cli.serve.directories import own_directory, shared_directory, shown
-from pykbroker.config.errors import ConfigError
-from pykbroker.discovery.projects import BrokerProcess, broker_processes, project_brokers, project_runs
-from pykbroker.discovery.running import running
-from pykbroker.discovery.waiting_brokers import waiting_brokers
 from pykbroker.system.terminal import for_shell
 from pykbroker.text import words
 from pykbroker.text.escaping import one_line
+from pykbroker.workbench.discovery.projects import BrokerProcess, broker_processes, project_brokers, project_runs
+from pykbroker.workbench.discovery.running import running
+from pykbroker.workbench.discovery.waiting_brokers import waiting_brokers
 
 
 class BrokerIsDown(Exception):

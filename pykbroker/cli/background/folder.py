@@ -25,10 +25,10 @@ from typing import Any, NamedTuple, TypeVar
 
 from pykbroker import system
 from pykbroker.cli.serve.directories import default_directory, shown
-from pykbroker.project.location import FILE_NAME, find_checkout, folder_in, is_broker_folder
 from pykbroker.system.paths import is_desktop_file
 from pykbroker.system.processes import create_private
 from pykbroker.text.advice import Target
+from pykbroker.workbench.project.location import FILE_NAME, find_checkout, folder_in, is_broker_folder
 
 T = TypeVar("T")
 POLL_INTERVAL = 0.01

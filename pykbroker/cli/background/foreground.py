@@ -4,9 +4,9 @@ import os
 
 from pykbroker.cli.background.folder import Folder
 from pykbroker.cli.serve.directories import shared_directory, shown
-from pykbroker.discovery.projects import BrokerProcess, broker_processes
 from pykbroker.text import words
 from pykbroker.text.advice import UNKNOWN_ADDRESS, Target
+from pykbroker.workbench.discovery.projects import BrokerProcess, broker_processes
 
 _ALTER = "`pykbroker topics alter` changes an existing topic."
 _CHECK = "`pykbroker why` checks it."

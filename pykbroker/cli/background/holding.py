@@ -11,22 +11,22 @@ from typing import TYPE_CHECKING
 import trio
 
 from pykbroker import __version__
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.log.directory import log_dir
+from pykbroker.broker.node.shared_server import StartError
 from pykbroker.cli.background import last_stop, private, remembered
 from pykbroker.cli.background.folder import DECLARED, Folder, State, hash_of
 from pykbroker.cli.background.last_stop import Cause
 from pykbroker.cli.serve.config import Start
 from pykbroker.cli.serve.directories import is_broker_data
 from pykbroker.cli.serve.http_port import DEFAULT_PORT
-from pykbroker.config.errors import ConfigError
-from pykbroker.discovery.projects import identity_of
-from pykbroker.log.directory import log_dir
-from pykbroker.node.shared_server import StartError
 from pykbroker.system.background import accept_stop_requests
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.text.addresses import port_of
+from pykbroker.workbench.discovery.projects import identity_of
 
 if TYPE_CHECKING:
-    from pykbroker.web.port import Page
+    from pykbroker.workbench.web.port import Page
 
 LOG = logging.getLogger("pykbroker.project")
 _REPAIR_INTERVAL = 2.0

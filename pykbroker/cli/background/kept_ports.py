@@ -5,8 +5,8 @@ from collections.abc import Collection, Iterator
 from itertools import chain, repeat
 from random import Random
 
+from pykbroker.broker.network.listener import bind_if_free
 from pykbroker.cli.background.remembered import Remembered
-from pykbroker.network.listener import bind_if_free
 
 # Ephemeral ports begin at 32768 or above, and any socket may get one while the broker is down.
 PORTS = range(11_000, 19_000)

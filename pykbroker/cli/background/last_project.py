@@ -8,11 +8,11 @@ from contextlib import suppress
 from logging import getLogger
 from pathlib import Path
 
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.background.folder import LAST_PROJECT, Folder
 from pykbroker.cli.background.remembered import with_moved_paths
 from pykbroker.cli.serve.directories import shown
-from pykbroker.config.errors import ConfigError
-from pykbroker.project.model import Project
+from pykbroker.workbench.project.model import Project
 
 
 def save(folder: Folder, project: Project) -> None:

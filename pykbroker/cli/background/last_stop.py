@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pykbroker import system
 from pykbroker.cli.background.folder import Folder
-from pykbroker.discovery.projects import identity_of
+from pykbroker.workbench.discovery.projects import identity_of
 
 _FILE = "last-stop.json"
 

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
+from pykbroker.broker.log.directory.log_dir import CLIENT_FILES, FOR_CLIENTS
+from pykbroker.broker.security.private_file import write
 from pykbroker.cli.background.folder import Folder
-from pykbroker.log.directory.log_dir import CLIENT_FILES, FOR_CLIENTS
-from pykbroker.security.private_file import write
 from pykbroker.system.runtime import private_home
 
 LOG = logging.getLogger("pykbroker.project")

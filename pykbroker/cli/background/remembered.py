@@ -8,11 +8,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.redaction import HIDDEN, redact_setting
 from pykbroker.cli.background import private
 from pykbroker.cli.background.folder import Folder
 from pykbroker.cli.serve.directories import shown
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.redaction import HIDDEN, redact_setting
 from pykbroker.text.files import decode_unchecked
 
 _FILE = "options.json"
@@ -140,7 +140,7 @@ def _is_variable_for_one_start(name: str) -> bool:
 
 
 def _setting_for_one_start() -> str:
-    from pykbroker.config.known_names import LOST_DIRECTORIES  # it loads the definitions, which takes time
+    from pykbroker.broker.config.known_names import LOST_DIRECTORIES  # it loads the definitions, which takes time
 
     return LOST_DIRECTORIES
 

@@ -11,8 +11,8 @@ from pykbroker.cli.client.screen import Failure, confirm, remark
 from pykbroker.cli.common import streams_state
 from pykbroker.cli.serve import config as serve_config
 from pykbroker.cli.serve.directories import own_directory, projects_of, shown
-from pykbroker.project.location import PROJECT_VARIABLE, repository_root
 from pykbroker.text import words
+from pykbroker.workbench.project.location import PROJECT_VARIABLE, repository_root
 
 
 def reset(folder: Folder, options: Namespace) -> None:

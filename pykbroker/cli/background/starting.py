@@ -8,6 +8,8 @@ from contextlib import chdir, contextmanager
 from pathlib import Path
 from shlex import quote
 
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.redaction import HIDDEN
 from pykbroker.cli.background import control, foreground, remembered, status
 from pykbroker.cli.background.folder import Folder, State
 from pykbroker.cli.background.remembered import EPHEMERAL, Remembered, describe
@@ -15,11 +17,9 @@ from pykbroker.cli.client.screen import Failure, confirm, remark, result
 from pykbroker.cli.serve import config as serve_config
 from pykbroker.cli.serve import main as serve
 from pykbroker.cli.serve.directories import projects_of, shared_directory, shown
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.redaction import HIDDEN
-from pykbroker.project.location import FILE_NAME, repository_root
 from pykbroker.text import words
 from pykbroker.text.addresses import port_of
+from pykbroker.workbench.project.location import FILE_NAME, repository_root
 
 
 def up(folder: Folder, options: Namespace, given: list[str]) -> int:
@@ -165,7 +165,7 @@ def _mention_changes(folder: Folder, state: State, known: Remembered, wanted: Re
 
 def _keeps_all_data(known: Remembered, wanted: Remembered) -> bool:
     """Returns whether the start only adds data directories, or leaves out some that have no records."""
-    from pykbroker.log.directory.stored_partitions import partitions_with_records
+    from pykbroker.broker.log.directory.stored_partitions import partitions_with_records
 
     before, after = known.data_directories, wanted.data_directories
     try:
@@ -344,7 +344,7 @@ def _check_config(start: serve_config.Start, own_ports: Collection[int], *, is_e
 def _reject_harmful_differences(folder: Folder, state: State | None) -> None:
     """Raises Failure if the start would reject a schema or a load, or a new setting would delete records."""
     from pykbroker.cli.background import differences, readiness
-    from pykbroker.project.difference import Kind, Obstacle
+    from pykbroker.workbench.project.difference import Kind, Obstacle
 
     if state is None or not (state.addresses and state.directories and folder.project):
         return

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 
 from pykbroker import system
+from pykbroker.broker.log.directory import log_dir
 from pykbroker.cli.background.folder import POLL_INTERVAL, Folder, is_locked
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.common.progress import shown_if_slow
@@ -20,7 +21,6 @@ from pykbroker.cli.serve.directories import (
     shared_directory,
     shown,
 )
-from pykbroker.log.directory import log_dir
 from pykbroker.system.paths import is_desktop_file, native
 
 _THREADS = 16  # some file systems wait for the disk at each deletion

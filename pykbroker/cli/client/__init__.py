@@ -1,4 +1,4 @@
-"""The client commands. They are built on pykbroker.client and work with any Kafka.
+"""The client commands. They are built on pykbroker.workbench.client and work with any Kafka.
 
 arguments/, values          argument parsing; nothing else is imported until it is done
 run                         runs a command and returns its exit code

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from pykbroker.config.properties import parse_properties
+from pykbroker.broker.config.properties import parse_properties
 
 # The whitespace to trim. Java, librdkafka and the shell all keep other spaces, such as U+00A0, in the value.
 BLANKS = " \t\f\v\r\n"

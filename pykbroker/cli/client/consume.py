@@ -30,20 +30,20 @@ from pykbroker.cli.client.template import Column, Template
 from pykbroker.cli.common.output import drop_blocked_output, goes_to_file
 from pykbroker.cli.common.progress import Progress
 from pykbroker.cli.schemas.types import types_of
-from pykbroker.client.offsets import END, list_offsets
-from pykbroker.serde.json_bytes import bytes_text, headers_text
-from pykbroker.serde.position import Position
-from pykbroker.serde.record import Record
-from pykbroker.serde.shown import TypedKey
 from pykbroker.text import words
 from pykbroker.text.advice import command
 from pykbroker.text.escaping import escape_json
+from pykbroker.workbench.client.offsets import END, list_offsets
+from pykbroker.workbench.serde.json_bytes import bytes_text, headers_text
+from pykbroker.workbench.serde.position import Position
+from pykbroker.workbench.serde.record import Record
+from pykbroker.workbench.serde.shown import TypedKey
 
 if TYPE_CHECKING:
     from pykbroker.cli.client.records.peek import Peek
     from pykbroker.cli.schemas.decoding import Decoder
-    from pykbroker.serde.data_types import TopicTypes
-    from pykbroker.serde.framing import SchemaKey
+    from pykbroker.workbench.serde.data_types import TopicTypes
+    from pykbroker.workbench.serde.framing import SchemaKey
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
@@ -74,9 +74,9 @@ def run(kafka: Kafka, options: Namespace) -> None:
 
 def _keys(key: bytes, types: "dict[str, TopicTypes]") -> dict[str, bytes | TypedKey]:
     """Returns -k for each topic with a key type: as it is stored, or as it is decoded if the type cannot encode."""
-    from pykbroker.serde.options import COMMAND, ReadOptions
-    from pykbroker.serde.schema_records import stored_key
-    from pykbroker.serde.type_codecs.windows import shown_key
+    from pykbroker.workbench.serde.options import COMMAND, ReadOptions
+    from pykbroker.workbench.serde.schema_records import stored_key
+    from pykbroker.workbench.serde.type_codecs.windows import shown_key
 
     reading = ReadOptions(front_end=COMMAND)
     try:

@@ -11,24 +11,24 @@ from pykbroker.cli.client import source, topic_facts
 from pykbroker.cli.client.connection import Kafka, check, describe
 from pykbroker.cli.client.screen import Failure, remark, warn
 from pykbroker.cli.client.writer import Writer
-from pykbroker.client.errors import BrokerError, ClientError
-from pykbroker.client.offsets import END, START, list_offsets
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
-from pykbroker.loading.content import Content
-from pykbroker.loading.destination import MAX_SEARCHED_RECORDS, NewTopic
-from pykbroker.loading.limits import Limits, RecordRejected
-from pykbroker.loading.procedure import write_file
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
-from pykbroker.serde.partitioners import MURMUR2, Partitioner
-from pykbroker.serde.record import NewRecord, Record
-from pykbroker.state.model import Topic
 from pykbroker.text import words
 from pykbroker.text.advice import command
+from pykbroker.workbench.client.errors import BrokerError, ClientError
+from pykbroker.workbench.client.offsets import END, START, list_offsets
+from pykbroker.workbench.loading.content import Content
+from pykbroker.workbench.loading.destination import MAX_SEARCHED_RECORDS, NewTopic
+from pykbroker.workbench.loading.limits import Limits, RecordRejected
+from pykbroker.workbench.loading.procedure import write_file
+from pykbroker.workbench.serde.partitioners import MURMUR2, Partitioner
+from pykbroker.workbench.serde.record import NewRecord, Record
+from pykbroker.workbench.state.model import Topic
 
 if TYPE_CHECKING:
-    from pykbroker.loading.target_keys import TargetKeys
-    from pykbroker.registry.transfer.calls import Call
+    from pykbroker.workbench.loading.target_keys import TargetKeys
+    from pykbroker.workbench.registry.transfer.calls import Call
 
 T = TypeVar("T")
 _BROKER_DEFAULT = -1

@@ -5,15 +5,15 @@ from typing import Any, NamedTuple
 
 from pykbroker.cli.client.screen import missing
 from pykbroker.cli.client.topic_facts import if_available
-from pykbroker.client import Client, offsets
-from pykbroker.client.errors import BrokerError, check
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message_classes import request_class
 from pykbroker.protocol.messages.list_groups import ListGroupsRequest
-from pykbroker.state.groups import member_of, parse_classic, subscribed_topics, with_tasks
-from pykbroker.state.model import Group, Member, Subtopology, by_topic
+from pykbroker.workbench.client import Client, offsets
+from pykbroker.workbench.client.errors import BrokerError, check
+from pykbroker.workbench.state.groups import member_of, parse_classic, subscribed_topics, with_tasks
+from pykbroker.workbench.state.model import Group, Member, Subtopology, by_topic
 
 # The request that describes each type of group. Its first field is a list of names.
 _DESCRIBE = {

@@ -11,13 +11,13 @@ from typing import Any
 
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.screen import remark
-from pykbroker.client import Client
-from pykbroker.client.errors import check_all
-from pykbroker.client.offsets import by_topic
 from pykbroker.ids import TopicPartition
-from pykbroker.state.model import Group
-from pykbroker.state.progress import Progress
 from pykbroker.text import words
+from pykbroker.workbench.client import Client
+from pykbroker.workbench.client.errors import check_all
+from pykbroker.workbench.client.offsets import by_topic
+from pykbroker.workbench.state.model import Group
+from pykbroker.workbench.state.progress import Progress
 
 _Stored = dict[TopicPartition, tuple[Any, Any]]  # the topic's id, and the entry of DescribeShareGroupOffsets
 

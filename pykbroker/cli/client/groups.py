@@ -14,14 +14,14 @@ from pykbroker.cli.client.connection import Kafka, check, errors_about
 from pykbroker.cli.client.group_progress import progress_of, with_next_offsets
 from pykbroker.cli.client.screen import Failure, as_cell, confirm, figure, remark, remark_on_cells, result, table, warn
 from pykbroker.cli.common.output import as_json
-from pykbroker.client.errors import BrokerError, ClientError
-from pykbroker.client.offsets import Offsets, commit, set_share_offsets
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.state.lag import Lag, positions, uncounted
-from pykbroker.state.model import Count, Group, Member, Topic
 from pykbroker.text import words
 from pykbroker.text.advice import command
+from pykbroker.workbench.client.errors import BrokerError, ClientError
+from pykbroker.workbench.client.offsets import Offsets, commit, set_share_offsets
+from pykbroker.workbench.state.lag import Lag, positions, uncounted
+from pykbroker.workbench.state.model import Count, Group, Member, Topic
 
 Report = dict[str, Any]  # a group as --json prints it
 _TREND_SAMPLE_SECONDS = 0.5
@@ -191,7 +191,7 @@ def _evict(kafka: Kafka, options: Namespace) -> None:
 
 
 def _remove_members(kafka: Kafka, group: Group, member_ids: list[str] | None = None) -> list[str]:
-    from pykbroker.client import admin
+    from pykbroker.workbench.client import admin
 
     with errors_about(group.name):
         return admin.remove_members(kafka, group.name, member_ids)
@@ -232,7 +232,7 @@ def _reset(kafka: Kafka, options: Namespace) -> None:
     from pykbroker.cli.client.changing.matching import require_unchanged
     from pykbroker.cli.client.changing.moves import plan_reset, plan_shift
     from pykbroker.cli.client.changing.offsets import move_bases
-    from pykbroker.state.previews import outdated_move
+    from pykbroker.workbench.state.previews import outdated_move
 
     group, partitions = _to_reset(kafka, options)
     name, is_shift = words.name(group.name), options.shift_by is not None
@@ -348,7 +348,7 @@ def _check_deletion(kafka: Kafka, options: Namespace, groups: list[Group]) -> No
 def _recheck_deletion(kafka: Kafka, options: Namespace, shown: list[Group]) -> None:
     """Raises Failure if the groups have changed while the question was open."""
     from pykbroker.cli.client.changing.matching import require_same_groups, require_unchanged
-    from pykbroker.state.previews import outdated_offsets
+    from pykbroker.workbench.state.previews import outdated_offsets
 
     if options.yes:
         return
@@ -365,7 +365,7 @@ def _recheck_deletion(kafka: Kafka, options: Namespace, shown: list[Group]) -> N
 
 def _delete(kafka: Kafka, options: Namespace) -> None:
     from pykbroker.cli.client.changing.matching import group_names
-    from pykbroker.client import admin
+    from pykbroker.workbench.client import admin
 
     names = group_names(kafka, options)
     groups = group_facts.require(kafka, names)

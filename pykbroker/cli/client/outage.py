@@ -3,10 +3,10 @@
 from enum import Enum, auto
 from threading import Thread
 
-from pykbroker.client import Client, admin
-from pykbroker.client.errors import ClientError, ConnectionFailed
-from pykbroker.client.waits import Waits
 from pykbroker.text.addresses import host_and_port
+from pykbroker.workbench.client import Client, admin
+from pykbroker.workbench.client.errors import ClientError, ConnectionFailed
+from pykbroker.workbench.client.waits import Waits
 
 _TIMEOUT = 2.0  # seconds for each request
 

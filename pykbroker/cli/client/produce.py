@@ -16,15 +16,15 @@ from pykbroker.cli.client.schema_source import RemoteSchemas
 from pykbroker.cli.client.screen import Failure, UsageError, remark
 from pykbroker.cli.client.writer import ValueRun
 from pykbroker.cli.schemas.types import rules_of
-from pykbroker.loading.content import Rows
-from pykbroker.serde import partitioners
-from pykbroker.serde.data_types import TopicTypes, WriteRules, parse_type
-from pykbroker.serde.encoders import Choice, OptionError, encoders_for_rows
-from pykbroker.serde.framing import frame_of
-from pykbroker.serde.input_file import InputFormat, InputReader, with_common_fields
-from pykbroker.serde.options import COMMAND, ReadOptions
-from pykbroker.serde.record import NewRecord
 from pykbroker.system.terminal import is_input_typed
+from pykbroker.workbench.loading.content import Rows
+from pykbroker.workbench.serde import partitioners
+from pykbroker.workbench.serde.data_types import TopicTypes, WriteRules, parse_type
+from pykbroker.workbench.serde.encoders import Choice, OptionError, encoders_for_rows
+from pykbroker.workbench.serde.framing import frame_of
+from pykbroker.workbench.serde.input_file import InputFormat, InputReader, with_common_fields
+from pykbroker.workbench.serde.options import COMMAND, ReadOptions
+from pykbroker.workbench.serde.record import NewRecord
 
 
 def run(kafka: Kafka, options: Namespace) -> None:

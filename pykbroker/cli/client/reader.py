@@ -8,16 +8,16 @@ from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.common.output import piece_bytes
-from pykbroker.client import Client, ClientError, reader
-from pykbroker.client.consumer import MAX_POLL_RECORDS, POLL_SECONDS, Consumer
-from pykbroker.client.offsets import END, Offsets, list_offsets
-from pykbroker.client.topic_watch import Change, Layout
 from pykbroker.ids import TopicPartition
-from pykbroker.serde.record import Record
 from pykbroker.text import words
+from pykbroker.workbench.client import Client, ClientError, reader
+from pykbroker.workbench.client.consumer import MAX_POLL_RECORDS, POLL_SECONDS, Consumer
+from pykbroker.workbench.client.offsets import END, Offsets, list_offsets
+from pykbroker.workbench.client.topic_watch import Change, Layout
+from pykbroker.workbench.serde.record import Record
 
 if TYPE_CHECKING:
-    from pykbroker.serde.filtering.prefilter import Prefilter
+    from pykbroker.workbench.serde.filtering.prefilter import Prefilter
 
 _FIRST_POLL_RECORDS = 100
 

@@ -7,10 +7,10 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
 from pykbroker.cli.client.screen import remark
-from pykbroker.client import Client, ClientError
 from pykbroker.ids import TopicPartition
-from pykbroker.state.lag import MAX_MARKER_BYTES, EndSearch
-from pykbroker.state.model import Partition
+from pykbroker.workbench.client import Client, ClientError
+from pykbroker.workbench.state.lag import MAX_MARKER_BYTES, EndSearch
+from pykbroker.workbench.state.model import Partition
 
 _FETCH_TIMEOUT = 3.0  # seconds; a quota or an injected fault must not hold up the command
 
@@ -49,7 +49,7 @@ def _requests(pending: _Searches, partitions: Mapping[TopicPartition, Partition]
 
 
 def _fetch(kafka: Client, leader: int, searches: _Searches) -> None:
-    from pykbroker.client import fetch
+    from pykbroker.workbench.client import fetch
 
     response = fetch.once(kafka, leader, {key: search.end - 1 for key, search in searches.items()}, MAX_MARKER_BYTES)
     batches = {

@@ -5,12 +5,12 @@ from typing import TYPE_CHECKING
 
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.schemas.types import types_of
-from pykbroker.serde.data_types import NO_TYPES
-from pykbroker.serde.encoders import Encoders, type_encoders
+from pykbroker.workbench.serde.data_types import NO_TYPES
+from pykbroker.workbench.serde.encoders import Encoders, type_encoders
 
 if TYPE_CHECKING:
     from pykbroker.cli.schemas.sources import Source
-    from pykbroker.serde.schema_records import Encoder
+    from pykbroker.workbench.serde.schema_records import Encoder
 
 
 class RemoteSchemas:

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from pykbroker.broker.config.redaction import redact_text
 from pykbroker.cli.common.output import as_json
-from pykbroker.config.redaction import redact_text
 from pykbroker.system import terminal
 from pykbroker.text import words
 from pykbroker.text.advice import directed
@@ -20,7 +20,7 @@ from pykbroker.text.table import align
 
 if TYPE_CHECKING:
     from pykbroker.protocol.error_codes import ErrorCode
-    from pykbroker.state.model import Count
+    from pykbroker.workbench.state.model import Count
 
 
 class Failure(Exception):

@@ -10,8 +10,8 @@ from typing import Any, TypeAlias
 
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.common.progress import Progress
-from pykbroker.serde.text import PEEK_BYTES
 from pykbroker.system.terminal import standard_input
+from pykbroker.workbench.serde.text import PEEK_BYTES
 
 File: TypeAlias = "io.BufferedReader[Any]"
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from pykbroker.text.escaping import escape_text
 
 if TYPE_CHECKING:
-    from pykbroker.serde.record import Record
+    from pykbroker.workbench.serde.record import Record
 
 # Returns a text for each record. A column that may warn is lazy, so that the warning precedes its own record.
 Column: TypeAlias = Callable[[list["Record"]], Iterable[bytes]]
@@ -28,8 +28,10 @@ def _size(data: bytes | None) -> bytes:
 
 
 def _headers(records: list["Record"]) -> Iterable[bytes]:
-    from pykbroker.serde.record import name_bytes  # imported late, because --help and completion load this module
-    from pykbroker.serde.shown import header_value
+    from pykbroker.workbench.serde.record import (
+        name_bytes,  # imported late, because --help and completion load this module
+    )
+    from pykbroker.workbench.serde.shown import header_value
 
     for record in records:
         yield b",".join([name_bytes(name) + b"=" + header_value(name, value) for name, value in record.headers])
@@ -37,8 +39,8 @@ def _headers(records: list["Record"]) -> Iterable[bytes]:
 
 def _header(wanted: bytes, records: list["Record"]) -> Iterable[bytes]:
     """Yields each record's last header of that name, as Kafka's lastHeader() does."""
-    from pykbroker.serde.record import name_bytes
-    from pykbroker.serde.shown import header_value
+    from pykbroker.workbench.serde.record import name_bytes
+    from pykbroker.workbench.serde.shown import header_value
 
     for record in records:
         values = [header_value(name, value) for name, value in record.headers if name_bytes(name) == wanted]

@@ -5,15 +5,15 @@ from collections.abc import Mapping
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import errors_about
 from pykbroker.cli.client.screen import Failure
-from pykbroker.client import Client, admin
-from pykbroker.client.errors import BrokerError, check
-from pykbroker.client.offsets import END, by_leader, entries_of, list_offsets
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.state.model import Topic
-from pykbroker.state.replicas import too_many_replicas_advice
 from pykbroker.text import words
+from pykbroker.workbench.client import Client, admin
+from pykbroker.workbench.client.errors import BrokerError, check
+from pykbroker.workbench.client.offsets import END, by_leader, entries_of, list_offsets
+from pykbroker.workbench.state.model import Topic
+from pykbroker.workbench.state.replicas import too_many_replicas_advice
 
 MIN_ISR = "min.insync.replicas"
 _FIRST_PRODUCE_OF_3_7 = 10

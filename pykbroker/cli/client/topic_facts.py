@@ -6,23 +6,23 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from pykbroker.broker.metadata import topic_names
 from pykbroker.cli.client.connection import check
 from pykbroker.cli.client.screen import Failure, missing, remark
-from pykbroker.client import Client, errors
-from pykbroker.client.offsets import END, START, Offsets, by_leader, entries_of, list_offsets
 from pykbroker.ids import TopicPartition
-from pykbroker.metadata import topic_names
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.serde.position import Position
-from pykbroker.state import model
-from pykbroker.state.model import Partition, Topic
 from pykbroker.text import words
+from pykbroker.workbench.client import Client, errors
+from pykbroker.workbench.client.offsets import END, START, Offsets, by_leader, entries_of, list_offsets
+from pykbroker.workbench.serde.position import Position
+from pykbroker.workbench.state import model
+from pykbroker.workbench.state.model import Partition, Topic
 
 if TYPE_CHECKING:
     from pykbroker.protocol.enums import ConfigResourceType
     from pykbroker.protocol.messages.metadata import MetadataResponseTopic
-    from pykbroker.state.counting import Tally
+    from pykbroker.workbench.state.counting import Tally
 
 T = TypeVar("T")
 # The limits of counting records. They keep a listing quick on a large or remote cluster.
@@ -165,7 +165,7 @@ def add_counts(
     Kafka has no request for that, so the batches are fetched. The counts stay upper bounds where that exceeds the
     limits, is denied or fails.
     """
-    from pykbroker.state.counting import Tally
+    from pykbroker.workbench.state.counting import Tally
 
     offsets = {key: own for key in wanted if (own := topics[key.topic].partitions[key.partition].offsets)}
     spans = {key: span for key, own in offsets.items() if (span := own.end - min(wanted[key])) > 0}
@@ -224,8 +224,8 @@ def _affordable(spans: Offsets, known_sizes: Mapping[tuple[str, int], int]) -> l
 
 def _fetch_headers(kafka: Client, tallies: Mapping[TopicPartition, "Tally"], leaders: Offsets, stable: Offsets) -> None:
     """Advances each tally to its offset in `stable`, which it lowers to the partition's last stable offset."""
-    from pykbroker.client import fetch
-    from pykbroker.state.counting import headers_of
+    from pykbroker.workbench.client import fetch
+    from pykbroker.workbench.state.counting import headers_of
 
     left, deadline = _COUNT_BYTES, time.monotonic() + _COUNT_SECONDS
     denied = _unreadable(kafka, {key.topic for key in tallies})
@@ -312,7 +312,7 @@ def broker_configs(kafka: Client, names: list[str]) -> dict[str, str]:
 
 def _configs(kafka: Client, kind: "ConfigResourceType", name: str, keys: list[str] | None = None) -> list[Any]:
     """Returns the entries of DescribeConfigs. There are none if the broker lacks or rejects the request."""
-    from pykbroker.client.admin import describe_configs
+    from pykbroker.workbench.client.admin import describe_configs
 
     def attempt() -> list[Any]:
         result = describe_configs(kafka, kind, name, keys)

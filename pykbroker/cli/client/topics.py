@@ -9,14 +9,14 @@ from argparse import Namespace
 from collections.abc import Collection
 from typing import Any
 
+from pykbroker.broker.config.redaction import redact_text
+from pykbroker.broker.metadata.topic_names import why_unalterable, why_undeletable
 from pykbroker.cli.client import group_facts, topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, as_cell, confirm, figure, remark, remark_on_cells, result, table
 from pykbroker.cli.common.output import as_json
-from pykbroker.config.redaction import redact_text
-from pykbroker.metadata.topic_names import why_unalterable, why_undeletable
-from pykbroker.state.model import Count, Partition, Topic
 from pykbroker.text import words
+from pykbroker.workbench.state.model import Count, Partition, Topic
 
 Report = dict[str, Any]  # a topic as --json prints it
 _UNKNOWN = "unknown: not reported by the broker"
@@ -158,7 +158,7 @@ def _writers(producers: dict[int, int] | None) -> str:
 
 def _create(kafka: Kafka, options: Namespace) -> None:
     from pykbroker.cli.client import topic_changes
-    from pykbroker.client.admin import DEFAULT
+    from pykbroker.workbench.client.admin import DEFAULT
 
     configs = dict(options.set or ())
     shown = _redacted(configs)

@@ -6,8 +6,8 @@ import time
 from argparse import ArgumentTypeError
 from contextlib import suppress
 
-from pykbroker.serde import position as moments
 from pykbroker.text.duration import milliseconds
+from pykbroker.workbench.serde import position as moments
 
 _MAX_NAME = 32_767  # the maximum bytes of a string in Kafka's protocol
 
@@ -86,7 +86,7 @@ def _warn(warning: str) -> None:
 
 
 def field_filter(text: str) -> str:
-    from pykbroker.serde.filtering.syntax import parse
+    from pykbroker.workbench.serde.filtering.syntax import parse
 
     try:
         parse(text)
@@ -107,7 +107,7 @@ def header(text: str) -> tuple[str, bytes]:
 
 
 def separator(text: str) -> bytes:
-    from pykbroker.serde.input_file import separator_of
+    from pykbroker.workbench.serde.input_file import separator_of
 
     if not text:
         raise ArgumentTypeError("the separator is empty")
@@ -116,8 +116,8 @@ def separator(text: str) -> bytes:
 
 def config(text: str) -> tuple[str, str]:
     """Parses NAME=VALUE of a topic config. Converts units such as 1d for *.ms, and 10MB or 1GiB for *.bytes."""
+    from pykbroker.broker.config.sources.units import unit_notice, without_unit
     from pykbroker.cli.client.screen import warn
-    from pykbroker.config.sources.units import unit_notice, without_unit
 
     key, value = _pair(name(text))
     key, value = key.strip().lower(), value.strip()

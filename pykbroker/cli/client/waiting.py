@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from pykbroker.cli.client.screen import remark
-from pykbroker.client import Client
-from pykbroker.client.errors import BrokerError
-from pykbroker.client.waits import Wait
+from pykbroker.workbench.client import Client
+from pykbroker.workbench.client.errors import BrokerError
+from pykbroker.workbench.client.waits import Wait
 
 # Seconds of waiting before the cause is looked for, and before a wait without a known cause is reported.
 LOOK_AFTER, REPORT_AFTER = 2.0, 10.0

@@ -13,18 +13,18 @@ from typing import TypeAlias
 
 from pykbroker.cli.client.connection import Kafka, describe, milliseconds
 from pykbroker.cli.client.screen import Failure, remark, result, warn
-from pykbroker.client.errors import ClientError, DeliveryFailed
-from pykbroker.client.producer import Producer
-from pykbroker.client.sender import TOO_LARGE
-from pykbroker.client.topic_watch import Change, Layout
 from pykbroker.ids import ZERO_UUID
-from pykbroker.loading.limits import Limits
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.serde.batches import fitting_batch, size_of
-from pykbroker.serde.partitioners import MURMUR2, Partitioner
-from pykbroker.serde.record import NewRecord
-from pykbroker.state.model import Topic
 from pykbroker.text import words
+from pykbroker.workbench.client.errors import ClientError, DeliveryFailed
+from pykbroker.workbench.client.producer import Producer
+from pykbroker.workbench.client.sender import TOO_LARGE
+from pykbroker.workbench.client.topic_watch import Change, Layout
+from pykbroker.workbench.loading.limits import Limits
+from pykbroker.workbench.serde.batches import fitting_batch, size_of
+from pykbroker.workbench.serde.partitioners import MURMUR2, Partitioner
+from pykbroker.workbench.serde.record import NewRecord
+from pykbroker.workbench.state.model import Topic
 
 ValueRun: TypeAlias = tuple[Sequence[int | None], Sequence[bytes]]  # the line of each record, and its value
 

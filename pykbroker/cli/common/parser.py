@@ -82,8 +82,8 @@ class Parser(ArgumentParser):
         super().print_help(file)
 
     def error(self, message: str) -> NoReturn:
+        from pykbroker.broker.config.redaction import redact_text
         from pykbroker.cli.common.hints import about_arguments, about_script_options
-        from pykbroker.config.redaction import redact_text
 
         message = escape_text(redact_text(message.replace(_POSITIONAL, "")))
         # The value of an unknown option counts as a positional argument, so it can cause any other error.

@@ -57,9 +57,9 @@ def _run(options: Namespace) -> int:
 
 def _dump(path: str, options: Namespace, shown: str | None = None) -> int:
     """Prints one file and returns the exit code for it. `shown` replaces the path in the output."""
-    from pykbroker.log.inspection.index_lag import may_lack_entries
-    from pykbroker.log.inspection.kinds import recognise
-    from pykbroker.log.inspection.output_line import DAMAGE
+    from pykbroker.broker.log.inspection.index_lag import may_lack_entries
+    from pykbroker.broker.log.inspection.kinds import recognise
+    from pykbroker.broker.log.inspection.output_line import DAMAGE
 
     shown = shown or path
     if path.endswith(".zip"):
@@ -85,7 +85,7 @@ def _dump(path: str, options: Namespace, shown: str | None = None) -> int:
 
 
 def _dump_saved_copy(path: str, options: Namespace) -> int:
-    from pykbroker.log.directory.saved_copies import unpacked
+    from pykbroker.broker.log.directory.saved_copies import unpacked
 
     try:
         with unpacked(path) as members:
@@ -96,9 +96,9 @@ def _dump_saved_copy(path: str, options: Namespace) -> int:
 
 def _rows(path: str, options: Namespace, shown: str) -> Iterator[Row]:
     """Yields the output rows for one file. Raises OSError."""
-    from pykbroker.log.inspection.kinds import recognise
-    from pykbroker.log.inspection.output_line import DumpOptions
-    from pykbroker.raft.inspection.dump import dump
+    from pykbroker.broker.log.inspection.kinds import recognise
+    from pykbroker.broker.log.inspection.output_line import DumpOptions
+    from pykbroker.broker.raft.inspection.dump import dump
 
     recognised = recognise(path)
     if recognised is None:

@@ -3,19 +3,19 @@
 import os
 from collections.abc import Iterable, Iterator, Sequence
 
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.topic_config import TopicConfig
-from pykbroker.log.directory.leftovers import DIGITS, INDEXES
-from pykbroker.log.directory.log_dir import parse_partition_directory
-from pykbroker.log.files import Files
-from pykbroker.log.inspection.report import LogFinding, Report, Severity
-from pykbroker.log.inspection.snapshot_file import read_entries
-from pykbroker.log.inspection.text_files import FlawedFile
-from pykbroker.log.leader_epochs import LeaderEpochFileCache
-from pykbroker.log.producer.state import ProducerStateManager
-from pykbroker.log.recovery import ALL_OFFSETS, Recovery, open_segment, segment_offsets, unlink_durably
-from pykbroker.log.segment import segment_path
-from pykbroker.raft.inspection.data_check import DataCheck
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.topic_config import TopicConfig
+from pykbroker.broker.log.directory.leftovers import DIGITS, INDEXES
+from pykbroker.broker.log.directory.log_dir import parse_partition_directory
+from pykbroker.broker.log.files import Files
+from pykbroker.broker.log.inspection.report import LogFinding, Report, Severity
+from pykbroker.broker.log.inspection.snapshot_file import read_entries
+from pykbroker.broker.log.inspection.text_files import FlawedFile
+from pykbroker.broker.log.leader_epochs import LeaderEpochFileCache
+from pykbroker.broker.log.producer.state import ProducerStateManager
+from pykbroker.broker.log.recovery import ALL_OFFSETS, Recovery, open_segment, segment_offsets, unlink_durably
+from pykbroker.broker.log.segment import segment_path
+from pykbroker.broker.raft.inspection.data_check import DataCheck
 from pykbroker.system.paths import native
 
 _NEVER_MS = 1 << 62

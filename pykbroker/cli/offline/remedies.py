@@ -4,8 +4,8 @@ import os
 import shlex
 from collections.abc import Iterator, Sequence
 
-from pykbroker.log.inspection.report import LogFinding, Severity
-from pykbroker.raft.quorum import quorum_state
+from pykbroker.broker.log.inspection.report import LogFinding, Severity
+from pykbroker.broker.raft.quorum import quorum_state
 
 _UNREADABLE_BYTES = ("checksum", "framing", "torn", "zeros")
 _FROM_ELSEWHERE = (

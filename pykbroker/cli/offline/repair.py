@@ -3,19 +3,19 @@
 import os
 from collections.abc import Iterator, Sequence
 
-from pykbroker.log.directory.log_dir import parse_partition_directory, remove_clean_shutdown
-from pykbroker.log.directory.saved_copies import NOTHING_LOST, CopyKind, save_copy
-from pykbroker.log.files import Files
-from pykbroker.log.inspection.batches import BadBytes, ByteFile, scan
-from pykbroker.log.inspection.copy_content import bit_in
-from pykbroker.log.recovery import segment_offsets
-from pykbroker.log.segment import segment_path
-from pykbroker.raft.damage.flaws import Flaw, walk
-from pykbroker.raft.damage.lost_end import UNKNOWN, LostEnd
-from pykbroker.raft.damage.repair import cut, drop_redundant
-from pykbroker.raft.damage.survey import Survey
-from pykbroker.raft.opening import METADATA_PARTITION
-from pykbroker.raft.snapshots import snapshot
+from pykbroker.broker.log.directory.log_dir import parse_partition_directory, remove_clean_shutdown
+from pykbroker.broker.log.directory.saved_copies import NOTHING_LOST, CopyKind, save_copy
+from pykbroker.broker.log.files import Files
+from pykbroker.broker.log.inspection.batches import BadBytes, ByteFile, scan
+from pykbroker.broker.log.inspection.copy_content import bit_in
+from pykbroker.broker.log.recovery import segment_offsets
+from pykbroker.broker.log.segment import segment_path
+from pykbroker.broker.raft.damage.flaws import Flaw, walk
+from pykbroker.broker.raft.damage.lost_end import UNKNOWN, LostEnd
+from pykbroker.broker.raft.damage.repair import cut, drop_redundant
+from pykbroker.broker.raft.damage.survey import Survey
+from pykbroker.broker.raft.opening import METADATA_PARTITION
+from pykbroker.broker.raft.snapshots import snapshot
 from pykbroker.system.paths import native
 
 

@@ -6,19 +6,19 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from pykbroker.broker.config.directories import all_directories, metadata_directory
 from pykbroker.cli.common.output import run_quietly
 from pykbroker.cli.common.parser import Parser
 from pykbroker.cli.serve.directories import expand_home, with_home
-from pykbroker.config.directories import all_directories, metadata_directory
 from pykbroker.protocol import LATEST_KAFKA
 from pykbroker.system.exit_codes import BROKEN, MISUSED
 from pykbroker.system.paths import native, plain
 
 if TYPE_CHECKING:
-    from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.broker.config.broker_config import BrokerConfig
+    from pykbroker.broker.raft.formatting import Formatter
+    from pykbroker.broker.raft.quorum.dynamic_voters import DynamicVoter
     from pykbroker.protocol.message import Message
-    from pykbroker.raft.formatting import Formatter
-    from pykbroker.raft.quorum.dynamic_voters import DynamicVoter
 
 DESCRIPTION = """\
 Formats the log directories of a node, as Kafka's kafka-storage format does. `pykbroker serve` formats a fresh directory
@@ -117,7 +117,7 @@ def _load(options: Namespace) -> "BrokerConfig":
     """Loads the node's config. Raises ConfigError."""
     import logging
 
-    from pykbroker.config.parse import load
+    from pykbroker.broker.config.parse import load
 
     # Warnings about ignored settings are left for the broker's start.
     logging.getLogger("pykbroker.config").setLevel(logging.ERROR)
@@ -125,8 +125,8 @@ def _load(options: Namespace) -> "BrokerConfig":
 
 
 def _report_errors(command: str, work: Callable[[], int]) -> int:
-    from pykbroker.config.errors import ConfigError
-    from pykbroker.log.directory.log_dir import LogDirError
+    from pykbroker.broker.config.errors import ConfigError
+    from pykbroker.broker.log.directory.log_dir import LogDirError
 
     try:
         return work()
@@ -140,8 +140,8 @@ def _report_errors(command: str, work: Callable[[], int]) -> int:
 
 def _format(options: Namespace) -> int:
     """Formats the directories. Raises ConfigError, LogDirError or OSError."""
+    from pykbroker.broker.log.files import Files
     from pykbroker.clock import SystemClock
-    from pykbroker.log.files import Files
     from pykbroker.protocol.feature_levels import METADATA_VERSIONS
 
     formatter = _formatter(options, _load(options))
@@ -157,11 +157,11 @@ def _format(options: Namespace) -> int:
 
 def _formatter(options: Namespace, config: "BrokerConfig") -> "Formatter":
     """Validates the options and builds the Formatter. Raises ConfigError."""
-    from pykbroker.config.errors import ConfigError
-    from pykbroker.config.sources.environment import check_cluster_id
-    from pykbroker.metadata.initial_features import initial_levels, metadata_version_of, parse_levels
-    from pykbroker.raft.formatting import Formatter
-    from pykbroker.raft.opening import first_metadata_version
+    from pykbroker.broker.config.errors import ConfigError
+    from pykbroker.broker.config.sources.environment import check_cluster_id
+    from pykbroker.broker.metadata.initial_features import initial_levels, metadata_version_of, parse_levels
+    from pykbroker.broker.raft.formatting import Formatter
+    from pykbroker.broker.raft.opening import first_metadata_version
 
     check_cluster_id("--cluster-id", options.cluster_id)
     unstable = config.unstable_feature_versions_enable
@@ -195,10 +195,10 @@ def _directories(config: "BrokerConfig") -> list[str]:
 
 def _credentials(texts: Sequence[str], metadata_version: int) -> "list[Message]":
     """Parses the --add-scram values into metadata records. Raises ConfigError or InvalidCredential."""
-    from pykbroker.config.errors import ConfigError
-    from pykbroker.metadata.features import allows_scram
+    from pykbroker.broker.config.errors import ConfigError
+    from pykbroker.broker.metadata.features import allows_scram
+    from pykbroker.broker.security.scram_arguments import parse
     from pykbroker.protocol.feature_levels import METADATA_VERSIONS
-    from pykbroker.security.scram_arguments import parse
 
     if texts and not allows_scram(metadata_version):
         name = METADATA_VERSIONS[metadata_version].version
@@ -211,8 +211,8 @@ def _first_voters(options: Namespace, config: "BrokerConfig") -> "list[DynamicVo
 
     Raises ConfigError or InvalidVoters.
     """
-    from pykbroker.config.errors import ConfigError
-    from pykbroker.raft.quorum.dynamic_voters import parse
+    from pykbroker.broker.config.errors import ConfigError
+    from pykbroker.broker.raft.quorum.dynamic_voters import parse
 
     is_controller = "controller" in config.process_roles
     option = "--standalone" if options.standalone else "--initial-controllers"
@@ -239,7 +239,7 @@ def _first_voters(options: Namespace, config: "BrokerConfig") -> "list[DynamicVo
 
 def _is_alone(config: "BrokerConfig") -> bool:
     """Returns whether this is a single node with no quorum settings and no controller listener."""
-    from pykbroker.config.listeners import controller_listeners
+    from pykbroker.broker.config.listeners import controller_listeners
 
     has_quorum = config.controller_quorum_voters or config.controller_quorum_bootstrap_servers
     return "controller" in config.process_roles and not has_quorum and not controller_listeners(config)
@@ -247,10 +247,10 @@ def _is_alone(config: "BrokerConfig") -> bool:
 
 def _own_voter(config: "BrokerConfig") -> "DynamicVoter":
     """Returns this controller as a voter, with a new directory id. Raises ConfigError."""
-    from pykbroker.config.errors import ConfigError
-    from pykbroker.config.listeners import advertised_controller_listener
+    from pykbroker.broker.config.errors import ConfigError
+    from pykbroker.broker.config.listeners import advertised_controller_listener
+    from pykbroker.broker.raft.quorum.dynamic_voters import DynamicVoter
     from pykbroker.ids import Uuid
-    from pykbroker.raft.quorum.dynamic_voters import DynamicVoter
 
     endpoint = advertised_controller_listener(config)
     if endpoint is None:
@@ -266,12 +266,12 @@ def format_fresh(config: "BrokerConfig", cluster_id: str) -> None:
 
     Raises ConfigError, LogDirError or OSError.
     """
+    from pykbroker.broker.config.quorum import has_other_voters
+    from pykbroker.broker.log.files import Files
+    from pykbroker.broker.metadata.initial_features import initial_levels
+    from pykbroker.broker.raft.formatting import Formatter
+    from pykbroker.broker.raft.opening import first_metadata_version
     from pykbroker.clock import SystemClock
-    from pykbroker.config.quorum import has_other_voters
-    from pykbroker.log.files import Files
-    from pykbroker.metadata.initial_features import initial_levels
-    from pykbroker.raft.formatting import Formatter
-    from pykbroker.raft.opening import first_metadata_version
 
     is_dynamic = bool(config.controller_quorum_bootstrap_servers) and not config.controller_quorum_voters
     # A node that looks for other controllers writes its bootstrap records later, and only if it becomes the leader.
@@ -293,8 +293,8 @@ def format_fresh(config: "BrokerConfig", cluster_id: str) -> None:
 
 def _info(config: "BrokerConfig") -> int:
     """Prints each directory's ids. Returns 0 if all are formatted for the same node and cluster. Raises OSError."""
-    from pykbroker.log.directory.log_dir import LogDirError, read_meta_properties
-    from pykbroker.log.files import Files
+    from pykbroker.broker.log.directory.log_dir import LogDirError, read_meta_properties
+    from pykbroker.broker.log.files import Files
 
     found, problems = {}, []
     for path in _directories(config):

@@ -3,10 +3,10 @@
 import sys
 from collections.abc import Sequence
 
-from pykbroker.admin.acls.operations import access_logs, needed_by
-from pykbroker.admin.acls.recording import keep_through_clear
 from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.cli.run.reading import KitReader
+from pykbroker.workbench.admin.acls.operations import access_logs, needed_by
+from pykbroker.workbench.admin.acls.recording import keep_through_clear
 
 
 def run_and_list(command: Sequence[str], setup: Setup) -> Outcome:

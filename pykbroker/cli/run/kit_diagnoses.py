@@ -2,10 +2,10 @@
 
 import threading
 
-from pykbroker.admin.local.options import Options
-from pykbroker.admin.report import diagnoses, shortened
-from pykbroker.kit_server.fresh_kits import KitObserver, KitTestResult
 from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.admin.report import diagnoses, shortened
+from pykbroker.workbench.kit_server.fresh_kits import KitObserver, KitTestResult
 
 _MAX_LINES = 50
 

@@ -6,19 +6,20 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.local.options import Options
-from pykbroker.admin.local.project import kit_project
+from pykbroker.broker.node.shared_server import BrokerFailure
 from pykbroker.cli.run.matching import Birth, Traits, candidates, masked
-from pykbroker.node.shared_server import BrokerFailure
-from pykbroker.project.service import Service
-from pykbroker.shake.loss_check.plan import plan_loss_check
-from pykbroker.shake.observation.baseline import Baseline
-from pykbroker.shake.observation.damage import Damage
-from pykbroker.shake.observation.recorder import Recorder
-from pykbroker.shake.runs.operations import MishapState, ShakenRun, mishap_state, watch_for_mishaps
-from pykbroker.shake.runs.plan import MishapPlan, plan_mishaps
-from pykbroker.shake.runs.run import (
+from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.workbench.admin.local.cluster import LocalCluster
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.admin.local.project import kit_project
+from pykbroker.workbench.project.service import Service
+from pykbroker.workbench.shake.loss_check.plan import plan_loss_check
+from pykbroker.workbench.shake.observation.baseline import Baseline
+from pykbroker.workbench.shake.observation.damage import Damage
+from pykbroker.workbench.shake.observation.recorder import Recorder
+from pykbroker.workbench.shake.runs.operations import MishapState, ShakenRun, mishap_state, watch_for_mishaps
+from pykbroker.workbench.shake.runs.plan import MishapPlan, plan_mishaps
+from pykbroker.workbench.shake.runs.run import (
     CheckStage,
     find_damage,
     loss_check_stage,
@@ -28,8 +29,7 @@ from pykbroker.shake.runs.run import (
     take_baseline,
     why_stuck,
 )
-from pykbroker.shake.runs.service import declare_service
-from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.workbench.shake.runs.service import declare_service
 
 
 class CleanKit(NamedTuple):

@@ -4,8 +4,8 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from pykbroker.shake.mishaps.spec import address_of, position_in
-from pykbroker.shake.mishaps.text import parse
+from pykbroker.workbench.shake.mishaps.spec import address_of, position_in
+from pykbroker.workbench.shake.mishaps.text import parse
 
 # A UUID, a word of at least five hexadecimal digits such as Java's hash code, or a number such as a port.
 _RANDOM_PART = re.compile(

@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 from time import monotonic
 from typing import Generic, TypeVar
 
-from pykbroker.admin.local.options import Options
+from pykbroker.broker.node.shared_server import BrokerFailure
 from pykbroker.cli.run.kits import Kits
-from pykbroker.kit_server.fresh_kits import KitTestResult
-from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.text.escaping import one_line
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.kit_server.fresh_kits import KitTestResult
 
 K = TypeVar("K", bound=Kits)
 _MAX_EVENTS = 1000  # of one name that count as progress, so that a test which creates kits for ever is ended

@@ -9,30 +9,30 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import NamedTuple, Protocol
 
 from pykbroker import system
-from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.local.options import Options
-from pykbroker.admin.notices.operations import labelled, notices
-from pykbroker.admin.recent_clients import Forgetting, whole_account
-from pykbroker.admin.report import diagnoses
+from pykbroker.broker.config.sources import java_options
+from pykbroker.broker.log.descriptors import lower_limit, raise_limit
+from pykbroker.broker.network.listener import BindError, bind
+from pykbroker.broker.node.shared_server import BrokerFailure
 from pykbroker.cli.run import variables
 from pykbroker.cli.run.kit_diagnoses import KitDiagnoses
 from pykbroker.cli.run.watchdog import NO_COMMAND, watchdog
 from pykbroker.cli.serve.http_port import PAGE_SITE
-from pykbroker.config.sources import java_options
-from pykbroker.diagnostics.clients.model import Account
-from pykbroker.discovery.projects import published_run
-from pykbroker.kit_server.fresh_kits import KitDefaults, KitHook, KitObserver
-from pykbroker.kit_server.kit_projects import KitProjects
-from pykbroker.log.descriptors import lower_limit, raise_limit
-from pykbroker.network.listener import BindError, bind
-from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.system import foreground
 from pykbroker.system.scratch import make_scratch_folder
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.text.addresses import split_address
 from pykbroker.text.advice import UNKNOWN_ADDRESS, Target
-from pykbroker.web.diagnostics.private_port import open_private_port
-from pykbroker.web.port import REGISTRY_SITE, Page, port_error, serve_forever
+from pykbroker.workbench.admin.local.cluster import LocalCluster
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.admin.notices.operations import labelled, notices
+from pykbroker.workbench.admin.recent_clients import Forgetting, whole_account
+from pykbroker.workbench.admin.report import diagnoses
+from pykbroker.workbench.diagnostics.clients.model import Account
+from pykbroker.workbench.discovery.projects import published_run
+from pykbroker.workbench.kit_server.fresh_kits import KitDefaults, KitHook, KitObserver
+from pykbroker.workbench.kit_server.kit_projects import KitProjects
+from pykbroker.workbench.web.diagnostics.private_port import open_private_port
+from pykbroker.workbench.web.port import REGISTRY_SITE, Page, port_error, serve_forever
 
 _HOST = "127.0.0.1"
 

@@ -15,16 +15,16 @@ from typing import Any
 from pykbroker.cli.run.matching import mask_of
 from pykbroker.cli.run.reported import Reported
 from pykbroker.cli.run.shaken_run import Run
-from pykbroker.shake import report
-from pykbroker.shake.runs.tally import (
-    Tally,
-    some_tests,
-)
-from pykbroker.shake.runs.target import with_test
-from pykbroker.shake.runs.verdict import ShakeFinding, Verdict
 from pykbroker.system.terminal import enable_ansi_escapes
 from pykbroker.text.escaping import one_line
 from pykbroker.text.words import listed
+from pykbroker.workbench.shake import report
+from pykbroker.workbench.shake.runs.tally import (
+    Tally,
+    some_tests,
+)
+from pykbroker.workbench.shake.runs.target import with_test
+from pykbroker.workbench.shake.runs.verdict import ShakeFinding, Verdict
 
 PROGRESS_SECONDS = 10.0  # between two lines of progress without a terminal
 

@@ -4,10 +4,10 @@ import threading
 from collections.abc import Awaitable, Callable
 from typing import Generic, TypeVar
 
-from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.local.options import Options
-from pykbroker.kit_server.fresh_kits import KitTestResult
 from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.workbench.admin.local.cluster import LocalCluster
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.kit_server.fresh_kits import KitTestResult
 
 T = TypeVar("T")
 

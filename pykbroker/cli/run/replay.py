@@ -12,18 +12,18 @@ from pykbroker.cli.run.reported import Expected
 from pykbroker.cli.run.shake import Choices
 from pykbroker.cli.run.shaken_run import Run
 from pykbroker.cli.run.suite import start_of
-from pykbroker.shake import loss_check
-from pykbroker.shake.judge import judge_replay
-from pykbroker.shake.loss_check.judge import note_result
-from pykbroker.shake.runs.tally import (
-    tally_of,
-)
-from pykbroker.shake.runs.target import name_of, split_broker, split_test
-from pykbroker.shake.runs.verdict import Result, Verdict
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.text.escaping import one_line
 from pykbroker.text.near_names import most_similar
 from pykbroker.text.words import count
+from pykbroker.workbench.shake import loss_check
+from pykbroker.workbench.shake.judge import judge_replay
+from pykbroker.workbench.shake.loss_check.judge import note_result
+from pykbroker.workbench.shake.runs.tally import (
+    tally_of,
+)
+from pykbroker.workbench.shake.runs.target import name_of, split_broker, split_test
+from pykbroker.workbench.shake.runs.verdict import Result, Verdict
 
 _MAX_LISTED_KITS = 5
 

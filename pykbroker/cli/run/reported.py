@@ -8,10 +8,10 @@ from pykbroker.cli.run.go_output import GoOutput
 from pykbroker.cli.run.kits import ShakenKit
 from pykbroker.cli.run.matching import Names
 from pykbroker.cli.run.rounds import Status
-from pykbroker.kit_server.fresh_kits import KitTestResult
-from pykbroker.shake.observation.damage import Damage
-from pykbroker.shake.program_errors import with_program_errors
-from pykbroker.shake.runs.operations import MishapState
+from pykbroker.workbench.kit_server.fresh_kits import KitTestResult
+from pykbroker.workbench.shake.observation.damage import Damage
+from pykbroker.workbench.shake.program_errors import with_program_errors
+from pykbroker.workbench.shake.runs.operations import MishapState
 
 
 class Reported(NamedTuple):

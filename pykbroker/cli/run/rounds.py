@@ -9,8 +9,8 @@ from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from typing import Literal, NamedTuple
 
-from pykbroker.shake.runs.steps import Abandoned, Step
-from pykbroker.shake.runs.verdict import Result, Verdict
+from pykbroker.workbench.shake.runs.steps import Abandoned, Step
+from pykbroker.workbench.shake.runs.verdict import Result, Verdict
 
 MAX_MISSES = 2  # starts in a row without a result of the test, and without a failure that explains it
 NOT_REPEATED = (

@@ -10,13 +10,13 @@ from typing import NamedTuple
 from pykbroker.cli.run.kits import ShakenKit, ShakenKits
 from pykbroker.cli.run.named_kits import RunKits
 from pykbroker.cli.run.once import Outcome, Setup, run_once
-from pykbroker.shake.observation.damage import Damage
-from pykbroker.shake.program_errors import with_program_errors
-from pykbroker.shake.runs.operations import MishapState
-from pykbroker.shake.runs.run import CheckStage
-from pykbroker.shake.runs.steps import stuck_after, time_limit
 from pykbroker.system.foreground import Unattended
 from pykbroker.text.words import duration
+from pykbroker.workbench.shake.observation.damage import Damage
+from pykbroker.workbench.shake.program_errors import with_program_errors
+from pykbroker.workbench.shake.runs.operations import MishapState
+from pykbroker.workbench.shake.runs.run import CheckStage
+from pykbroker.workbench.shake.runs.steps import stuck_after, time_limit
 
 MAX_OUTPUT_BYTES = 20_000  # of the end of a failed run's output
 _MAX_SEARCHED_BYTES = 8 * 2**20  # of the end of the output, for the parts that belong to each test

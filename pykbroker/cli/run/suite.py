@@ -8,11 +8,11 @@ from pykbroker.cli.run.named_kits import Named, RunKits
 from pykbroker.cli.run.reported import Expected, Output, Reported
 from pykbroker.cli.run.rounds import Round, Rounds, Seen, Start, Trial
 from pykbroker.cli.run.shaken_run import Launch, Run
-from pykbroker.shake import wording
-from pykbroker.shake.judge import Judging, judge
-from pykbroker.shake.loss_check.judge import judge_loss
-from pykbroker.shake.runs.verdict import Result, Verdict
 from pykbroker.text.words import count, listed
+from pykbroker.workbench.shake import wording
+from pykbroker.workbench.shake.judge import Judging, judge
+from pykbroker.workbench.shake.loss_check.judge import judge_loss
+from pykbroker.workbench.shake.runs.verdict import Result, Verdict
 
 _SKIPPED = "it was skipped"
 _SEPARATE_TESTS = "give each test its own kit, or select one test at a time"

@@ -6,7 +6,7 @@ from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from pykbroker.discovery.enclosing_run import RUN_VARIABLE
+from pykbroker.workbench.discovery.enclosing_run import RUN_VARIABLE
 
 STANDARD = {
     "KAFKA_BOOTSTRAP_SERVERS": "{bootstrap}",

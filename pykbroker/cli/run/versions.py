@@ -4,12 +4,12 @@ import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from pykbroker.admin.upgrade.observation import Observation, observe_removed
-from pykbroker.admin.upgrade.summary import fails_run, summary, tolerated_lines
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.cli.run.reading import KitReader
-from pykbroker.config.errors import ConfigError
 from pykbroker.system.exit_codes import BROKEN, MISUSED
+from pykbroker.workbench.admin.upgrade.observation import Observation, observe_removed
+from pykbroker.workbench.admin.upgrade.summary import fails_run, summary, tolerated_lines
 
 
 def run_on_one(command: Sequence[str], setup: Setup) -> Outcome:

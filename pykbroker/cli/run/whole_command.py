@@ -9,13 +9,13 @@ from pykbroker.cli.run.matching import Birth
 from pykbroker.cli.run.named_kits import RunKits
 from pykbroker.cli.run.once import Outcome
 from pykbroker.cli.run.shaken_run import Launch, Run
-from pykbroker.shake.judge import Judging, judge
-from pykbroker.shake.loss_check.judge import judge_loss
-from pykbroker.shake.runs.plan import NO_CLIENT, MishapPlan
-from pykbroker.shake.runs.steps import Step, drive
-from pykbroker.shake.runs.verdict import Verdict
-from pykbroker.shake.wording import Terms
 from pykbroker.text.words import count
+from pykbroker.workbench.shake.judge import Judging, judge
+from pykbroker.workbench.shake.loss_check.judge import judge_loss
+from pykbroker.workbench.shake.runs.plan import NO_CLIENT, MishapPlan
+from pykbroker.workbench.shake.runs.steps import Step, drive
+from pykbroker.workbench.shake.runs.verdict import Verdict
+from pykbroker.workbench.shake.wording import Terms
 
 MAX_SHAKEN_KITS = 8  # each mishap of each kit costs a run of the whole command
 _ATTEMPTS = 3  # for a mishap that has hit the kit of another test

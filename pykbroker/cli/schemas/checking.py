@@ -13,18 +13,18 @@ from typing import Any, NamedTuple
 
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas.rest import Client
-from pykbroker.registry import compatibility, format_rules, records, settings, subjects
-from pykbroker.registry.content import Content, Reference
-from pykbroker.registry.errors import Code, RegistryError
-from pykbroker.registry.rest import path_of
-from pykbroker.registry.state import State
-from pykbroker.registry.transfer import registration
-from pykbroker.registry.transfer.files import Entry, FileError
-from pykbroker.registry.transfer.responses import expect, expect_list, saved_schema
-from pykbroker.schemas.base import Schema, SchemaError
-from pykbroker.serde.saved_schema import SavedSchema
 from pykbroker.text import words
 from pykbroker.text.near_names import closest
+from pykbroker.workbench.registry import compatibility, format_rules, records, settings, subjects
+from pykbroker.workbench.registry.content import Content, Reference
+from pykbroker.workbench.registry.errors import Code, RegistryError
+from pykbroker.workbench.registry.rest import path_of
+from pykbroker.workbench.registry.state import State
+from pykbroker.workbench.registry.transfer import registration
+from pykbroker.workbench.registry.transfer.files import Entry, FileError
+from pykbroker.workbench.registry.transfer.responses import expect, expect_list, saved_schema
+from pykbroker.workbench.schemas.base import Schema, SchemaError
+from pykbroker.workbench.serde.saved_schema import SavedSchema
 
 _LOCKED = ("READONLY", "READONLY_OVERRIDE", "IMPORT")
 

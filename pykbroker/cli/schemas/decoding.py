@@ -9,18 +9,18 @@ from argparse import Namespace
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
+from pykbroker.broker.metadata.topic_names import INTERNAL_TOPICS
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, remark
-from pykbroker.metadata.topic_names import INTERNAL_TOPICS
-from pykbroker.schemas.base import Schema
-from pykbroker.serde.data_types import NO_TYPES, DataType, TopicTypes
-from pykbroker.serde.decoding import Decoded, Lookup, decode, without_schema
-from pykbroker.serde.filtering.field_filter import FieldFilter
-from pykbroker.serde.filtering.prefilter import Prefilter
-from pykbroker.serde.framing import SchemaKey, frame_of, part_has_schema
-from pykbroker.serde.record import Record
-from pykbroker.serde.shown import with_letters
 from pykbroker.text import words
+from pykbroker.workbench.schemas.base import Schema
+from pykbroker.workbench.serde.data_types import NO_TYPES, DataType, TopicTypes
+from pykbroker.workbench.serde.decoding import Decoded, Lookup, decode, without_schema
+from pykbroker.workbench.serde.filtering.field_filter import FieldFilter
+from pykbroker.workbench.serde.filtering.prefilter import Prefilter
+from pykbroker.workbench.serde.framing import SchemaKey, frame_of, part_has_schema
+from pykbroker.workbench.serde.record import Record
+from pykbroker.workbench.serde.shown import with_letters
 
 if TYPE_CHECKING:
     from pykbroker.cli.schemas.sources import Source
@@ -214,8 +214,8 @@ class Decoder:
 
     def _lacks(self, subject: str) -> bool:
         """Returns whether the registry says that it has no such subject."""
-        from pykbroker.registry.errors import Code, RegistryError
-        from pykbroker.registry.rest import path_of
+        from pykbroker.workbench.registry.errors import Code, RegistryError
+        from pykbroker.workbench.registry.rest import path_of
 
         if subject not in self._is_missing:
             try:

@@ -5,13 +5,13 @@ from contextlib import contextmanager
 
 from pykbroker.cli.client.screen import Failure, missing
 from pykbroker.cli.schemas.sources import Source
-from pykbroker.registry.errors import Code, RegistryError
-from pykbroker.registry.rest import path_of
-from pykbroker.registry.transfer.responses import expect_list, saved_schema
-from pykbroker.schemas.base import SchemaError
-from pykbroker.serde.saved_schema import SavedSchema
-from pykbroker.serde.schema_records import Encoder
 from pykbroker.text import words
+from pykbroker.workbench.registry.errors import Code, RegistryError
+from pykbroker.workbench.registry.rest import path_of
+from pykbroker.workbench.registry.transfer.responses import expect_list, saved_schema
+from pykbroker.workbench.schemas.base import SchemaError
+from pykbroker.workbench.serde.saved_schema import SavedSchema
+from pykbroker.workbench.serde.schema_records import Encoder
 
 
 def latest_encoder(source: Source, subject: str) -> Encoder:

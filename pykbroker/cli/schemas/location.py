@@ -9,13 +9,13 @@ from urllib.parse import quote, unquote
 from pykbroker.cli import why
 from pykbroker.cli.client import client_config
 from pykbroker.cli.client.screen import Failure, UsageError, remark
-from pykbroker.client.errors import InvalidSettings
-from pykbroker.discovery.http_client import RequestFailed
-from pykbroker.discovery.proxy import USE_PROXY, Proxy, proxy_for
+from pykbroker.workbench.client.errors import InvalidSettings
+from pykbroker.workbench.discovery.http_client import RequestFailed
+from pykbroker.workbench.discovery.proxy import USE_PROXY, Proxy, proxy_for
 
 if TYPE_CHECKING:
     from pykbroker.cli.client.connection import Kafka
-    from pykbroker.client.tokens import Tokens
+    from pykbroker.workbench.client.tokens import Tokens
 
 _PREFIX = "schema.registry."
 _ADDRESS = re.compile(r"(\[[0-9a-fA-F:.]+\]|[\w.-]+)(?::([0-9]{1,5}))?(/[^?#\s]*)?")
@@ -114,7 +114,7 @@ def _with_bearer_settings(
     """Adds the OAuth tokens and Confluent Cloud's headers. `own` has the registry's settings without their prefix."""
     source = own.get(_TOKEN_SOURCE, "").upper()
     if location.authorization is None and source not in ("", "STATIC_TOKEN"):
-        from pykbroker.client import oauth
+        from pykbroker.workbench.client import oauth
 
         if source == "OAUTHBEARER":
             location = location._replace(tokens=oauth.for_registry(own, dict(location.tls)))

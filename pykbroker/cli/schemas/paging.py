@@ -11,7 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from pykbroker.registry.errors import RegistryError
+from pykbroker.workbench.registry.errors import RegistryError
 
 _OF_REGISTRY = re.compile(r"/(subjects|schemas|contexts)")
 _VERSIONS = re.compile(r"/subjects/[^/]+/versions")

@@ -8,12 +8,12 @@ from collections.abc import Callable
 
 from pykbroker.cli.schemas.checking import subjects_of_path
 from pykbroker.cli.schemas.doubts import is_same_type
-from pykbroker.registry.rest import path_of
-from pykbroker.registry.transfer.calls import Call
-from pykbroker.registry.transfer.files import Entry
-from pykbroker.registry.transfer.responses import saved_schema
-from pykbroker.schemas.base import JSON
-from pykbroker.serde.saved_schema import SavedSchema
+from pykbroker.workbench.registry.rest import path_of
+from pykbroker.workbench.registry.transfer.calls import Call
+from pykbroker.workbench.registry.transfer.files import Entry
+from pykbroker.workbench.registry.transfer.responses import saved_schema
+from pykbroker.workbench.schemas.base import JSON
+from pykbroker.workbench.serde.saved_schema import SavedSchema
 
 
 def with_registered_subjects(

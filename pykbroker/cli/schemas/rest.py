@@ -16,12 +16,18 @@ from pykbroker.cli.client import client_config
 from pykbroker.cli.client.screen import Failure, UsageError, remark
 from pykbroker.cli.schemas import paging, retries
 from pykbroker.cli.schemas.location import Location
-from pykbroker.client.errors import LoginFailed
-from pykbroker.discovery.http_client import Connection, InvalidResponse, Response, describe_failure, requested_wait
-from pykbroker.discovery.proxy import explain_route
 from pykbroker.ids import COMMANDS_CLIENT_ID
-from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.text import words
+from pykbroker.workbench.client.errors import LoginFailed
+from pykbroker.workbench.discovery.http_client import (
+    Connection,
+    InvalidResponse,
+    Response,
+    describe_failure,
+    requested_wait,
+)
+from pykbroker.workbench.discovery.proxy import explain_route
+from pykbroker.workbench.registry.errors import Code, RegistryError
 
 _START_POLL_SECONDS = 0.1
 MAX_RESPONSE_BYTES = 32 << 20

@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from pykbroker.cli.client import client_config
 from pykbroker.cli.client.connection import Kafka, connected
 from pykbroker.cli.client.screen import Failure, UsageError
-from pykbroker.client import ClientError
 from pykbroker.protocol.messages.metadata import MetadataResponse
 from pykbroker.text.addresses import host_and_port
+from pykbroker.workbench.client import ClientError
 
 
 def is_cluster_at(written: str, options: Namespace, kafka: Kafka | None) -> bool:

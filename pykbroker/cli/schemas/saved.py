@@ -9,8 +9,8 @@ from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas.location import UncertainRegistry
 from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT, Denied, HttpFailure, Unreachable
 from pykbroker.cli.schemas.sources import Source
-from pykbroker.registry.errors import Code, RegistryError
-from pykbroker.registry.transfer.calls import NoRegistry
+from pykbroker.workbench.registry.errors import Code, RegistryError
+from pykbroker.workbench.registry.transfer.calls import NoRegistry
 
 # The codes for HTTP statuses. A 404 without a registry's own code means an unknown path.
 _CODES: dict[int | None, int] = {

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
+from pykbroker.broker.metadata.topic_names import SCHEMAS_TOPIC
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka, describe
 from pykbroker.cli.client.reader import Reader
@@ -15,15 +16,14 @@ from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas import location
 from pykbroker.cli.schemas.rest import Client, Unreachable
 from pykbroker.cli.schemas.retries import MAX_WAIT_SECONDS
-from pykbroker.client import ClientError
-from pykbroker.client.offsets import END, START, Offsets, list_offsets
-from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
-from pykbroker.registry import subjects
-from pykbroker.registry.errors import RegistryError
-from pykbroker.registry.rest import decide, path_of
-from pykbroker.registry.state import State
-from pykbroker.schemas.base import Schema
-from pykbroker.serde.schema_cache import MAX_REFERENCED_SCHEMAS, Place, SchemaCache, SchemaTexts, StoredSchema
+from pykbroker.workbench.client import ClientError
+from pykbroker.workbench.client.offsets import END, START, Offsets, list_offsets
+from pykbroker.workbench.registry import subjects
+from pykbroker.workbench.registry.errors import RegistryError
+from pykbroker.workbench.registry.rest import decide, path_of
+from pykbroker.workbench.registry.state import State
+from pykbroker.workbench.schemas.base import Schema
+from pykbroker.workbench.serde.schema_cache import MAX_REFERENCED_SCHEMAS, Place, SchemaCache, SchemaTexts, StoredSchema
 
 _NO_TEXTS = SchemaTexts()
 

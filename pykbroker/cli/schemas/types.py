@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Any
 from pykbroker.cli.client.client_config import addresses
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, UsageError, warn
-from pykbroker.discovery.declared_types import RULES, TYPES, running_types
+from pykbroker.workbench.discovery.declared_types import RULES, TYPES, running_types
 
 if TYPE_CHECKING:
     from pykbroker.cli.schemas.sources import Source
-    from pykbroker.serde.data_types import DataType, TopicTypes, WriteRules
-    from pykbroker.serde.schema_cache import SchemaTexts
+    from pykbroker.workbench.serde.data_types import DataType, TopicTypes, WriteRules
+    from pykbroker.workbench.serde.schema_cache import SchemaTexts
 
 
 def types_of(
@@ -35,8 +35,8 @@ def types_of(
     )
     if not (declared or options.key_type or options.value_type):
         return {}
-    from pykbroker.admin.json_values import shape_of
-    from pykbroker.serde.data_types import NO_TYPES, TopicTypes
+    from pykbroker.workbench.admin.json_values import shape_of
+    from pykbroker.workbench.serde.data_types import NO_TYPES, TopicTypes
 
     complete = cache(lambda own: _with_subject(kafka, options, own, is_writing))
     given = cache(lambda text: _given(kafka, options, text, is_writing))
@@ -55,7 +55,7 @@ def types_of(
 
 def rules_of(kafka: Kafka, options: Namespace, topic: str) -> "WriteRules":
     """Returns what the broker's project declares for the writers of the topic."""
-    from pykbroker.serde.data_types import DeclaredShape, WriteRules
+    from pykbroker.workbench.serde.data_types import DeclaredShape, WriteRules
 
     declared = _declared(kafka, options, [topic], RULES).get(topic, {})
     # A broker of another release publishes other fields.
@@ -84,8 +84,8 @@ def _declared(kafka: Kafka, options: Namespace, topics: Collection[str], kind: s
 
 def _given(kafka: Kafka, options: Namespace, text: str, is_writing: bool) -> "DataType | None":
     from pykbroker.cli.schemas.include_folders import with_include_folders
-    from pykbroker.registry.transfer.files import FileError, read_type
-    from pykbroker.serde.data_types import parse_type
+    from pykbroker.workbench.registry.transfer.files import FileError, read_type
+    from pykbroker.workbench.serde.data_types import parse_type
 
     if (declared := parse_type(text)) is None:
         return None
@@ -106,7 +106,7 @@ def _with_subject(kafka: Kafka, options: Namespace, declared: "DataType", is_wri
         return declared
     from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT
     from pykbroker.cli.schemas.sources import Source
-    from pykbroker.serde.schema_cache import SchemaTexts
+    from pykbroker.workbench.serde.schema_cache import SchemaTexts
 
     with closing(Source(kafka, options, RESPONSE_TIMEOUT)) as source:
         try:
@@ -118,11 +118,11 @@ def _with_subject(kafka: Kafka, options: Namespace, declared: "DataType", is_wri
 def _texts(source: "Source", declared: "DataType", is_writing: bool) -> "SchemaTexts":
     """Returns the `texts` for the type of a subject. Raises Failure."""
     from pykbroker.cli.schemas.encoding import version_of
-    from pykbroker.registry.errors import RegistryError
-    from pykbroker.registry.rest import path_of
-    from pykbroker.registry.transfer.responses import expect_list
-    from pykbroker.schemas.base import AVRO, SchemaError
-    from pykbroker.serde.data_types import compared_versions
+    from pykbroker.workbench.registry.errors import RegistryError
+    from pykbroker.workbench.registry.rest import path_of
+    from pykbroker.workbench.registry.transfer.responses import expect_list
+    from pykbroker.workbench.schemas.base import AVRO, SchemaError
+    from pykbroker.workbench.serde.data_types import compared_versions
 
     subject = declared.name
     with version_of(source, subject, declared.version) as used:

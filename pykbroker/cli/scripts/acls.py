@@ -10,8 +10,6 @@ from typing import NamedTuple, TypeVar
 
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.scripts.command import Script, connect, pair
-from pykbroker.client import Client
-from pykbroker.client.errors import check_all
 from pykbroker.protocol.enums import (
     ACL_SUPPORTED_OPERATIONS,
     AclOperation,
@@ -23,6 +21,8 @@ from pykbroker.protocol.messages.create_acls import AclCreation, CreateAclsReque
 from pykbroker.protocol.messages.delete_acls import DeleteAclsFilter, DeleteAclsRequest
 from pykbroker.protocol.messages.describe_acls import DescribeAclsRequest
 from pykbroker.system import terminal
+from pykbroker.workbench.client import Client
+from pykbroker.workbench.client.errors import check_all
 
 E = TypeVar("E", bound=IntEnum)
 

@@ -6,13 +6,13 @@ from typing import Any
 
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.scripts.command import Script, connect
-from pykbroker.client import Client
-from pykbroker.client.admin import describe_quorum
-from pykbroker.client.errors import BrokerError, ConnectionFailed, check_all
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import describe_quorum as quorum
 from pykbroker.protocol.messages.describe_cluster import DescribeClusterBroker, DescribeClusterRequest
+from pykbroker.workbench.client import Client
+from pykbroker.workbench.client.admin import describe_quorum
+from pykbroker.workbench.client.errors import BrokerError, ConnectionFailed, check_all
 
 _BROKERS, _CONTROLLERS = 1, 2  # the endpoint types of DescribeCluster
 

@@ -5,17 +5,17 @@ from argparse import Namespace
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from pykbroker.broker.config.known_names import REMOVED
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.scripts.command import Script, connect, read_properties
 from pykbroker.cli.scripts.entity import DEFAULT, Entity
-from pykbroker.client import Client, admin
-from pykbroker.client.errors import BrokerError, check_all
-from pykbroker.config.known_names import REMOVED
 from pykbroker.protocol.enums import ConfigResourceType, ConfigSource
 from pykbroker.protocol.messages.describe_configs import (
     DescribeConfigsResourceResult,
 )
 from pykbroker.protocol.messages.list_config_resources import ListConfigResourcesRequest
+from pykbroker.workbench.client import Client, admin
+from pykbroker.workbench.client.errors import BrokerError, check_all
 
 # Maps an entity type to its resource type, and to the source of the configs that are set for one entity.
 _RESOURCES = {

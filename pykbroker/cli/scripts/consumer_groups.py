@@ -20,11 +20,11 @@ from pykbroker.cli.scripts.command import (
     read_settings,
 )
 from pykbroker.cli.scripts.java_errors import describe_error, describe_failure
-from pykbroker.client import Client, admin, offsets
-from pykbroker.client.errors import BrokerError, ClientError, ConnectionFailed
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.state.model import Group, Member
+from pykbroker.workbench.client import Client, admin, offsets
+from pykbroker.workbench.client.errors import BrokerError, ClientError, ConnectionFailed
+from pykbroker.workbench.state.model import Group, Member
 
 _TYPES = ("classic", "consumer")
 _STATES = ("assigning", "completingrebalance", "dead", "empty", "preparingrebalance", "reconciling", "stable")

@@ -3,8 +3,8 @@
 from pykbroker.cli.scripts.command import Script, connect
 from pykbroker.cli.scripts.formats.json_file import read_partitions
 from pykbroker.cli.scripts.java_errors import describe_error, exception_name
-from pykbroker.client import ClientError, admin
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.workbench.client import ClientError, admin
 
 # The response has no message, and these codes have one cause here.
 _CAUSES = {

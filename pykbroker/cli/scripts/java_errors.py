@@ -3,8 +3,8 @@
 from typing import Literal
 
 from pykbroker.cli.client.screen import Failure
-from pykbroker.client.errors import BrokerError, ClientError, DeliveryFailed
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.workbench.client.errors import BrokerError, ClientError, DeliveryFailed
 
 DENIED = (
     ErrorCode.CLUSTER_AUTHORIZATION_FAILED,

@@ -13,9 +13,9 @@ from collections.abc import Collection, Iterable
 
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.scripts.command import number
-from pykbroker.client.offsets import Offsets
 from pykbroker.ids import TopicPartition
 from pykbroker.text.files import read_text
+from pykbroker.workbench.client.offsets import Offsets
 
 MAX_OFFSET = 2**63 - 1
 _FORMULA = re.compile(r"\s*[-+=@]")

@@ -4,8 +4,8 @@ import random
 from collections.abc import Callable
 
 from pykbroker.cli.client.screen import remark
-from pykbroker.client import Client
-from pykbroker.serde.record import NewRecord
+from pykbroker.workbench.client import Client
+from pykbroker.workbench.serde.record import NewRecord
 
 _ROUND_ROBIN = "org.apache.kafka.clients.producer.RoundRobinPartitioner"
 _BATCH_BYTES = 16384

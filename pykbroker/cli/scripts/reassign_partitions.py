@@ -6,18 +6,18 @@ from argparse import Namespace
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
+from pykbroker.broker.controller.replica_placement import UsableBroker, place
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.scripts.command import Script, connect, java_split, number
 from pykbroker.cli.scripts.formats.json_file import read_entries, read_partitions, reject_duplicates
 from pykbroker.cli.scripts.java_errors import describe_error
-from pykbroker.client import Client, admin
-from pykbroker.client.errors import BrokerError, check
-from pykbroker.client.offsets import by_topic, entries_of
-from pykbroker.controller.replica_placement import UsableBroker, place
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.enums import ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.workbench.client import Client, admin
+from pykbroker.workbench.client.errors import BrokerError, check
+from pykbroker.workbench.client.offsets import by_topic, entries_of
 
 Plan = dict[TopicPartition, list[int]]
 

@@ -11,12 +11,12 @@ from pykbroker.cli.scripts import offsets_file
 from pykbroker.cli.scripts.command import Script, java_split, number, print_table
 from pykbroker.cli.scripts.java_errors import exception_name
 from pykbroker.cli.scripts.offsets_file import MAX_OFFSET
-from pykbroker.client import Client, offsets
-from pykbroker.client.errors import BrokerError
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.serde.position import Position
 from pykbroker.text.duration import milliseconds
+from pykbroker.workbench.client import Client, offsets
+from pykbroker.workbench.client.errors import BrokerError
+from pykbroker.workbench.serde.position import Position
 
 
 def add_options(script: Script) -> None:

@@ -12,11 +12,11 @@ from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.common import streams_state
 from pykbroker.cli.scripts import offsets_file, reset_offsets
 from pykbroker.cli.scripts.command import Script, connect, read_settings
-from pykbroker.client import Client, admin, offsets
-from pykbroker.client.offsets import Offsets
 from pykbroker.ids import TopicPartition
-from pykbroker.serde.position import Position
-from pykbroker.state.model import Group
+from pykbroker.workbench.client import Client, admin, offsets
+from pykbroker.workbench.client.offsets import Offsets
+from pykbroker.workbench.serde.position import Position
+from pykbroker.workbench.state.model import Group
 
 DEFAULT_SERVER = "localhost:9092"
 # The endings of the topics that Kafka Streams creates. The last two forms belong to foreign-key joins.

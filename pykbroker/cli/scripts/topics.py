@@ -15,13 +15,13 @@ from pykbroker.cli.scripts.command import (
     warn_of_hidden_topics,
 )
 from pykbroker.cli.scripts.configs import describe_configs, with_old_configs
-from pykbroker.client import Client, admin
-from pykbroker.client.errors import BrokerError, check_all
 from pykbroker.ids import Uuid
 from pykbroker.protocol.enums import ConfigResourceType, ConfigSource
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import describe_topic_partitions as describe
-from pykbroker.state.replicas import too_many_replicas_advice
+from pykbroker.workbench.client import Client, admin
+from pykbroker.workbench.client.errors import BrokerError, check_all
+from pykbroker.workbench.state.replicas import too_many_replicas_advice
 
 _FILTERS = ("under-replicated", "unavailable", "under-min-isr", "at-min-isr")
 _COLLISION_WARNING = (

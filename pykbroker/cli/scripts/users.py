@@ -2,17 +2,17 @@
 
 import re
 
+from pykbroker.broker.config.types import java_double
+from pykbroker.broker.security.scram import DEFAULT_ITERATIONS, MECHANISMS, random_salt
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.scripts.entity import DEFAULT, Entity
-from pykbroker.client import Client
-from pykbroker.client.errors import check_all
-from pykbroker.config.types import java_double
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import alter_client_quotas as quotas
 from pykbroker.protocol.messages import alter_user_scram_credentials as scram
 from pykbroker.protocol.messages.describe_client_quotas import ComponentData, DescribeClientQuotasRequest, EntryData
 from pykbroker.protocol.messages.describe_user_scram_credentials import DescribeUserScramCredentialsRequest, UserName
-from pykbroker.security.scram import DEFAULT_ITERATIONS, MECHANISMS, random_salt
+from pykbroker.workbench.client import Client
+from pykbroker.workbench.client.errors import check_all
 
 _WIRE_TYPES = {"users": "user", "clients": "client-id", "ips": "ip"}
 _LABELS = {"user": "user-principal", "client-id": "client-id", "ip": "ip"}

@@ -7,13 +7,13 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from pykbroker import __version__
+from pykbroker.broker.config.sources.environment import SETTINGS_REPORTED_VARIABLE
+from pykbroker.broker.log.records import walk
+from pykbroker.broker.observability.line_writer import say
 from pykbroker.cli.serve.directories import shown, wipe_command
-from pykbroker.config.sources.environment import SETTINGS_REPORTED_VARIABLE
-from pykbroker.log.records import walk
-from pykbroker.observability.line_writer import say
 from pykbroker.protocol import LATEST_KAFKA
 from pykbroker.text.advice import directed
-from pykbroker.web.port import Page
+from pykbroker.workbench.web.port import Page
 
 if TYPE_CHECKING:
     from pykbroker.protocol.releases.release import Release

@@ -6,6 +6,8 @@ from argparse import Namespace
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from pykbroker.broker.config.directories import all_directories
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.serve.directories import (
     expand_home,
     need_home,
@@ -15,15 +17,13 @@ from pykbroker.cli.serve.directories import (
     without_comma,
 )
 from pykbroker.cli.serve.options import DEFAULT_PORT
-from pykbroker.config.directories import all_directories
-from pykbroker.config.errors import ConfigError
 from pykbroker.text.addresses import host_and_port
 
 if TYPE_CHECKING:
+    from pykbroker.broker.config.broker_config import BrokerConfig
+    from pykbroker.broker.config.sources.setting import Setting
     from pykbroker.cli.background.remembered import Remembered
-    from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.config.sources.setting import Setting
-    from pykbroker.project.model import Project
+    from pykbroker.workbench.project.model import Project
 
 
 class Start(NamedTuple):
@@ -45,7 +45,7 @@ class Start(NamedTuple):
 
 def read_start(options: Namespace, remembered: "Remembered | None") -> Start:
     """Finds the checkout, and reads its project. Raises ConfigError."""
-    from pykbroker.project.location import find_checkout
+    from pykbroker.workbench.project.location import find_checkout
 
     options = Namespace(**{**vars(options), "settings": [*kafka_settings(options), *options.settings]})
     read_at_ns = time.time_ns()
@@ -55,7 +55,7 @@ def read_start(options: Namespace, remembered: "Remembered | None") -> Start:
     if path is not None:
         from logging import getLogger
 
-        from pykbroker.project.reader import read_project
+        from pykbroker.workbench.project.reader import read_project
 
         project = read_project(path)
         getLogger("pykbroker.project").info("Using the project %s", path)
@@ -84,8 +84,8 @@ def use_declared_ports(options: Namespace, project: "Project") -> dict[str, int]
 
     --port 0 makes each a free one, so that a second checkout can run.
     """
-    from pykbroker.config.parse import given
-    from pykbroker.config.sources.environment import SETTINGS_REPORTED_VARIABLE
+    from pykbroker.broker.config.parse import given
+    from pykbroker.broker.config.sources.environment import SETTINGS_REPORTED_VARIABLE
 
     quiet = {**os.environ, SETTINGS_REPORTED_VARIABLE: "yes"}
     settings = given(options.config, quiet, options.settings, project=project.as_settings())
@@ -102,7 +102,7 @@ def use_declared_ports(options: Namespace, project: "Project") -> dict[str, int]
 
 
 def kafka_settings(options: Namespace) -> list[str]:
-    from pykbroker.config.known_names import KAFKA_TIMING, KAFKA_VERSION
+    from pykbroker.broker.config.known_names import KAFKA_TIMING, KAFKA_VERSION
 
     version = [f"{KAFKA_VERSION}={options.kafka_version}"] if options.kafka_version else []
     return [*version, f"{KAFKA_TIMING}=true"] if options.kafka_timing else version
@@ -157,7 +157,7 @@ def load_config(
 
     `protocol` is for the listener of --host and --port. `own` replaces the default data directory.
     """
-    from pykbroker.config.parse import load
+    from pykbroker.broker.config.parse import load
 
     overrides = [*_listener(options, environ, protocol, project), *_overrides(options)]
     config = with_home(load(options.config, environ, overrides, project=project))
@@ -188,7 +188,7 @@ def _listener(options: Namespace, environ: Mapping[str, str], protocol: str, pro
     port = DEFAULT_PORT if options.port is None else options.port
     result = []
     if written is not None:
-        from pykbroker.config.listeners import client_listeners, security_protocols
+        from pykbroker.broker.config.listeners import client_listeners, security_protocols
 
         if options.port is None:
             port = next((each.port for each in client_listeners(written) if not kept or each.listener == name), port)
@@ -209,10 +209,10 @@ def _listener(options: Namespace, environ: Mapping[str, str], protocol: str, pro
 
 def _protected(options: Namespace, environ: Mapping[str, str], project: "Sequence[Setting]") -> tuple[str, str] | None:
     """Returns the name and the protocol of the listener that --port and --host keep. Raises ConfigError."""
-    from pykbroker.config.listeners import protected_listener
-    from pykbroker.config.parse import given
-    from pykbroker.config.sources.environment import SETTINGS_REPORTED_VARIABLE
-    from pykbroker.config.sources.setting import COMMAND_LINE
+    from pykbroker.broker.config.listeners import protected_listener
+    from pykbroker.broker.config.parse import given
+    from pykbroker.broker.config.sources.environment import SETTINGS_REPORTED_VARIABLE
+    from pykbroker.broker.config.sources.setting import COMMAND_LINE
 
     settings = given(options.config, {**environ, SETTINGS_REPORTED_VARIABLE: "yes"}, options.settings, project=project)
     if "listeners" in settings and settings["listeners"].source == COMMAND_LINE:
@@ -242,8 +242,8 @@ def _written(
     file: str | None, environ: Mapping[str, str], settings: Sequence[str], project: "Sequence[Setting]"
 ) -> "BrokerConfig | None":
     """Returns the config without --host and --port. None if it is invalid, or if no file or variable has settings."""
-    from pykbroker.config.parse import load
-    from pykbroker.config.sources.environment import is_setting
+    from pykbroker.broker.config.parse import load
+    from pykbroker.broker.config.sources.environment import is_setting
 
     if file is None and not project and not any(map(is_setting, environ)):
         return None

@@ -7,13 +7,13 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.project.location import folder_in, is_broker_folder
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.system import terminal
 from pykbroker.system.paths import is_desktop_file, native, plain
+from pykbroker.workbench.project.location import folder_in, is_broker_folder
 
 if TYPE_CHECKING:
-    from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.broker.config.broker_config import BrokerConfig
 
 _SETTINGS = ("log.dir", "log.dirs", "metadata.log.dir")
 # `_OWN` matches the names that pykbroker creates in a data directory. A folder that matches a key of `_FOLDERS` counts
@@ -94,7 +94,7 @@ def temporary_directory() -> Iterator[str]:
     """Creates the data directory for --ephemeral and removes it afterwards. Raises ConfigError."""
     from tempfile import TemporaryDirectory, gettempdir
 
-    from pykbroker.log.directory.log_dir import EPHEMERAL_PREFIX
+    from pykbroker.broker.log.directory.log_dir import EPHEMERAL_PREFIX
 
     try:
         made = TemporaryDirectory(prefix=EPHEMERAL_PREFIX, dir=native(gettempdir()))
@@ -120,7 +120,7 @@ def wipe_command(paths: Iterable[str]) -> str | None:
 
 
 def _is_ours(path: str, name: str) -> bool:
-    from pykbroker.log.directory.log_dir import FOR_CLIENTS, LOCK, MADE_BY_UP
+    from pykbroker.broker.log.directory.log_dir import FOR_CLIENTS, LOCK, MADE_BY_UP
 
     return name in (*FOR_CLIENTS, LOCK, MADE_BY_UP) or is_desktop_file(name) or is_broker_data(path, name)
 
@@ -135,7 +135,7 @@ def is_broker_data(path: str, name: str) -> bool:
 
 def projects_of(directory: str) -> list[str]:
     """Returns the project files that have started from a default directory. Raises OSError."""
-    from pykbroker.log.directory.log_dir import PROJECTS
+    from pykbroker.broker.log.directory.log_dir import PROJECTS
 
     try:
         with open(os.path.join(directory, PROJECTS), "rb") as file:
@@ -151,13 +151,13 @@ def client_file_in(directories: Iterable[str]) -> str | None:
 
 def remove_client_files(directory: str) -> None:
     """Removes the client configuration files that an earlier start with --tls or --user wrote."""
-    from pykbroker.log.directory.log_dir import CLIENT_FILES
+    from pykbroker.broker.log.directory.log_dir import CLIENT_FILES
 
     if not os.path.exists(os.path.join(directory, CLIENT_FILES)):
         return
     from logging import getLogger
 
-    from pykbroker.node.client_files import remove_own
+    from pykbroker.broker.node.client_files import remove_own
 
     log = getLogger("pykbroker.broker")
     try:

@@ -5,15 +5,15 @@ import re
 from argparse import Namespace
 from typing import TYPE_CHECKING
 
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.serve.directories import expand_home
-from pykbroker.config.errors import ConfigError
 from pykbroker.text.files import decode_unchecked
 
 if TYPE_CHECKING:
-    from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.web.port import HttpPort
+    from pykbroker.broker.config.broker_config import BrokerConfig
+    from pykbroker.workbench.web.port import HttpPort
 
-PAGE_SITE = "pykbroker.kit_server.site"
+PAGE_SITE = "pykbroker.workbench.kit_server.site"
 _VARIABLE = "PYKBROKER_HTTP_TOKEN"
 DEFAULT_PORT = 9080
 
@@ -23,8 +23,8 @@ def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort | None":
 
     A failure to bind the default HTTP port is tolerated. Raises ConfigError or StartError.
     """
-    from pykbroker.node.shared_server import StartError
-    from pykbroker.web.port import LOG, HttpPort
+    from pykbroker.broker.node.shared_server import StartError
+    from pykbroker.workbench.web.port import LOG, HttpPort
 
     if options.http_port == "off" and options.registry_port is None:
         return None
@@ -47,7 +47,7 @@ def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort | None":
 
 def _usual_port(options: Namespace, config: "BrokerConfig") -> int:
     """Returns the default HTTP port, or 0 (any free port) with --port 0 or if a Kafka listener uses the default."""
-    from pykbroker.config.listeners import listeners
+    from pykbroker.broker.config.listeners import listeners
 
     wanted = {endpoint.port for endpoint in listeners(config)}
     if options.port:

@@ -10,22 +10,22 @@ from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING
 
+from pykbroker.broker.config.directories import all_directories, log_directories
 from pykbroker.cli.common.parser import Parser
 from pykbroker.cli.serve.config import Start, project_config, read_start, with_ports
 from pykbroker.cli.serve.directories import remove_client_files
 from pykbroker.cli.serve.options import DEFAULT_PORT, add_options
-from pykbroker.config.directories import all_directories, log_directories
 from pykbroker.system.exit_codes import MISUSED
 from pykbroker.text.addresses import host_and_port
 
 if TYPE_CHECKING:
+    from pykbroker.broker.config.broker_config import BrokerConfig
+    from pykbroker.broker.network.listener import BindError
+    from pykbroker.broker.node.secured import Secured
     from pykbroker.cli.background.remembered import Remembered
     from pykbroker.cli.serve.own_broker import BeforeReady, OwnBroker
-    from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.network.listener import BindError
-    from pykbroker.node.secured import Secured
-    from pykbroker.project.model import Project
-    from pykbroker.web.port import Page
+    from pykbroker.workbench.project.model import Project
+    from pykbroker.workbench.web.port import Page
 
 # A start creates some 60,000 objects and hardly any garbage. Collecting meanwhile would take a tenth of its time.
 STARTUP_GC_THRESHOLDS = (100_000, 4, 100)
@@ -75,10 +75,10 @@ def serve(
     If the start fails, `on_failure` gets the reason before it is printed, and the error of a port that is in use.
     """
     gc.set_threshold(*STARTUP_GC_THRESHOLDS)
-    from pykbroker.config.errors import ConfigError
-    from pykbroker.node.shared_server import StartError
-    from pykbroker.observability.line_writer import say
-    from pykbroker.observability.log_setup import configure
+    from pykbroker.broker.config.errors import ConfigError
+    from pykbroker.broker.node.shared_server import StartError
+    from pykbroker.broker.observability.line_writer import say
+    from pykbroker.broker.observability.log_setup import configure
     from pykbroker.system.installation import guard_imports
     from pykbroker.text.advice import UNKNOWN_ADDRESS, Target, directed, directing
 
@@ -97,10 +97,10 @@ def serve(
 
 def _with_owner(taken: "BindError") -> "BindError":
     """Adds how to stop or use the broker that has the port, if it is one of this user's."""
+    from pykbroker.broker.network.listener import BindError
     from pykbroker.cli.background.finding import stop_command
-    from pykbroker.discovery.projects import broker_with_port
-    from pykbroker.network.listener import BindError
     from pykbroker.system.terminal import for_shell
+    from pykbroker.workbench.discovery.projects import broker_with_port
 
     if (broker := broker_with_port(taken.port)) is None:
         return taken
@@ -117,9 +117,9 @@ def _with_owner(taken: "BindError") -> "BindError":
 
 def _run(start: Start) -> int:
     """Runs a single node and returns the exit code. Raises ConfigError or StartError."""
+    from pykbroker.broker.config.sources.environment import cluster_id
     from pykbroker.cli.background.presence import Presence, present
     from pykbroker.cli.serve.run_broker import run, secured_by
-    from pykbroker.config.sources.environment import cluster_id
 
     options, secured = start.options, secured_by(start.options)
     config = project_config(start, "PLAINTEXT" if secured is None else secured.protocol)
@@ -174,7 +174,7 @@ def _run(start: Start) -> int:
 
 def _before_ready(options: Namespace, project: "Project | None", config: "BrokerConfig") -> "BeforeReady | None":
     """Checks the first topics, schemas and records. A controller takes only a project's settings."""
-    from pykbroker.config.errors import ConfigError
+    from pykbroker.broker.config.errors import ConfigError
 
     is_shared = any(name.startswith("controller.quorum.") for name in config.texts)
     if options.upgrade_features and set(config.process_roles) != {"broker", "controller"}:
@@ -194,8 +194,8 @@ def _with_http(
     options: Namespace, config: "BrokerConfig", secured: "Secured | None", before_ready: "BeforeReady | None"
 ) -> "OwnBroker | None":
     """Returns the broker with its HTTP port, or None for a controller-only node. Raises ConfigError or StartError."""
+    from pykbroker.broker.config.errors import ConfigError
     from pykbroker.cli.serve.http_port import open_port
-    from pykbroker.config.errors import ConfigError
 
     if "broker" in config.process_roles:
         from pykbroker.cli.serve.own_broker import OwnBroker
@@ -209,7 +209,7 @@ def _with_http(
 
 def _prepare_stdin() -> None:
     """Prepares --stop-with-stdin. Raises ConfigError unless standard input is a pipe, socket or terminal."""
-    from pykbroker.config.errors import ConfigError
+    from pykbroker.broker.config.errors import ConfigError
     from pykbroker.system import CAN_AWAIT_PIPES
     from pykbroker.system.terminal import is_input_typed
 
@@ -252,12 +252,12 @@ def _announce(
     registry_url: str | None = None,
     publish: Callable[[], None] = lambda: None,
 ) -> None:
-    from pykbroker.observability.line_writer import say
+    from pykbroker.broker.observability.line_writer import say
 
     address = host_and_port(host, port)
     for_clients: list[str] = []
     if secured is not None:
-        from pykbroker.node.client_files import write_client_files
+        from pykbroker.broker.node.client_files import write_client_files
 
         for_clients = write_client_files(secured, address)
     if secured is None and not is_ephemeral:

@@ -8,20 +8,20 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from pykbroker.config.directories import all_directories
-from pykbroker.node.checks.directories import check_directories
-from pykbroker.node.setup import last_start
-from pykbroker.node.setup.last_start import DIRECTORIES, DIRECTORY_IDS, LISTENERS, MEMBERSHIP
-from pykbroker.node.setup.retention import kept_settings, strongest_form, synonyms_of
-from pykbroker.node.shared_server import StartError
-from pykbroker.supervisor.lines import HAS_SUPERVISOR
+from pykbroker.broker.config.directories import all_directories
+from pykbroker.broker.node.checks.directories import check_directories
+from pykbroker.broker.node.setup import last_start
+from pykbroker.broker.node.setup.last_start import DIRECTORIES, DIRECTORY_IDS, LISTENERS, MEMBERSHIP
+from pykbroker.broker.node.setup.retention import kept_settings, strongest_form, synonyms_of
+from pykbroker.broker.node.shared_server import StartError
 from pykbroker.text import words
+from pykbroker.workbench.supervisor.lines import HAS_SUPERVISOR
 
 if TYPE_CHECKING:
-    from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.log.directory.log_directory import LogDirectory
-    from pykbroker.metadata.image import MetadataImage
-    from pykbroker.node.broker import Broker
+    from pykbroker.broker.config.broker_config import BrokerConfig
+    from pykbroker.broker.log.directory.log_directory import LogDirectory
+    from pykbroker.broker.metadata.image import MetadataImage
+    from pykbroker.broker.node.broker import Broker
 
 LOG = logging.getLogger("pykbroker.config")
 _JOIN_SECONDS = 15.0
@@ -105,8 +105,8 @@ class NodeSetup:
 
 
 def _may_have_records(directory: str) -> bool:
-    from pykbroker.log.directory.log_dir import METADATA_DIRECTORY
-    from pykbroker.log.directory.stored_partitions import partitions_with_records
+    from pykbroker.broker.log.directory.log_dir import METADATA_DIRECTORY
+    from pykbroker.broker.log.directory.stored_partitions import partitions_with_records
 
     try:
         return any(os.path.basename(each.path) != METADATA_DIRECTORY for each in partitions_with_records([directory]))
@@ -137,7 +137,7 @@ def log_kept(config: "BrokerConfig", kept: Mapping[str, str], *, in_image: bool,
 def warn_of_min_isr(config: "BrokerConfig", last: Mapping[str, str], image: "MetadataImage") -> None:
     """Warns if the cluster's stored min.insync.replicas hides this start's setting, or the removal of the last one."""
     if config.has_zookeeper_setup or "min.insync.replicas" in {*config.texts, *last}:
-        from pykbroker.config.stored_min_isr import describe_override, stored_min_isr
+        from pykbroker.broker.config.stored_min_isr import describe_override, stored_min_isr
 
         if warning := describe_override(stored_min_isr(image), config.min_insync_replicas):
             LOG.warning("%s", warning)

@@ -11,36 +11,36 @@ from typing import TYPE_CHECKING, Protocol, cast
 
 import trio
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.listeners import WILDCARDS, client_listeners
-from pykbroker.diagnostics.container import mark_as_served
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.listeners import WILDCARDS, client_listeners
+from pykbroker.broker.metadata.features import default_levels
+from pykbroker.broker.node.broker import Broker
+from pykbroker.broker.node.shared_server import StartError
+from pykbroker.broker.raft.opening import first_metadata_version
 from pykbroker.errors import KafkaError
-from pykbroker.metadata.features import default_levels
-from pykbroker.node.broker import Broker
-from pykbroker.node.shared_server import StartError
 from pykbroker.protocol.feature_levels import METADATA_VERSIONS
-from pykbroker.raft.opening import first_metadata_version
-from pykbroker.supervisor.lines import HAS_SUPERVISOR, IS_LOADING, IS_RESTORING
 from pykbroker.text.addresses import host_and_port
 from pykbroker.text.advice import UNKNOWN_ADDRESS, Target, redirect
+from pykbroker.workbench.diagnostics.container import mark_as_served
+from pykbroker.workbench.supervisor.lines import HAS_SUPERVISOR, IS_LOADING, IS_RESTORING
 
 if TYPE_CHECKING:
     from argparse import Namespace
 
-    from pykbroker.admin.cluster import Cluster
-    from pykbroker.admin.local.cluster import LocalCluster
-    from pykbroker.admin.local.node import Node
-    from pykbroker.admin.project import StartState
+    from pykbroker.broker.config.broker_config import BrokerConfig
+    from pykbroker.broker.controller.controller import Controller
+    from pykbroker.broker.controller_link.local import LocalControllerLink
+    from pykbroker.broker.node.loop_clock import LoopClock
+    from pykbroker.broker.node.secured import Secured
     from pykbroker.cli.background.holding import Holder
     from pykbroker.cli.serve.config import Start
-    from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.controller.controller import Controller
-    from pykbroker.controller_link.local import LocalControllerLink
-    from pykbroker.diagnostics.event import Event
-    from pykbroker.node.loop_clock import LoopClock
-    from pykbroker.node.secured import Secured
-    from pykbroker.project.model import Project
-    from pykbroker.web.port import HttpPort, Page
+    from pykbroker.workbench.admin.cluster import Cluster
+    from pykbroker.workbench.admin.local.cluster import LocalCluster
+    from pykbroker.workbench.admin.local.node import Node
+    from pykbroker.workbench.admin.project import StartState
+    from pykbroker.workbench.diagnostics.event import Event
+    from pykbroker.workbench.project.model import Project
+    from pykbroker.workbench.web.port import HttpPort, Page
 
 
 def schema_registration(
@@ -49,7 +49,7 @@ def schema_registration(
     """Reads the files of --schemas, and returns the function that registers them, or None. Raises ConfigError."""
     if options.schemas is None:
         return None
-    from pykbroker.admin.project import prepare
+    from pykbroker.workbench.admin.project import prepare
 
     return partial(_apply, prepare(None, {}, warn, schemas=options.schemas))
 
@@ -71,14 +71,14 @@ def start_step(
         for notice in project.notices if project else ():
             warn(notice)
         return None
-    from pykbroker.admin.project import prepare
     from pykbroker.cli.common.progress import shown_if_slow
+    from pykbroker.workbench.admin.project import prepare
 
     checked_against = config() if project or topics else None
     with shown_if_slow("Checking the project"):
         state = prepare(project, topics, warn, schemas=options.schemas, config=checked_against, origin="--topic")
     if is_empty and state.files:
-        from pykbroker.admin.project.lifting import check_new
+        from pykbroker.workbench.admin.project.lifting import check_new
 
         for name, topic in state.topics.items():
             check_new(name, topic, config())
@@ -86,9 +86,9 @@ def start_step(
 
 
 async def _apply(state: "StartState", cluster: "Cluster", *, is_shared: bool = False) -> None:
-    from pykbroker.admin.cluster import admit_clients
-    from pykbroker.admin.project.applying import apply
-    from pykbroker.admin.project.served import note_start
+    from pykbroker.workbench.admin.cluster import admit_clients
+    from pykbroker.workbench.admin.project.applying import apply
+    from pykbroker.workbench.admin.project.served import note_start
 
     try:
         await apply(cluster, state, is_shared=is_shared)
@@ -118,7 +118,7 @@ def _warn_of_old_levels(controller: "Controller") -> None:
 
 async def _upgrade_features(controller: "Controller") -> None:
     """Raises the feature levels to those of a new cluster, as `kafka-features upgrade` does. Raises StartError."""
-    from pykbroker.controller.feature_control import FeatureControl, Update
+    from pykbroker.broker.controller.feature_control import FeatureControl, Update
     from pykbroker.protocol.enums import UpgradeType
 
     if not (levels := _old_levels(controller)):
@@ -138,7 +138,7 @@ def direct_advice(host: str, port: int, secured: "Secured | None") -> None:
     address = host_and_port("localhost" if host in WILDCARDS else host, port) if port else UNKNOWN_ADDRESS
     client_file = None
     if secured is not None:
-        from pykbroker.node.client_files import JAVA
+        from pykbroker.broker.node.client_files import JAVA
 
         client_file = os.path.join(secured.directory, JAVA)
     redirect(Target(address, client_file))
@@ -169,8 +169,8 @@ class BeforeReady:
         options, project = start.options, start.project
 
         def describe(cluster: "Cluster") -> None:
-            from pykbroker.admin.project.served import ServedProject
-            from pykbroker.config.sources.hosts import is_loopback
+            from pykbroker.broker.config.sources.hosts import is_loopback
+            from pykbroker.workbench.admin.project.served import ServedProject
 
             served = cluster.part(ServedProject)
             served.path, served.at_start = None if project is None else str(project.path), project
@@ -301,7 +301,7 @@ class OwnBroker:
         self._first.why.listeners += self.listeners
         is_restoring = os.environ.get(HAS_SUPERVISOR) == IS_RESTORING
         if is_restoring or self._before_ready.has_step or os.environ.get(HAS_SUPERVISOR) == IS_LOADING:
-            from pykbroker.node.client_gate import ClientGate
+            from pykbroker.broker.node.client_gate import ClientGate
 
             gate = ClientGate(self._first.dispatcher, delays_all=is_restoring)
             self._first.dispatcher.set_gate(gate)
@@ -333,10 +333,10 @@ class OwnBroker:
         return self._cluster
 
     def _attach(self) -> None:
-        from pykbroker.admin.local.assembly import assemble
-        from pykbroker.admin.local.nodes import Nodes
-        from pykbroker.admin.local.options import Options
-        from pykbroker.node.advanceable_clock import ProcessClock
+        from pykbroker.broker.node.advanceable_clock import ProcessClock
+        from pykbroker.workbench.admin.local.assembly import assemble
+        from pykbroker.workbench.admin.local.nodes import Nodes
+        from pykbroker.workbench.admin.local.options import Options
 
         host, port = self._address
         options = Options(host=host, port=port)

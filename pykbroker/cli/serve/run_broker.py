@@ -12,24 +12,24 @@ from typing import TYPE_CHECKING
 import trio
 
 from pykbroker import system
+from pykbroker.broker.log.descriptors import raise_limit
+from pykbroker.broker.node.loop_clock import LoopClock
+from pykbroker.broker.node.shared_server import BrokerFailure, StartError
+from pykbroker.broker.node.stop_signals import stop_signals
+from pykbroker.broker.observability.line_writer import unblock
 from pykbroker.cli.serve.directories import temporary_directory
-from pykbroker.log.descriptors import raise_limit
-from pykbroker.node.loop_clock import LoopClock
-from pykbroker.node.shared_server import BrokerFailure, StartError
-from pykbroker.node.stop_signals import stop_signals
-from pykbroker.observability.line_writer import unblock
-from pykbroker.supervisor.lines import HAS_SUPERVISOR
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.text.addresses import host_and_port
-from pykbroker.web.diagnostics.private_port import open_private_port
+from pykbroker.workbench.supervisor.lines import HAS_SUPERVISOR
+from pykbroker.workbench.web.diagnostics.private_port import open_private_port
 
 if TYPE_CHECKING:
     from argparse import Namespace
 
+    from pykbroker.broker.config.broker_config import BrokerConfig
+    from pykbroker.broker.node.controller_node import ControllerNode
+    from pykbroker.broker.node.secured import Secured
     from pykbroker.cli.serve.own_broker import OwnBroker
-    from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.node.controller_node import ControllerNode
-    from pykbroker.node.secured import Secured
 
 LOG = logging.getLogger("pykbroker.broker")
 STOPPED = 0
@@ -100,9 +100,9 @@ def run(
 
 def format_fresh_for(config: "BrokerConfig", cluster_id: str) -> None:
     """Formats empty directories with `cluster_id`. Raises StartError."""
+    from pykbroker.broker.config.errors import ConfigError
+    from pykbroker.broker.log.directory.log_dir import LogDirError
     from pykbroker.cli.offline.storage import format_fresh
-    from pykbroker.config.errors import ConfigError
-    from pykbroker.log.directory.log_dir import LogDirError
 
     try:
         format_fresh(config, cluster_id)
@@ -149,7 +149,7 @@ async def _run_until_signal(
 
 
 def _controller(config: "BrokerConfig", has_parent: bool) -> "ControllerNode":
-    from pykbroker.node.controller_node import ControllerNode
+    from pykbroker.broker.node.controller_node import ControllerNode
 
     # A parent, such as the ZooKeeper stand-in, chooses the order of the stops itself.
     return ControllerNode(config, waits_for_brokers=not has_parent, is_checked=True)
@@ -160,7 +160,7 @@ def _private_port(broker: "OwnBroker", nursery: trio.Nursery) -> Callable[[list[
     offer = partial(open_private_port, nursery, broker.cluster, page=broker.page)
     if HAS_SUPERVISOR not in os.environ:
         return offer
-    from pykbroker.supervisor.findings import ToSupervisor
+    from pykbroker.workbench.supervisor.findings import ToSupervisor
 
     supervisor = ToSupervisor()
     broker.listeners.append(supervisor.report)
@@ -251,8 +251,8 @@ def secured_by(options: "Namespace") -> "Secured | None":
     """Returns the setup for --tls and --user, or None if neither is given. Raises ConfigError."""
     if not (options.tls or options.users):
         return None
+    from pykbroker.broker.node.secured import Secured
     from pykbroker.cli.serve.users import by_name
-    from pykbroker.node.secured import Secured
 
     secured = Secured(has_tls=options.tls, users=by_name(options.users))
     secured.check(options.settings)

@@ -11,6 +11,21 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.listeners import protected_listener
+from pykbroker.broker.config.parse import given, load
+from pykbroker.broker.config.sources.environment import SETTINGS_REPORTED_VARIABLE, cluster_id
+from pykbroker.broker.config.sources.setting import Setting, escaped
+from pykbroker.broker.config.values import stronger_synonyms
+from pykbroker.broker.log.descriptors import raise_limit
+from pykbroker.broker.network.listener import BindError, bind
+from pykbroker.broker.node.checks.cluster import check_cluster
+from pykbroker.broker.node.loop_clock import LoopClock
+from pykbroker.broker.node.plan import MAX_BROKERS, OWN_SETTINGS, Plan
+from pykbroker.broker.node.setup import last_start
+from pykbroker.broker.node.setup.retention import kept_settings
+from pykbroker.broker.node.shared_server import StartError, start_error
+from pykbroker.broker.observability.line_writer import say, unblock
 from pykbroker.cli.background.presence import Presence, present
 from pykbroker.cli.common.progress import shown_if_slow
 from pykbroker.cli.main import main
@@ -27,36 +42,21 @@ from pykbroker.cli.serve.run_broker import (
     read_input,
     secured_by,
 )
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.listeners import protected_listener
-from pykbroker.config.parse import given, load
-from pykbroker.config.sources.environment import SETTINGS_REPORTED_VARIABLE, cluster_id
-from pykbroker.config.sources.setting import Setting, escaped
-from pykbroker.config.values import stronger_synonyms
-from pykbroker.log.descriptors import raise_limit
-from pykbroker.network.listener import BindError, bind
-from pykbroker.node.checks.cluster import check_cluster
-from pykbroker.node.loop_clock import LoopClock
-from pykbroker.node.plan import MAX_BROKERS, OWN_SETTINGS, Plan
-from pykbroker.node.setup import last_start
-from pykbroker.node.setup.retention import kept_settings
-from pykbroker.node.shared_server import StartError, start_error
-from pykbroker.observability.line_writer import say, unblock
-from pykbroker.supervisor.command_line import CommandLine
-from pykbroker.supervisor.launcher import Launcher
-from pykbroker.supervisor.predecessors_loop import is_served
-from pykbroker.supervisor.supervisor_loop import SupervisorLoop
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.system.processes import uses_linux_features
 from pykbroker.text import words
 from pykbroker.text.addresses import split_address
-from pykbroker.web.diagnostics.private_port import open_private_port
-from pykbroker.web.port import HttpPort, Page
+from pykbroker.workbench.supervisor.command_line import CommandLine
+from pykbroker.workbench.supervisor.launcher import Launcher
+from pykbroker.workbench.supervisor.predecessors_loop import is_served
+from pykbroker.workbench.supervisor.supervisor_loop import SupervisorLoop
+from pykbroker.workbench.web.diagnostics.private_port import open_private_port
+from pykbroker.workbench.web.port import HttpPort, Page
 
 if TYPE_CHECKING:
-    from pykbroker.node.secured import Secured
+    from pykbroker.broker.node.secured import Secured
     from pykbroker.protocol.releases.release import Release
-    from pykbroker.supervisor.cluster_loop import SupervisedCluster
+    from pykbroker.workbench.supervisor.cluster_loop import SupervisedCluster
 
 LOG = logging.getLogger("pykbroker.console")
 Companion = Callable[[SupervisorLoop], Awaitable[None]]
@@ -91,7 +91,7 @@ def run(start: Start, default_port: int) -> int:
             secured.provide(plan.directory, [plan.host])
             plan = _secure(plan, command_line, secured)
         elif kept:
-            from pykbroker.node.secured import for_nodes
+            from pykbroker.broker.node.secured import for_nodes
 
             plan = _secure(plan._replace(kept_listener=kept), command_line, for_nodes())
         _warn_of_dropped(plan, merged)
@@ -206,7 +206,7 @@ def _run(
     @cache
     def get_cluster() -> "SupervisedCluster":
         """Creates the SupervisedCluster on first use, such as by an HTTP client, to keep the start fast."""
-        from pykbroker.supervisor.cluster_loop import SupervisedCluster
+        from pykbroker.workbench.supervisor.cluster_loop import SupervisedCluster
 
         cluster = SupervisedCluster(supervisor, secured, has_persistent_data=not options.ephemeral)
         before_ready.on_cluster(cluster)
@@ -265,13 +265,13 @@ def _run(
 def _launcher() -> Iterator[Launcher]:
     """Yields a launcher that forks brokers on Linux (faster, shared memory) and spawns them elsewhere."""
     if sys.platform == "linux" and uses_linux_features():  # the first test is for the type checker
-        from pykbroker.supervisor import spawner
-        from pykbroker.supervisor.processes_loop import Processes
+        from pykbroker.workbench.supervisor import spawner
+        from pykbroker.workbench.supervisor.processes_loop import Processes
 
         with spawner.start(main) as channel:
             yield Processes(channel)
     else:
-        from pykbroker.supervisor.spawned_loop import SpawnedProcesses
+        from pykbroker.workbench.supervisor.spawned_loop import SpawnedProcesses
 
         yield SpawnedProcesses("pykbroker.cli.serve.run_spawned", STOP_LINE)
 
@@ -308,7 +308,7 @@ def _announce(
     if secured is None:
         remove_client_files(plan.directory)
     else:
-        from pykbroker.node.client_files import write_client_files
+        from pykbroker.broker.node.client_files import write_client_files
 
         for_clients = write_client_files(secured, joined)
     publish(addresses, page, registry_url)

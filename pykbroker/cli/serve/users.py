@@ -5,8 +5,8 @@ from argparse import ArgumentTypeError
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.serve.directories import expand_home
-from pykbroker.config.errors import ConfigError
 from pykbroker.text.files import read_text
 
 # SCRAM sends the name in a message of at most 8 KiB, and may triple its length.

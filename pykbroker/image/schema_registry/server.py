@@ -11,24 +11,24 @@ from typing import Final
 
 import trio
 
-from pykbroker.admin.records.sending import encode_batches
-from pykbroker.client.cluster import Client
-from pykbroker.client.errors import ClientError, InvalidSettings
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.network.listener import BindError, bind
+from pykbroker.broker.observability import log_setup
+from pykbroker.broker.observability.line_writer import say
 from pykbroker.image.log_levels import level_of
 from pykbroker.image.schema_registry.store import KafkaStore
 from pykbroker.image.schema_registry.variables import LOG, PREFIX, Settings, choose_endpoints, read_settings
 from pykbroker.image.schema_registry.writer_lock import WriterLock
-from pykbroker.network.listener import BindError, bind
-from pykbroker.observability import log_setup
-from pykbroker.observability.line_writer import say
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.registry.errors import RegistryError
-from pykbroker.registry.service_loop import Registry
 from pykbroker.system.exit_codes import BROKEN, MISUSED
 from pykbroker.text.addresses import host_and_port
-from pykbroker.web.port import serve_forever
-from pykbroker.web.registry import standalone
+from pykbroker.workbench.admin.records.sending import encode_batches
+from pykbroker.workbench.client.cluster import Client
+from pykbroker.workbench.client.errors import ClientError, InvalidSettings
+from pykbroker.workbench.registry.errors import RegistryError
+from pykbroker.workbench.registry.service_loop import Registry
+from pykbroker.workbench.web.port import serve_forever
+from pykbroker.workbench.web.registry import standalone
 
 STARTED: Final = "Server started, listening for requests..."  # Confluent's line, for which tools wait
 _CLIENT_DEFAULTS: Final = {"client.id": "schema-registry", "default.api.timeout.ms": "5000"}

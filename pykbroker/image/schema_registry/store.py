@@ -7,17 +7,6 @@ from typing import Any, Final, TypeVar
 
 import trio
 
-from pykbroker.admin.records.remote_log import RemoteLog
-from pykbroker.admin.records.schemas_topic import (
-    CLEANUP_POLICY,
-    TOPIC,
-    log_hazards,
-    remote_tail,
-)
-from pykbroker.admin.records.sending import PRODUCE_VERSION, Appended, Batch, Target, appended_of, produce_request
-from pykbroker.client import admin
-from pykbroker.client.cluster import Client
-from pykbroker.client.errors import BrokerError, ClientError, check
 from pykbroker.errors import KafkaError
 from pykbroker.events.schemas import SchemaHazard
 from pykbroker.ids import TopicPartition
@@ -25,10 +14,28 @@ from pykbroker.image.schema_registry.writer_lock import WriterLock
 from pykbroker.protocol.enums import ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Message
-from pykbroker.registry.errors import Code, RegistryError
-from pykbroker.registry.store import TailPosition, TopicView
-from pykbroker.serde.batches import batch_of
-from pykbroker.serde.record import NewRecord
+from pykbroker.workbench.admin.records.remote_log import RemoteLog
+from pykbroker.workbench.admin.records.schemas_topic import (
+    CLEANUP_POLICY,
+    TOPIC,
+    log_hazards,
+    remote_tail,
+)
+from pykbroker.workbench.admin.records.sending import (
+    PRODUCE_VERSION,
+    Appended,
+    Batch,
+    Target,
+    appended_of,
+    produce_request,
+)
+from pykbroker.workbench.client import admin
+from pykbroker.workbench.client.cluster import Client
+from pykbroker.workbench.client.errors import BrokerError, ClientError, check
+from pykbroker.workbench.registry.errors import Code, RegistryError
+from pykbroker.workbench.registry.store import TailPosition, TopicView
+from pykbroker.workbench.serde.batches import batch_of
+from pykbroker.workbench.serde.record import NewRecord
 
 T = TypeVar("T")
 _MAX_MESSAGE_BYTES: Final = "max.message.bytes"

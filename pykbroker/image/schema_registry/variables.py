@@ -6,18 +6,18 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from pykbroker.admin.records.schemas_topic import TOPIC
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.sources.environment import setting_of
-from pykbroker.config.sources.jaas_text import as_jaas
-from pykbroker.config.sources.java_options import location, system_properties
-from pykbroker.config.sources.setting import Setting
-from pykbroker.config.sources.variable_escapes import read_escapes
-from pykbroker.registry.service_loop import MAX_REPLICAS
-from pykbroker.registry.settings import LEVELS
-from pykbroker.registry.state import DEFAULT_LEVEL
-from pykbroker.security.sasl.jaas_file import modules_in_sections
-from pykbroker.web.registry.standalone import Cors
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.sources.environment import setting_of
+from pykbroker.broker.config.sources.jaas_text import as_jaas
+from pykbroker.broker.config.sources.java_options import location, system_properties
+from pykbroker.broker.config.sources.setting import Setting
+from pykbroker.broker.config.sources.variable_escapes import read_escapes
+from pykbroker.broker.security.sasl.jaas_file import modules_in_sections
+from pykbroker.workbench.admin.records.schemas_topic import TOPIC
+from pykbroker.workbench.registry.service_loop import MAX_REPLICAS
+from pykbroker.workbench.registry.settings import LEVELS
+from pykbroker.workbench.registry.state import DEFAULT_LEVEL
+from pykbroker.workbench.web.registry.standalone import Cors
 
 LOG = logging.getLogger("pykbroker.registry")
 PREFIX: Final = "SCHEMA_REGISTRY_"

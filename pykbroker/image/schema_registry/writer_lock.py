@@ -9,15 +9,15 @@ import threading
 from typing import Any, Final
 from uuid import uuid4
 
-from pykbroker.admin.records.schemas_topic import REGISTRY_PROTOCOL
-from pykbroker.client.cluster import Client
-from pykbroker.client.errors import check
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.heartbeat import HeartbeatRequest
 from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from pykbroker.protocol.messages.leave_group import LeaveGroupRequest
 from pykbroker.protocol.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
+from pykbroker.workbench.admin.records.schemas_topic import REGISTRY_PROTOCOL
+from pykbroker.workbench.client.cluster import Client
+from pykbroker.workbench.client.errors import check
 
 _JOIN_TIMEOUT: Final = 60.0  # seconds; a join waits for the broker's group.initial.rebalance.delay.ms
 _RETRY_TIMEOUT: Final = 1.0  # is short, so that an outage is noticed soon

@@ -4,8 +4,8 @@ import os
 from collections.abc import Callable, Mapping
 
 from pykbroker.cli.scripts.environment import InImage
-from pykbroker.client import Client
 from pykbroker.image.scripts.missing import REAL_SCRIPT
+from pykbroker.workbench.client import Client
 
 
 class Container(InImage):
@@ -18,7 +18,7 @@ class Container(InImage):
         return brokers(address, timeout)
 
     def readvertise(self, client: Client, broker_id: str, changes: Mapping[str, str | None]) -> bool:
-        from pykbroker.config.sources.hosts import is_local_host
+        from pykbroker.broker.config.sources.hosts import is_local_host
         from pykbroker.image import readvertise
         from pykbroker.text.addresses import split_address
 

@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.scripts.command import Script, connect, number, read_settings
-from pykbroker.client import ClientError
 from pykbroker.text.addresses import host_and_port
+from pykbroker.workbench.client import ClientError
 
 _POLL_SECONDS = 0.2
 # Maps a check of an HTTP service to the path that it requests, and to the text that the response must contain.

@@ -19,7 +19,7 @@ import re
 import socket
 from collections.abc import Mapping
 
-from pykbroker.config.sources.environment import settings as broker_settings
+from pykbroker.broker.config.sources.environment import settings as broker_settings
 from pykbroker.image.own_name import is_like, is_on_host_network, is_served_by_another, resolves_here
 
 # Kubernetes sets ZOOKEEPER_PORT and ZOOKEEPER_SERVICE_* in every pod, so not every ZOOKEEPER_* variable counts.

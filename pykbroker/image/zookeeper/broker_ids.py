@@ -8,8 +8,8 @@ from collections.abc import Collection, Mapping
 from itertools import count
 from pathlib import Path
 
+from pykbroker.broker.log.files import Files
 from pykbroker.image.zookeeper.link import Address
-from pykbroker.log.files import Files
 
 FIRST_GENERATED_ID = 1001  # reserved.broker.max.id + 1
 

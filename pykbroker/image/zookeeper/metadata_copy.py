@@ -9,10 +9,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from pykbroker.broker.raft import control
+from pykbroker.broker.raft.snapshots.snapshot import find_snapshots, read_quorum
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.image.zookeeper.link import Link
-from pykbroker.raft import control
-from pykbroker.raft.snapshots.snapshot import find_snapshots, read_quorum
 from pykbroker.record.batch import iterate_batches
 from pykbroker.record.reader import iterate_records
 

@@ -17,7 +17,7 @@ from threading import Thread
 from typing import NamedTuple
 from urllib.parse import quote, unquote
 
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.image.zookeeper.link import RETRY_SECONDS, Address, four_letter_command
 from pykbroker.image.zookeeper.real_session import RealSession, Rejected
 from pykbroker.text import words

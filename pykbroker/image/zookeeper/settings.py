@@ -7,11 +7,11 @@ from logging import getLogger
 from pathlib import Path
 from typing import NamedTuple
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.listeners import WILDCARDS
-from pykbroker.config.properties import parse_properties
-from pykbroker.config.sources import kafka_file
-from pykbroker.config.sources.hosts import is_loopback
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.listeners import WILDCARDS
+from pykbroker.broker.config.properties import parse_properties
+from pykbroker.broker.config.sources import kafka_file
+from pykbroker.broker.config.sources.hosts import is_loopback
 from pykbroker.image.zookeeper.link import CLIENT_PORT, Address
 from pykbroker.text.files import decode_unchecked
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TypeVar
 
-from pykbroker.config.errors import ConfigError
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.image.zookeeper import settings
 from pykbroker.image.zookeeper.link import (
     CLIENT_PORT,

@@ -5,12 +5,12 @@
 from abc import ABC, abstractmethod
 from typing import Self
 
-from pykbroker.admin import leaders, lifecycle
-from pykbroker.admin.faults import disks, min_isr
 from pykbroker.testing import running
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.api.fault import Fault
 from pykbroker.testing.link import Face, Link, method
+from pykbroker.workbench.admin import leaders, lifecycle
+from pykbroker.workbench.admin.faults import disks, min_isr
 
 
 class BrokerMethods(Face, ABC):

@@ -2,9 +2,9 @@
 
 from typing import Self
 
-from pykbroker.admin.faults import registry
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.link import Face, Link
+from pykbroker.workbench.admin.faults import registry
 
 
 class Fault(Face):

@@ -2,14 +2,14 @@
 
 from typing import Any, Unpack
 
-from pykbroker.admin.faults import operations, registry, requests
-from pykbroker.admin.faults.exchange import Request
-from pykbroker.admin.faults.match import RuleOptions
-from pykbroker.admin.faults.names import spelled
-from pykbroker.admin.timing import eviction
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.api.fault import Fault
 from pykbroker.testing.link import Face
+from pykbroker.workbench.admin.faults import operations, registry, requests
+from pykbroker.workbench.admin.faults.exchange import Request
+from pykbroker.workbench.admin.faults.match import RuleOptions
+from pykbroker.workbench.admin.faults.names import spelled
+from pykbroker.workbench.admin.timing import eviction
 
 
 class FaultMethods(Face):

@@ -2,9 +2,9 @@
 
 from datetime import timedelta
 
-from pykbroker.admin.timing.advancing import advance_clock
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.link import Face
+from pykbroker.workbench.admin.timing.advancing import advance_clock
 
 
 class KafkaClock(Face):

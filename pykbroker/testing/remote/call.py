@@ -6,7 +6,7 @@ from typing import Any
 
 import trio
 
-from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.workbench.admin.local.cluster import LocalCluster
 
 
 class Call:

@@ -25,17 +25,17 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from typing import Any
 
-from pykbroker.admin.catalog import entry_of, import_operations
-from pykbroker.admin.failures import describe_fully
-from pykbroker.admin.json_values import to_json
-from pykbroker.admin.local.options import Options
-from pykbroker.admin.operation import INTERNAL_OPERATIONS, OPERATIONS
-from pykbroker.log.descriptors import raise_limit
+from pykbroker.broker.log.descriptors import raise_limit
 from pykbroker.testing import registry_url  # noqa: F401  # registers an operation
 from pykbroker.testing.remote import forwarded_log
 from pykbroker.testing.remote.call import Call
 from pykbroker.testing.remote.queries import QUERIES
 from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.workbench.admin.catalog import entry_of, import_operations
+from pykbroker.workbench.admin.failures import describe_fully
+from pykbroker.workbench.admin.json_values import to_json
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.admin.operation import INTERNAL_OPERATIONS, OPERATIONS
 
 
 class _LeaseServer:

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from pykbroker.config.loggers import PACKAGE
+from pykbroker.broker.config.loggers import PACKAGE
 from pykbroker.isolation.kit import KitUse
 from pykbroker.testing.monkey_patching import patching_library
 

@@ -5,11 +5,11 @@ import os
 from contextlib import suppress
 from typing import Any
 
-from pykbroker.admin.failures import revive
-from pykbroker.node.shared_server import BrokerFailure
+from pykbroker.broker.node.shared_server import BrokerFailure
 from pykbroker.testing import forks, unpatched
 from pykbroker.testing.monkey_patching import Signal, native_lock, start_native_thread
 from pykbroker.testing.remote import forwarded_log, pool
+from pykbroker.workbench.admin.failures import revive
 
 
 class _Response:

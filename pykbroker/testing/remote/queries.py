@@ -5,8 +5,8 @@ from collections.abc import Callable
 from contextlib import closing
 from typing import Any, TypeVar, cast
 
-from pykbroker.project.location import find_project
 from pykbroker.testing.remote.lease import lease_child
+from pykbroker.workbench.project.location import find_project
 
 T = TypeVar("T")
 
@@ -20,8 +20,8 @@ def locate_project(choice: str | bool, *starts: str | None) -> tuple[str | None,
 
 def check_project(path: str) -> tuple[list[str], list[str], list[str]]:
     """Returns a project's notices, all its files and folders, and the files that it reads. Raises ConfigError."""
-    from pykbroker.admin.local.options import Options
-    from pykbroker.admin.local.project import kit_project
+    from pykbroker.workbench.admin.local.options import Options
+    from pykbroker.workbench.admin.local.project import kit_project
 
     project = kit_project(path)
     _, state = project.start_of(Options())
@@ -31,7 +31,7 @@ def check_project(path: str) -> tuple[list[str], list[str], list[str]]:
 
 def locate_snapshot(path: str) -> tuple[str, int]:
     """Returns a snapshot's absolute path, and its number of brokers. Raises ConfigError."""
-    from pykbroker.admin.local.snapshot import find_snapshot
+    from pykbroker.workbench.admin.local.snapshot import find_snapshot
 
     return find_snapshot(path)
 

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from pykbroker.shake.wording import Terms
+from pykbroker.workbench.shake.wording import Terms
 
 _KIT_REQUEST = re.compile(rb"POST \S*/api/kits/? HTTP/")
 _COMMAND = re.compile(r"(?:^|[\s/\\])pykbroker(?:\.exe)?(?:$| (?:run|serve|-))")

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pykbroker.shake.runs.tally import Tally
+from pykbroker.workbench.shake.runs.tally import Tally
 
 TALLY = "kafka_shake"  # the attribute of a teardown report that has the test's Tally, as a list
 _CHANNEL = "kafka_shake_held_reports"

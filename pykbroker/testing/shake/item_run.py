@@ -16,15 +16,15 @@ from typing import Any, Literal
 import pytest
 import trio
 
-from pykbroker.admin import shaken_waits
-from pykbroker.shake.observation.damage import Damage
-from pykbroker.shake.program_errors import with_program_errors
-from pykbroker.shake.runs.operations import MishapState
 from pykbroker.system.alarm import Alarm
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.loop_thread import running_loop
 from pykbroker.testing.shake.run_brokers import RunBrokers
 from pykbroker.text.words import duration
+from pykbroker.workbench.admin import shaken_waits
+from pykbroker.workbench.shake.observation.damage import Damage
+from pykbroker.workbench.shake.program_errors import with_program_errors
+from pykbroker.workbench.shake.runs.operations import MishapState
 
 Phase = Literal["setup", "call", "teardown"]
 _SETTLING_SECONDS = 8.0  # the longest time that the waits of a run spend on settle_after_mishap()

@@ -5,10 +5,10 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from pykbroker.project.reader import read_service
-from pykbroker.project.service import Service
-from pykbroker.shake.mishaps.text import check_selection
-from pykbroker.shake.runs.target import split_broker
+from pykbroker.workbench.project.reader import read_service
+from pykbroker.workbench.project.service import Service
+from pykbroker.workbench.shake.mishaps.text import check_selection
+from pykbroker.workbench.shake.runs.target import split_broker
 
 
 class Marked(NamedTuple):

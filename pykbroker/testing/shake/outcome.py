@@ -5,13 +5,13 @@ from copy import copy
 
 import pytest
 
-from pykbroker.shake import loss_check, wording
-from pykbroker.shake.judge import judge_replay
-from pykbroker.shake.loss_check.judge import note_result
-from pykbroker.shake.runs.target import name_of
-from pykbroker.shake.runs.verdict import ShakeFinding, Verdict
 from pykbroker.testing.shake.internals import explain
 from pykbroker.testing.shake.item_run import ItemRun
+from pykbroker.workbench.shake import loss_check, wording
+from pykbroker.workbench.shake.judge import judge_replay
+from pykbroker.workbench.shake.loss_check.judge import note_result
+from pykbroker.workbench.shake.runs.target import name_of
+from pykbroker.workbench.shake.runs.verdict import ShakeFinding, Verdict
 
 
 def show_failures(verdict: Verdict[ItemRun], first: ItemRun) -> None:

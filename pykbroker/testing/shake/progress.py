@@ -7,11 +7,11 @@ from typing import Any, TextIO
 
 import pytest
 
-from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.shake.runs.tally import Tally
+from pykbroker.broker.node.advanceable_clock import MACHINE
 from pykbroker.system.terminal import enable_ansi_escapes
 from pykbroker.text.escaping import one_line
 from pykbroker.text.words import count
+from pykbroker.workbench.shake.runs.tally import Tally
 
 # Makes room below the cursor, replaces the line there without wrapping it, and moves the cursor back.
 _LINE_BELOW = "\x1bD\x1b[A\x1b7\x1b[E\x1b[2K\x1b[?7l{}\x1b[?7h\x1b8"

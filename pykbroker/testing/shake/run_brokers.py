@@ -5,17 +5,17 @@ from dataclasses import dataclass, field
 from threading import Lock
 from typing import Any, NamedTuple
 
-from pykbroker.project.reader import read_service
-from pykbroker.project.service import Service
-from pykbroker.shake.loss_check.plan import plan_loss_check
-from pykbroker.shake.observation.baseline import Baseline
-from pykbroker.shake.observation.damage import Damage
-from pykbroker.shake.runs import operations, run
-from pykbroker.shake.runs.operations import MishapState
-from pykbroker.shake.runs.plan import MishapPlan, plan_mishaps
-from pykbroker.shake.runs.service import declare_service, project_service
-from pykbroker.shake.runs.steps import Step
 from pykbroker.testing.link import Face, method
+from pykbroker.workbench.project.reader import read_service
+from pykbroker.workbench.project.service import Service
+from pykbroker.workbench.shake.loss_check.plan import plan_loss_check
+from pykbroker.workbench.shake.observation.baseline import Baseline
+from pykbroker.workbench.shake.observation.damage import Damage
+from pykbroker.workbench.shake.runs import operations, run
+from pykbroker.workbench.shake.runs.operations import MishapState
+from pykbroker.workbench.shake.runs.plan import MishapPlan, plan_mishaps
+from pykbroker.workbench.shake.runs.service import declare_service, project_service
+from pykbroker.workbench.shake.runs.steps import Step
 
 
 class Selection(NamedTuple):

@@ -3,8 +3,8 @@
 import re
 from collections.abc import Mapping
 
-from pykbroker.admin.local.options import Options
 from pykbroker.text.addresses import port_of
+from pykbroker.workbench.admin.local.options import Options
 
 
 def with_ports_of(listeners: Mapping[str, str], options: Options) -> Options:

@@ -12,15 +12,6 @@ from math import inf
 
 import pytest
 
-from pykbroker.shake.judge import judge
-from pykbroker.shake.loss_check.judge import judge_loss
-from pykbroker.shake.observation.baseline import Baseline
-from pykbroker.shake.runs.plan import NO_CLIENT
-from pykbroker.shake.runs.steps import Step, drive, stuck_after, time_limit
-from pykbroker.shake.runs.tally import Tally, tally_of
-from pykbroker.shake.runs.target import split_broker
-from pykbroker.shake.runs.verdict import Verdict
-from pykbroker.shake.wording import FAILS_ANYWAY
 from pykbroker.testing.failure_report import broker_in
 from pykbroker.testing.kafka_broker import KafkaBroker
 from pykbroker.testing.link import Face
@@ -33,6 +24,15 @@ from pykbroker.testing.shake.outcome import failed_so_far, show_failures, show_r
 from pykbroker.testing.shake.own_clients import own_clients
 from pykbroker.testing.shake.run_brokers import RunBrokers
 from pykbroker.testing.shake.stage import Stage, Uses
+from pykbroker.workbench.shake.judge import judge
+from pykbroker.workbench.shake.loss_check.judge import judge_loss
+from pykbroker.workbench.shake.observation.baseline import Baseline
+from pykbroker.workbench.shake.runs.plan import NO_CLIENT
+from pykbroker.workbench.shake.runs.steps import Step, drive, stuck_after, time_limit
+from pykbroker.workbench.shake.runs.tally import Tally, tally_of
+from pykbroker.workbench.shake.runs.target import split_broker
+from pykbroker.workbench.shake.runs.verdict import Verdict
+from pykbroker.workbench.shake.wording import FAILS_ANYWAY
 
 TIMEOUT = pytest.StashKey[float]()  # the test's limit from pytest-timeout
 NOT_SHAKEN = pytest.StashKey[str]()  # a reason that is known before the first run has ended

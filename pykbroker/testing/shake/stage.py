@@ -5,9 +5,6 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from weakref import WeakSet
 
-from pykbroker.admin.local.options import Options
-from pykbroker.shake.judge import Judging
-from pykbroker.shake.runs.use import count_uses
 from pykbroker.testing.link import Face, method
 from pykbroker.testing.running import RUNNING
 from pykbroker.testing.shake.elsewhere import Elsewhere
@@ -15,6 +12,9 @@ from pykbroker.testing.shake.item_run import ItemRun
 from pykbroker.testing.shake.run_brokers import Selection
 from pykbroker.testing.shake.same_ports import with_ports_of
 from pykbroker.testing.shake.survivors import Survivors
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.shake.judge import Judging
+from pykbroker.workbench.shake.runs.use import count_uses
 
 
 class Uses:

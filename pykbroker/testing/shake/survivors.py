@@ -5,7 +5,7 @@ import traceback
 from collections.abc import Collection
 from weakref import WeakSet
 
-from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.broker.node.advanceable_clock import MACHINE
 from pykbroker.text.words import names
 
 _EXIT_TIMEOUT = 0.5  # seconds for threads that were told to stop, but were not joined

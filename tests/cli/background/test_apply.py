@@ -5,11 +5,11 @@ import socket
 
 import pytest
 
-from pykbroker.admin.project.cache import MIN_FILES
-from pykbroker.admin.project.comparing import Content, _deleting_configs
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.topic_config import TopicConfig
 from pykbroker.cli.background import wiping
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.topic_config import TopicConfig
+from pykbroker.workbench.admin.project.cache import MIN_FILES
+from pykbroker.workbench.admin.project.comparing import Content, _deleting_configs
 from tests.cli.background.conftest import PROJECT, http
 
 DAY = 86_400_000

@@ -14,8 +14,8 @@ import pytest
 from pykbroker.cli.background import control, kept_ports, readiness
 from pykbroker.cli.background.folder import Folder, State
 from pykbroker.cli.client.screen import Failure
-from pykbroker.discovery.projects import project_brokers
 from pykbroker.text.addresses import port_of
+from pykbroker.workbench.discovery.projects import project_brokers
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.slow

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pykbroker.discovery.http_client import Client, RequestFailed
+from pykbroker.workbench.discovery.http_client import Client, RequestFailed
 from tests.support.scripted_http import in_turn, reply, scripted
 
 JSON = {"Content-Type": "application/json"}

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from pykbroker.node.plan import Plan
+from pykbroker.broker.node.plan import Plan
 
 pytestmark = pytest.mark.slow
 MECHANISMS = "sasl.enabled.mechanisms"

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import pytest
 
 from pykbroker.cli.background import finding
-from pykbroker.discovery.projects import BrokerProcess, identity_of, published_process
+from pykbroker.workbench.discovery.projects import BrokerProcess, identity_of, published_process
 from tests.cli.background.conftest import contents
 from tests.support.waiting import eventually
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.loading.test_expiry import DAY, OLD, write_saved
+from tests.workbench.loading.test_expiry import DAY, OLD, write_saved
 
 pytestmark = pytest.mark.slow
 

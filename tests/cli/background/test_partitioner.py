@@ -2,7 +2,7 @@
 
 import pytest
 
-from pykbroker.serde.partitioners import BY_NAME
+from pykbroker.workbench.serde.partitioners import BY_NAME
 
 KEYS = [f"key-{number}" for number in range(12)]
 TOPIC = "[ports]\nkafka = 0\n[topics.t]\npartitions = 6\n"

@@ -5,9 +5,9 @@ import re
 
 import pytest
 
+from pykbroker.broker.log.directory.log_dir import SHARED_VOLUMES_VARIABLE
+from pykbroker.broker.security.tls.own_authority import AUTHORITY, CERTIFICATE, provide_certificate
 from pykbroker.clock import SystemClock
-from pykbroker.log.directory.log_dir import SHARED_VOLUMES_VARIABLE
-from pykbroker.security.tls.own_authority import AUTHORITY, CERTIFICATE, provide_certificate
 from pykbroker.testing import KafkaBroker
 from tests.image.dockerfile import instructions
 

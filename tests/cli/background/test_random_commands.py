@@ -12,7 +12,7 @@ from random import Random
 import pytest
 
 from pykbroker.cli.background.folder import Folder
-from pykbroker.discovery.projects import broker_processes
+from pykbroker.workbench.discovery.projects import broker_processes
 from tests.cli.background.conftest import commit, contents, git
 from tests.support.seeds import seeds
 from tests.support.waiting import eventually

@@ -4,10 +4,10 @@ import shutil
 
 import pytest
 
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.background import remembered
 from pykbroker.cli.background.folder import Folder
 from pykbroker.cli.background.remembered import Remembered
-from pykbroker.config.errors import ConfigError
 
 
 @pytest.mark.parametrize(

@@ -2,8 +2,8 @@
 
 import pytest
 
-from pykbroker.admin.project.same_records import Stored, _Partition
-from pykbroker.serde.record import NewRecord
+from pykbroker.workbench.admin.project.same_records import Stored, _Partition
+from pykbroker.workbench.serde.record import NewRecord
 
 ROWS = "id,at\n" + "".join(f"é{number},2026-03-0{number}\n" for number in range(1, 8))
 KEY, TIMED = 'key = "id"', 'timestamp_field = "at"\nconfig = { "retention.ms" = -1 }'

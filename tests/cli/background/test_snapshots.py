@@ -13,8 +13,8 @@ from shlex import quote
 import pytest
 
 from pykbroker import system
+from pykbroker.broker.log.directory import log_dir
 from pykbroker.cli.background.folder import Folder
-from pykbroker.log.directory import log_dir
 from pykbroker.protocol.messages.metadata import MetadataRequest
 from tests.cli.background.conftest import contents, http
 from tests.support.golden_data import golden_path

@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from pykbroker.admin.project import prepare
-from pykbroker.config.errors import ConfigError
-from pykbroker.project.reader import read_project
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.project import prepare
+from pykbroker.workbench.project.reader import read_project
 
 MAP = """[topics.users]
 [subjects]

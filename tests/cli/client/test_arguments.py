@@ -11,8 +11,8 @@ from pykbroker.cli.client import client_config, run, values
 from pykbroker.cli.client.screen import UsageError
 from pykbroker.cli.client.template import Template
 from pykbroker.cli.main import main
-from pykbroker.client.security import Security
-from pykbroker.discovery import running as discovery
+from pykbroker.workbench.client.security import Security
+from pykbroker.workbench.discovery import running as discovery
 
 
 @pytest.fixture(autouse=True)

@@ -9,11 +9,11 @@ from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.client.writer import Writer
-from pykbroker.client import admin, topic_watch
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.messages import delete_records
-from pykbroker.serde.record import NewRecord
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.client import admin, topic_watch
+from pykbroker.workbench.serde.record import NewRecord
 from tests.support.metadata_propagation import wait_for_metadata_at
 
 pytestmark = pytest.mark.slow

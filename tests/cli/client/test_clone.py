@@ -16,15 +16,15 @@ from pykbroker.cli.client.clone.release import identify
 from pykbroker.cli.client.clone.schemas import SchemaCopy
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas.rest import Denied
-from pykbroker.project.model import DeclaredTopic, Project
-from pykbroker.project.writer import format_project
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.messages.api_versions import ApiVersion, ApiVersionsResponse, SupportedFeatureKey
 from pykbroker.protocol.releases.release import release_of
-from pykbroker.registry.state import State
-from pykbroker.registry.transfer.calls import in_memory
-from pykbroker.registry.transfer.export import export_used
-from pykbroker.registry.transfer.frames import Uses
+from pykbroker.workbench.project.model import DeclaredTopic, Project
+from pykbroker.workbench.project.writer import format_project
+from pykbroker.workbench.registry.state import State
+from pykbroker.workbench.registry.transfer.calls import in_memory
+from pykbroker.workbench.registry.transfer.export import export_used
+from pykbroker.workbench.registry.transfer.frames import Uses
 
 
 def response(version, **changed):

@@ -6,7 +6,7 @@ import pytest
 
 from pykbroker.cli.client import client_config, config_file
 from pykbroker.cli.client.screen import UsageError
-from pykbroker.discovery import running as discovery
+from pykbroker.workbench.discovery import running as discovery
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from confluent_kafka import Consumer, TopicPartition
 from pykbroker.cli.client import groups, topics
 from pykbroker.cli.client.changing import topics as changing_topics
 from pykbroker.cli.main import main
-from pykbroker.client import offsets
+from pykbroker.workbench.client import offsets
 from tests.support.group_clients import create, fill, fresh, settings, stopped_group
 from tests.support.http_broker import served
 from tests.support.waiting import eventually

@@ -6,8 +6,8 @@ import shlex
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.serde.shown import header_number
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.serde.shown import header_number
 
 HEADERS = [
     ("trace", b"old"),

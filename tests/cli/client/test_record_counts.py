@@ -7,15 +7,15 @@ from contextlib import closing
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from pykbroker.admin import topics
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.main import main
 from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
 from pykbroker.protocol.messages.create_acls import AclCreation, CreateAclsRequest
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequest
-from pykbroker.state import topics as state_topics
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin import topics
+from pykbroker.workbench.state import topics as state_topics
 from tests.support.http_broker import served
 from tests.support.raw_client import RawClient
 from tests.support.waiting import eventually

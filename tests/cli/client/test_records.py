@@ -15,10 +15,10 @@ from pykbroker.cli.client.records import pacing
 from pykbroker.cli.client.records.last import starts_of_last
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.main import main
-from pykbroker.client import group_member, offsets
 from pykbroker.ids import TopicPartition
-from pykbroker.serde.record import NewRecord
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.client import group_member, offsets
+from pykbroker.workbench.serde.record import NewRecord
 from tests.support.waiting import eventually
 
 

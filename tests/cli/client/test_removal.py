@@ -9,13 +9,13 @@ import pytest
 from pykbroker.cli.client.removal import requests
 from pykbroker.cli.client.removal.plan import Partition, plan_removal
 from pykbroker.cli.main import main
-from pykbroker.client import Client
-from pykbroker.client.admin import create_topic
-from pykbroker.client.errors import BrokerError
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
 from pykbroker.protocol.messages.create_acls import AclCreation, CreateAclsRequest
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.client import Client
+from pykbroker.workbench.client.admin import create_topic
+from pykbroker.workbench.client.errors import BrokerError
 from tests.support.waiting import eventually
 
 KEY = TopicPartition("orders", 0)

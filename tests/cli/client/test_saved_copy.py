@@ -1,8 +1,8 @@
 """`pykbroker load` reads the records that a broker has set aside, but no aborted ones."""
 
+from pykbroker.broker.log.directory.saved_copies import save_copy
+from pykbroker.broker.log.files import Files
 from pykbroker.cli.client.saving.saved_copy import read_copy
-from pykbroker.log.directory.saved_copies import save_copy
-from pykbroker.log.files import Files
 from pykbroker.record.builder import build_batch
 
 

@@ -9,15 +9,15 @@ from types import SimpleNamespace
 
 import pytest
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.topic_config import TopicConfig
 from pykbroker.cli.client.clone import topics
 from pykbroker.cli.client.saving import save
 from pykbroker.cli.main import main
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.topic_config import TopicConfig
-from pykbroker.serde import saved_topic
-from pykbroker.serde.framing import framed
-from pykbroker.serde.record import NewRecord, Record
-from pykbroker.serde.temporary import spool
+from pykbroker.workbench.serde import saved_topic
+from pykbroker.workbench.serde.framing import framed
+from pykbroker.workbench.serde.record import NewRecord, Record
+from pykbroker.workbench.serde.temporary import spool
 
 HEADERS = [("kept", b"\xff"), (b"\xfe", None), ("dropped", b"x")]
 RECORDS = [NewRecord(framed(1, b"\2%d" % (n % 10)), b"key %d" % n, HEADERS, 0, 1000 + n) for n in range(600)]

@@ -20,8 +20,8 @@ from confluent_kafka.admin import (
 )
 
 from pykbroker.cli.main import main
-from pykbroker.state import trace as timeline
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.state import trace as timeline
 from tests.support import traced_records
 from tests.support.seeds import seeds
 from tests.support.waiting import eventually

@@ -6,10 +6,10 @@ import pytest
 
 from pykbroker.cli.client import client_config
 from pykbroker.cli.main import main
-from pykbroker.client import cluster
-from pykbroker.client.errors import ConnectionFailed, LoginFailed, Unreachable
-from pykbroker.discovery import http_client
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.client import cluster
+from pykbroker.workbench.client.errors import ConnectionFailed, LoginFailed, Unreachable
+from pykbroker.workbench.discovery import http_client
 
 pytestmark = pytest.mark.slow
 

@@ -8,17 +8,17 @@ from unittest.mock import patch
 
 import pytest
 
-from pykbroker.admin.project.preparing import prepare
 from pykbroker.cli.main import main
-from pykbroker.project.reader import read_project
-from pykbroker.registry.transfer import files
-from pykbroker.serde.schema_file import read_console_schema
+from pykbroker.workbench.admin.project.preparing import prepare
+from pykbroker.workbench.project.reader import read_project
+from pykbroker.workbench.registry.transfer import files
+from pykbroker.workbench.serde.schema_file import read_console_schema
 from tests.cli.schemas.test_files import proto, record
 from tests.cli.schemas.test_front_ends import rest
 from tests.cli.schemas.test_sibling_folders import refers_to
 from tests.support.http_broker import served
 from tests.support.kit_notices import captured_notices
-from tests.web.test_topics import binary
+from tests.workbench.web.test_topics import binary
 
 WORD = "Größe in €"
 SCHEMAS = {

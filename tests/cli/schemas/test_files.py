@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from pykbroker.registry.transfer.files import FileError, read
-from pykbroker.schemas.base import MAX_REFERENCE_DEPTH
+from pykbroker.workbench.registry.transfer.files import FileError, read
+from pykbroker.workbench.schemas.base import MAX_REFERENCE_DEPTH
 
 pytestmark = pytest.mark.slow
 

@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.main import main
-from pykbroker.config.errors import ConfigError
-from pykbroker.registry.transfer.files import FileError, read, read_type
-from pykbroker.registry.transfer.proto_path import ProtoPath
-from pykbroker.serde.data_types import parse_type
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.registry.transfer.files import FileError, read, read_type
+from pykbroker.workbench.registry.transfer.proto_path import ProtoPath
+from pykbroker.workbench.serde.data_types import parse_type
 
 pytestmark = pytest.mark.slow
 ORDER, MONEY, RULES = "proto/shop/order/v1/order.proto", "shop/common/v1/money.proto", "rules/rules.proto"

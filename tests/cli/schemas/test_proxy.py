@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.discovery.proxy import proxy_for
+from pykbroker.workbench.discovery.proxy import proxy_for
 from tests.support import certificates
 from tests.support.scripted_http import reply, scripted
 

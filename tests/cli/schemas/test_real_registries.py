@@ -9,7 +9,7 @@ import pytest
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas.location import Location
 from pykbroker.cli.schemas.rest import Client, Denied, Unreachable
-from pykbroker.registry.errors import RegistryError
+from pykbroker.workbench.registry.errors import RegistryError
 from tests.support.scripted_http import Request, in_turn, reply, scripted
 
 Capture = pytest.CaptureFixture[str]

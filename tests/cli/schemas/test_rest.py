@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.node.secured import Secured
+from pykbroker.broker.security.tls import own_authority
 from pykbroker.cli.main import main
 from pykbroker.cli.schemas import rest
-from pykbroker.node.secured import Secured
-from pykbroker.security.tls import own_authority
 from tests.support.http_server import LoopbackServer
 
 pytestmark = pytest.mark.slow

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.admin.project import cache
-from pykbroker.admin.project.preparing import prepare
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.main import main
-from pykbroker.config.errors import ConfigError
-from pykbroker.project.reader import read_project
-from pykbroker.registry.transfer.files import FileError, read
-from pykbroker.registry.transfer.proto_path import ProtoPath
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.project import cache
+from pykbroker.workbench.admin.project.preparing import prepare
+from pykbroker.workbench.project.reader import read_project
+from pykbroker.workbench.registry.transfer.files import FileError, read
+from pykbroker.workbench.registry.transfer.proto_path import ProtoPath
 from tests.cli.schemas.test_files import record
 
 pytestmark = pytest.mark.slow

@@ -9,9 +9,9 @@ import tempfile
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.schemas.avro.schema import AvroSchema
-from pykbroker.serde.temporary import spool
-from tests.schemas.avro.builders import parse, record
+from pykbroker.workbench.schemas.avro.schema import AvroSchema
+from pykbroker.workbench.serde.temporary import spool
+from tests.workbench.schemas.avro.builders import parse, record
 
 ORDER = record("Order", id="long", note="string")
 ROWS = 20

@@ -7,10 +7,10 @@ import sys
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.serde.filtering.field_filter import FieldFilter
-from pykbroker.serde.framing import framed
 from pykbroker.testing import KafkaBroker
-from tests.schemas.avro.builders import record
+from pykbroker.workbench.serde.filtering.field_filter import FieldFilter
+from pykbroker.workbench.serde.framing import framed
+from tests.workbench.schemas.avro.builders import record
 
 pytestmark = pytest.mark.slow
 

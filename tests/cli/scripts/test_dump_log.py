@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.log.inspection.batches import ByteFile
 from pykbroker.cli.main import main
-from pykbroker.log.inspection.batches import ByteFile
 from pykbroker.testing import KafkaBroker
 from tests.support.topic_logs import batch
 

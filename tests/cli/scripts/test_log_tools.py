@@ -9,9 +9,9 @@ import pytest
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.main import main
 from pykbroker.cli.scripts.formats import json_file, offsets_formatter
-from pykbroker.serde.record import Record
 from pykbroker.testing import KafkaBroker
-from tests.log.inspection.checking import flip
+from pykbroker.workbench.serde.record import Record
+from tests.broker.log.inspection.checking import flip
 from tests.support.topic_logs import golden_directory
 from tests.support.waiting import eventually
 

@@ -10,10 +10,10 @@ import pytest
 
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.scripts import console_consumer
-from pykbroker.client import Client
-from pykbroker.client.errors import BrokerError, ConnectionFailed
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.workbench.client import Client
+from pykbroker.workbench.client.errors import BrokerError, ConnectionFailed
 
 DOWN = ConnectionFailed("localhost:9092", "connection refused")
 

@@ -1,8 +1,8 @@
 from itertools import groupby
 
 from pykbroker.cli.scripts.partitioning import JavaPartitioner
-from pykbroker.client import Client
-from pykbroker.serde.record import NewRecord
+from pykbroker.workbench.client import Client
+from pykbroker.workbench.serde.record import NewRecord
 
 ROUND_ROBIN = {"partitioner.class": "org.apache.kafka.clients.producer.RoundRobinPartitioner"}
 

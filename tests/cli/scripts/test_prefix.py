@@ -8,10 +8,10 @@ import pytest
 
 from pykbroker.cli.main import main
 from pykbroker.cli.scripts import REPLACED, environment, missing
-from pykbroker.client import cluster
-from pykbroker.discovery import running
 from pykbroker.image import scripts
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.client import cluster
+from pykbroker.workbench.discovery import running
 
 CONTAINERS = re.compile(r"container|image|docker", re.IGNORECASE)
 

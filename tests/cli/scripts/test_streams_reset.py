@@ -6,10 +6,10 @@ import pytest
 
 from pykbroker.cli.main import main
 from pykbroker.cli.scripts import streams_reset
-from pykbroker.client import Client, offsets
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.client import Client, offsets
 
 pytestmark = pytest.mark.slow
 INTERNAL = [

@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.config.properties import parse_properties
+from pykbroker.broker.log.directory.log_dir import read_meta_properties
+from pykbroker.broker.log.files import Files
+from pykbroker.broker.log.inspection import text_files
 from pykbroker.cli.offline.storage import format_main
-from pykbroker.config.properties import parse_properties
-from pykbroker.log.directory.log_dir import read_meta_properties
-from pykbroker.log.files import Files
-from pykbroker.log.inspection import text_files
 
 # Each id, and how Kafka 4.4 writes it in meta.properties.
 IDS = {

@@ -3,7 +3,7 @@
 import pytest
 
 from pykbroker.cli.serve.config import use_declared_ports
-from pykbroker.project.reader import read_project
+from pykbroker.workbench.project.reader import read_project
 from tests.cli.serve.test_serve import options
 
 

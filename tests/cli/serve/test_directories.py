@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.serve.directories import shown, temporary_directory, wipe_command
-from pykbroker.config.errors import ConfigError
 
 
 @pytest.fixture(autouse=True)

@@ -2,8 +2,8 @@
 
 import pytest
 
+from pykbroker.broker.config.listeners import inter_broker_listener, listeners
 from pykbroker.cli.serve.config import load_config
-from pykbroker.config.listeners import inter_broker_listener, listeners
 from tests.cli.serve.test_serve import options
 
 MAP = {"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "IN:PLAINTEXT,OUT:SASL_SSL,CONTROLLER:SSL,PLAINTEXT:PLAINTEXT"}

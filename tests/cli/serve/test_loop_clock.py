@@ -5,8 +5,8 @@ from typing import ClassVar
 
 import pytest
 
+from pykbroker.broker.node.loop_clock import MAX_ITERATION_SECONDS, LoopClock
 from pykbroker.clock import SystemClock
-from pykbroker.node.loop_clock import MAX_ITERATION_SECONDS, LoopClock
 
 
 class Machine:
@@ -26,7 +26,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
         left_out = 0.0
 
     monkeypatch.setattr("pykbroker.clock.time.monotonic", machine.monotonic)
-    monkeypatch.setattr("pykbroker.node.loop_clock.SystemClock", Fresh)
+    monkeypatch.setattr("pykbroker.broker.node.loop_clock.SystemClock", Fresh)
     machine.clock = Fresh
     return machine
 

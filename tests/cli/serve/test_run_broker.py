@@ -17,9 +17,9 @@ from typing import ClassVar
 import pytest
 import trio
 
+from pykbroker.broker.config.broker_config import BrokerConfig
 from pykbroker.cli.offline.storage import format_fresh
 from pykbroker.cli.serve.run_broker import BROKEN, LoopClock, Stops, run
-from pykbroker.config.broker_config import BrokerConfig
 
 SECONDS = 30
 

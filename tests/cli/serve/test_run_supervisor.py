@@ -1,4 +1,4 @@
-"""`serve --brokers`: options that are rejected before anything starts. tests/supervisor tests the supervisor."""
+"""`serve --brokers`: options that are rejected before anything starts. tests/workbench/supervisor tests the rest."""
 
 import logging
 from collections.abc import Iterator
@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.node.plan import Plan
 from pykbroker.cli.main import main
 from pykbroker.cli.serve.run_supervisor import _announce
-from pykbroker.node.plan import Plan
 
 
 @pytest.fixture(autouse=True)

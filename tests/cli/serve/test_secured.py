@@ -8,25 +8,25 @@ from types import SimpleNamespace
 
 import pytest
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.listener_config import ListenerConfig
+from pykbroker.broker.config.properties import parse_properties
+from pykbroker.broker.log.directory.log_dir import FOR_CLIENTS
+from pykbroker.broker.metadata.image import ScramCredential
+from pykbroker.broker.node import client_files
+from pykbroker.broker.node.client_files import write_client_files
+from pykbroker.broker.node.secured import Secured
+from pykbroker.broker.security.sasl.client import log_in
+from pykbroker.broker.security.sasl.conversation import Identity, Refused
+from pykbroker.broker.security.sasl.jaas import LoginModule, parse_jaas
+from pykbroker.broker.security.sasl.listener import SaslSettings
+from pykbroker.broker.security.tls.context import client_context, server_context
 from pykbroker.cli.serve import main as serve
 from pykbroker.cli.serve.config import load_config
 from pykbroker.cli.serve.directories import remove_client_files, wipe_command
 from pykbroker.cli.serve.main import parser
 from pykbroker.cli.serve.run_broker import secured_by
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.listener_config import ListenerConfig
-from pykbroker.config.properties import parse_properties
-from pykbroker.log.directory.log_dir import FOR_CLIENTS
-from pykbroker.metadata.image import ScramCredential
-from pykbroker.node import client_files
-from pykbroker.node.client_files import write_client_files
-from pykbroker.node.secured import Secured
-from pykbroker.security.sasl.client import log_in
-from pykbroker.security.sasl.conversation import Identity, Refused
-from pykbroker.security.sasl.jaas import LoginModule, parse_jaas
-from pykbroker.security.sasl.listener import SaslSettings
-from pykbroker.security.tls.context import client_context, server_context
 
 UNUSUAL_USERS = {"alice": "a:b=\"c\\d'", "mr. x=y,z": "${env:HOME} {", "jörg": "größe; 😀"}
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")

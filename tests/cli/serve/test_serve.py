@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.serve import main as serve
 from pykbroker.cli.serve.config import default_data_directory, load_config
 from pykbroker.cli.serve.main import MISUSED, _announce, parser
-from pykbroker.config.errors import ConfigError
 from tools.oracle.cluster import free_ports
 
 

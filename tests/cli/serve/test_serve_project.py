@@ -1,4 +1,4 @@
-"""`serve` starts from pykbroker.toml. tests/admin/test_project.py tests repeated and interrupted starts."""
+"""`serve` starts from pykbroker.toml. tests/workbench/admin/test_project.py tests repeated and interrupted starts."""
 
 import os
 import subprocess

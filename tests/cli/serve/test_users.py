@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.serve.users import User, by_name, user
-from pykbroker.config.errors import ConfigError
 
 
 @pytest.mark.parametrize("password", ["secret", " secret ", "a:b=c", 'it\'s "so"', "grüße, 你好\xa0", "\\n${x}", "a@b"])

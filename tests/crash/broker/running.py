@@ -7,16 +7,10 @@ from typing import Any
 
 import trio
 
-from pykbroker.admin.local.assembly import assemble
-from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.local.nodes import Nodes
-from pykbroker.admin.local.options import Options
-from pykbroker.admin.records.remote_log import RemoteLog
-from pykbroker.admin.records.sending import produce_request
-from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.node.advanceable_clock import AdvanceableClock
+from pykbroker.broker.node.broker import Broker
 from pykbroker.ids import TopicPartition
-from pykbroker.node.advanceable_clock import AdvanceableClock
-from pykbroker.node.broker import Broker
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.add_offsets_to_txn import AddOffsetsToTxnRequest
@@ -38,6 +32,12 @@ from pykbroker.protocol.messages.txn_offset_commit import (
 )
 from pykbroker.record.batch import iterate_batches
 from pykbroker.record.builder import build_batch
+from pykbroker.workbench.admin.local.assembly import assemble
+from pykbroker.workbench.admin.local.cluster import LocalCluster
+from pykbroker.workbench.admin.local.nodes import Nodes
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.admin.records.remote_log import RemoteLog
+from pykbroker.workbench.admin.records.sending import produce_request
 from tests.crash.broker.disk import Disk
 from tests.support.requests.transactions import LATER
 from tests.support.waiting import advancing_while_idle

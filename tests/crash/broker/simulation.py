@@ -18,10 +18,10 @@ from unittest.mock import patch
 
 import trio
 
-from pykbroker.admin.project import apply, batches
-from pykbroker.admin.schemas import registry_of
-from pykbroker.coordinator.transaction.transaction_metadata import PREPARE_COMMIT
-from pykbroker.coordinator.transaction.transaction_shard import TransactionShard
+from pykbroker.broker.coordinator.transaction.transaction_metadata import PREPARE_COMMIT
+from pykbroker.broker.coordinator.transaction.transaction_shard import TransactionShard
+from pykbroker.workbench.admin.project import apply, batches
+from pykbroker.workbench.admin.schemas import registry_of
 from tests.crash.broker.disk import Disk, after_kill, after_power_failure
 from tests.crash.broker.running import FLUSH_EACH, running
 from tests.crash.broker.verdict import UNLESS_FLUSHED, violations

@@ -5,9 +5,9 @@ import threading
 import pytest
 import trio
 
-from pykbroker.admin.topics import ensure_topic
+from pykbroker.broker.log.flushing import FlushJob
 from pykbroker.ids import TopicPartition
-from pykbroker.log.flushing import FlushJob
+from pykbroker.workbench.admin.topics import ensure_topic
 from tests.crash.broker.running import FLUSH_EACH, running
 from tests.support.waiting import run_tasks_until
 

@@ -2,14 +2,14 @@
 
 import pytest
 
-from pykbroker.admin.project import apply, loading
-from pykbroker.admin.schemas import register_schema, registry_of
-from pykbroker.log.directory.offset_checkpoints import CheckpointWrite
-from pykbroker.log.flushing import FlushJob
-from pykbroker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC
+from pykbroker.broker.log.directory.offset_checkpoints import CheckpointWrite
+from pykbroker.broker.log.flushing import FlushJob
+from pykbroker.broker.metadata.topic_names import PROJECT_TOPIC, SCHEMAS_TOPIC
 from pykbroker.protocol.messages.delete_records import DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.project import apply, loading
+from pykbroker.workbench.admin.schemas import register_schema, registry_of
 from tests.crash.broker.disk import after_kill
 from tests.crash.broker.running import running
 from tests.crash.broker.workload import SEEDED, SEEDED_RECORDS, declare, schema_with
@@ -88,5 +88,5 @@ async def test_a_schema_that_a_killed_broker_has_left_is_flushed_before_it_is_se
 
 def test_a_kit_does_not_flush_its_schemas(monkeypatch):
     with KafkaBroker() as kafka:
-        monkeypatch.setattr("pykbroker.handlers.broker.produce.flush_appended", None)
+        monkeypatch.setattr("pykbroker.broker.handlers.broker.produce.flush_appended", None)
         assert kafka.register_schema("orders-value", schema_with("n")) == 1

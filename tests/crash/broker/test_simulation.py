@@ -6,8 +6,8 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from pykbroker.coordinator.transaction import recovery_loop
-from pykbroker.log.segment import LogSegment
+from pykbroker.broker.coordinator.transaction import recovery_loop
+from pykbroker.broker.log.segment import LogSegment
 from tests.crash.broker import verdict
 from tests.crash.broker.simulation import Simulation
 from tests.support.seeds import seeds
@@ -37,7 +37,7 @@ def without_fsync_of(topic: str) -> Callable[[pytest.MonkeyPatch], None]:
 def without_durable_schemas(patch: pytest.MonkeyPatch) -> None:
     without_fsync_of("_schemas")(patch)
     # With the checkpoint, the broker would notice the loss before the simulation does, and would not start.
-    patch.setattr("pykbroker.handlers.broker.produce.save_recovery_point", AsyncMock())
+    patch.setattr("pykbroker.broker.handlers.broker.produce.save_recovery_point", AsyncMock())
 
 
 def without_ending_transactions(patch: pytest.MonkeyPatch) -> None:

@@ -2,11 +2,11 @@
 
 import pytest
 
-from pykbroker.admin.topics import ensure_topic
-from pykbroker.controller_link.lifecycle_loop import LifecycleLoop
-from pykbroker.coordinator import context
+from pykbroker.broker.controller_link.lifecycle_loop import LifecycleLoop
+from pykbroker.broker.coordinator import context
+from pykbroker.broker.metadata.topic_names import GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC
 from pykbroker.ids import Endpoint, TopicPartition, Uuid
-from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC
+from pykbroker.workbench.admin.topics import ensure_topic
 from tests.crash.broker.running import Client, Producer, Rejected, running
 
 pytestmark = pytest.mark.slow

@@ -3,8 +3,8 @@
 import json
 from collections.abc import AsyncIterator
 
-from pykbroker.admin.schemas import register_schema, registry_of
-from pykbroker.registry.errors import RegistryError
+from pykbroker.workbench.admin.schemas import register_schema, registry_of
+from pykbroker.workbench.registry.errors import RegistryError
 from tests.crash.broker.running import Client, Producer, Rejected
 from tests.crash.broker.workload import (
     EVENTS,

@@ -9,11 +9,11 @@ from typing import NamedTuple
 
 import trio
 
-from pykbroker.admin.project import StartState, apply, prepare
-from pykbroker.admin.schemas import register_schema
-from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.broker_config import BrokerConfig
 from pykbroker.ids import TopicPartition
-from pykbroker.project.reader import read_project
+from pykbroker.workbench.admin.project import StartState, apply, prepare
+from pykbroker.workbench.admin.schemas import register_schema
+from pykbroker.workbench.project.reader import read_project
 from tests.crash.broker.running import Client, Producer
 
 PROJECT = """schemas = "schemas"

@@ -7,9 +7,9 @@ from typing import Any
 
 import trio
 
-from pykbroker.coordinator.group.classic.subscription import CONSUMER, parse_assignment
+from pykbroker.broker.coordinator.group.classic.subscription import CONSUMER, parse_assignment
+from pykbroker.broker.metadata.features import GROUP_VERSION
 from pykbroker.ids import TopicPartition
-from pykbroker.metadata.features import GROUP_VERSION
 from pykbroker.protocol.embedded import consumer_protocol as embedded
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest, TopicPartitions

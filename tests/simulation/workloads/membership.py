@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import trio
 
+from pykbroker.broker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.ids import TopicPartition, Uuid
-from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.hashes import partition_for_id
 from pykbroker.protocol.message import Message

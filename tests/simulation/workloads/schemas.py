@@ -7,16 +7,16 @@ from typing import Any, NamedTuple
 
 import trio
 
-from pykbroker.admin.local.assembly import assemble
-from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.local.nodes import Nodes
-from pykbroker.admin.local.options import Options
-from pykbroker.admin.schemas import registry_of
-from pykbroker.log.directory.saved_copies import copies_in
-from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
-from pykbroker.node.advanceable_clock import AdvanceableClock
-from pykbroker.registry.errors import LOST_SCHEMAS_ADVICE, Code, RegistryError
-from pykbroker.registry.saved_copies import is_interrupted_write
+from pykbroker.broker.log.directory.saved_copies import copies_in
+from pykbroker.broker.metadata.topic_names import SCHEMAS_TOPIC
+from pykbroker.broker.node.advanceable_clock import AdvanceableClock
+from pykbroker.workbench.admin.local.assembly import assemble
+from pykbroker.workbench.admin.local.cluster import LocalCluster
+from pykbroker.workbench.admin.local.nodes import Nodes
+from pykbroker.workbench.admin.local.options import Options
+from pykbroker.workbench.admin.schemas import registry_of
+from pykbroker.workbench.registry.errors import LOST_SCHEMAS_ADVICE, Code, RegistryError
+from pykbroker.workbench.registry.saved_copies import is_interrupted_write
 from tests.simulation.cluster import CLIENT_PORT, Node
 from tests.simulation.workloads.workload import Workload
 

@@ -7,9 +7,10 @@ from typing import Any
 
 import trio
 
+from pykbroker.broker.metadata.features import SHARE_VERSION
+from pykbroker.broker.share.acknowledge import AcknowledgeType
 from pykbroker.errors import NodeUnreachable
 from pykbroker.ids import TopicPartition
-from pykbroker.metadata.features import SHARE_VERSION
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages import incremental_alter_configs as configs
@@ -17,7 +18,6 @@ from pykbroker.protocol.messages import share_acknowledge, share_fetch
 from pykbroker.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest
 from pykbroker.record.batch import iterate_batches
 from pykbroker.record.reader import iterate_records
-from pykbroker.share.acknowledge import AcknowledgeType
 from tests.simulation.client import NEWEST, Client
 from tests.simulation.ledger import Log
 from tests.simulation.workloads.membership import JOIN_EPOCH, LEAVE_EPOCH, Group, Member

@@ -11,11 +11,11 @@ from typing import Any, NamedTuple, Protocol
 import trio
 import trio.testing
 
+from pykbroker.broker.dispatch.dispatcher import Dispatcher
+from pykbroker.broker.dispatch.metered_request import MeteredRequest
+from pykbroker.broker.dispatch.responses import LargeRequest, Suspended
+from pykbroker.broker.dispatch.served import SERVED
 from pykbroker.clock import ManualClock
-from pykbroker.dispatch.dispatcher import Dispatcher
-from pykbroker.dispatch.metered_request import MeteredRequest
-from pykbroker.dispatch.responses import LargeRequest, Suspended
-from pykbroker.dispatch.served import SERVED
 from pykbroker.errors import MalformedFrame
 from pykbroker.ids import ZERO_UUID, Uuid
 from pykbroker.protocol.apis import ApiKey

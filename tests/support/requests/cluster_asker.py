@@ -8,13 +8,13 @@ from typing import Any, NoReturn
 import trio
 import trio.testing
 
+from pykbroker.broker.share.dead_letters.dead_letter_loop import DeadLetterLoop
+from pykbroker.broker.share.share_loop import ShareLoop
 from pykbroker.ids import Uuid
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest
 from pykbroker.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicState
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
-from pykbroker.share.dead_letters.dead_letter_loop import DeadLetterLoop
-from pykbroker.share.share_loop import ShareLoop
 from tests.support.memory_cluster import MemoryCluster
 from tests.support.requests.asker import Asker, MemoryAsker, Topic
 

@@ -2,14 +2,14 @@
 
 import pytest
 
-from pykbroker.capture.entries import role_of, roles_in
-from pykbroker.dispatch.served import SERVED, TELEMETRY
+from pykbroker.broker.dispatch.served import SERVED, TELEMETRY
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Struct
 from pykbroker.protocol.messages.metadata import MetadataRequest
 from pykbroker.protocol.schema import schemas
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.capture.entries import role_of, roles_in
 from tests.support.kit_client import Wire
 
 APIS = {API_TABLE[key].name: API_TABLE[key] for key in (*SERVED, *TELEMETRY)}

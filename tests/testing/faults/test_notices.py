@@ -9,9 +9,9 @@ import pytest
 from pykbroker.cli.main import main
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.testing import KafkaBroker
-from tests.loading.test_partial_copies import GOLDEN
 from tests.support import http_broker
 from tests.support.raw_client import RawClient
+from tests.workbench.loading.test_partial_copies import GOLDEN
 
 pytest_plugins = ["pytester"]
 TYPO = "records(topic='ordres') matched nothing. The broker has seen no topic 'ordres'. Did you mean 'orders'?"

@@ -2,13 +2,13 @@
 
 import pytest
 
-from pykbroker.admin.faults import requests
 from pykbroker.protocol.json_form import from_json
 from pykbroker.protocol.messages.alter_configs import AlterableConfig, AlterConfigsRequest, AlterConfigsResource
 from pykbroker.protocol.messages.metadata import MetadataRequest
 from pykbroker.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
 from pykbroker.protocol.messages.sasl_handshake import SaslHandshakeRequest
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.faults import requests
 from tests.support.kit_client import Wire, fetch, produce
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pykbroker.handlers import empty_fetches
+from pykbroker.broker.handlers import empty_fetches
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest

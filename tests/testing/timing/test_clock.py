@@ -4,12 +4,12 @@ import re
 
 import pytest
 
-from pykbroker.admin.timing.peers import postpone_peer_timeouts
+from pykbroker.broker.node.advanceable_clock import AdvanceableClock, ProcessClock
+from pykbroker.broker.node.loop_clock import LoopClock
 from pykbroker.clock import SystemClock
-from pykbroker.node.advanceable_clock import AdvanceableClock, ProcessClock
-from pykbroker.node.loop_clock import LoopClock
 from pykbroker.protocol.messages import alter_client_quotas as quotas
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.timing.peers import postpone_peer_timeouts
 from tests.testing.timing.client import Client
 
 

@@ -2,7 +2,6 @@
 
 import pytest
 
-from pykbroker.admin.groups import describe_group
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
@@ -11,6 +10,7 @@ from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRe
 from pykbroker.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest
 from pykbroker.protocol.messages.streams_group_heartbeat import StreamsGroupHeartbeatRequest, Subtopology, Topology
 from pykbroker.protocol.messages.sync_group import SyncGroupRequest
+from pykbroker.workbench.admin.groups import describe_group
 from tests.testing.timing.client import Client
 
 REBALANCE_MS = 300_000

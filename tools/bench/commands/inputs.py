@@ -6,8 +6,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pykbroker.schemas.protobuf import descriptor_writer
-from pykbroker.schemas.protobuf.schema import ProtobufSchema
+from pykbroker.workbench.schemas.protobuf import descriptor_writer
+from pykbroker.workbench.schemas.protobuf.schema import ProtobufSchema
 from tools.bench import codecs
 
 FLAT, NESTED, BIG = "flat", "nested", "big"

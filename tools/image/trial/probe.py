@@ -15,7 +15,7 @@ from urllib.request import Request, urlopen
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
 from kafka.errors import KafkaError
 
-from pykbroker.client import Client, ClientError
+from pykbroker.workbench.client import Client, ClientError
 
 UNREACHABLE = 3  # the exit code if no address leads to brokers that are reachable from here
 _TIMEOUTS = {"default.api.timeout.ms": "20000"}

@@ -9,6 +9,10 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.log.directory import log_dir
+from pykbroker.broker.node.snapshot.contents import digest_of
+from pykbroker.broker.node.snapshot.file import Snapshot
 from pykbroker.cli.background import control, readiness, resetting, starting, status, wiping
 from pykbroker.cli.background.folder import Folder
 from pykbroker.cli.background.snapshots import saving, store
@@ -16,12 +20,8 @@ from pykbroker.cli.client.screen import Failure, confirm, remark
 from pykbroker.cli.common import streams_state
 from pykbroker.cli.common.progress import shown_if_slow
 from pykbroker.cli.serve.directories import shown
-from pykbroker.config.errors import ConfigError
-from pykbroker.discovery.http_client import RequestFailed
-from pykbroker.log.directory import log_dir
-from pykbroker.node.snapshot.contents import digest_of
-from pykbroker.node.snapshot.file import Snapshot
 from pykbroker.text import words
+from pykbroker.workbench.discovery.http_client import RequestFailed
 
 _LAST_RESTORE = "last-restore.json"
 

@@ -7,6 +7,9 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.log.directory import log_dir
+from pykbroker.broker.node.snapshot.file import pack
 from pykbroker.cli.background import control, starting, status, wiping
 from pykbroker.cli.background.folder import SNAPSHOTS, Folder
 from pykbroker.cli.background.snapshots import store
@@ -14,9 +17,6 @@ from pykbroker.cli.client.screen import Failure, UsageError, confirm, remark, re
 from pykbroker.cli.common.progress import shown_if_slow
 from pykbroker.cli.serve import config as serve_config
 from pykbroker.cli.serve.directories import shown
-from pykbroker.config.errors import ConfigError
-from pykbroker.log.directory import log_dir
-from pykbroker.node.snapshot.file import pack
 from pykbroker.text import words
 
 
@@ -91,7 +91,7 @@ def write(folder: Folder, options: Namespace, directory: str, brokers: int, path
         if any(any(Path(directory).glob(below + log_dir.RENAME_JOURNAL)) for below in ("", "*/")):
             raise Failure(f"the broker has stopped while it moved a log: run `{folder.command('up')}` first")
         if not (options.with_secrets or _is_inside(folder, path)):
-            from pykbroker.node.snapshot.contents import secrets_in
+            from pykbroker.broker.node.snapshot.contents import secrets_in
 
             if secrets := secrets_in(directory, brokers):
                 raise Failure(

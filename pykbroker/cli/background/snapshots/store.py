@@ -7,12 +7,12 @@ from argparse import Namespace
 from pathlib import Path
 
 from pykbroker import system
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.node.snapshot.file import Snapshot
 from pykbroker.cli.background.folder import SNAPSHOTS, Folder
 from pykbroker.cli.client.screen import UsageError, remark, table
 from pykbroker.cli.common.output import as_json
 from pykbroker.cli.serve.directories import shown
-from pykbroker.config.errors import ConfigError
-from pykbroker.node.snapshot.file import Snapshot
 from pykbroker.text import words
 
 MAX_AUTOMATIC = 10

@@ -5,12 +5,12 @@ from collections.abc import Callable, Collection
 
 from pykbroker.cli.client import group_facts, topic_facts
 from pykbroker.cli.client.screen import Failure, remark
-from pykbroker.client import Client
-from pykbroker.state.deleting import select_topics
-from pykbroker.state.model import Topic
-from pykbroker.state.previews import TopicBasis, outdated_topic
 from pykbroker.text import words
 from pykbroker.text.globs import Selection, select
+from pykbroker.workbench.client import Client
+from pykbroker.workbench.state.deleting import select_topics
+from pykbroker.workbench.state.model import Topic
+from pykbroker.workbench.state.previews import TopicBasis, outdated_topic
 
 
 def topic_names(kafka: Client, options: Namespace) -> list[str]:

@@ -8,12 +8,12 @@ from pykbroker.cli.client.changing.offsets import shifted
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.group_progress import why_unknown
 from pykbroker.cli.client.screen import Failure, as_cell, figure
-from pykbroker.client.offsets import END, START, list_offsets
 from pykbroker.ids import TopicPartition
-from pykbroker.state.model import Count
-from pykbroker.state.progress import Effect, Progress, finished_warnings
-from pykbroker.state.shift import reset_warnings, shift_warnings
 from pykbroker.text import words
+from pykbroker.workbench.client.offsets import END, START, list_offsets
+from pykbroker.workbench.state.model import Count
+from pykbroker.workbench.state.progress import Effect, Progress, finished_warnings
+from pykbroker.workbench.state.shift import reset_warnings, shift_warnings
 
 
 class Move(NamedTuple):

@@ -11,16 +11,16 @@ from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.client_config import addresses
 from pykbroker.cli.client.connection import Kafka, check, describe
 from pykbroker.cli.client.screen import Failure
-from pykbroker.client import Client, ClientError
-from pykbroker.client.offsets import END, START, Offsets, by_topic, entries_of, list_offsets
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages import offset_delete
-from pykbroker.state.model import Group
-from pykbroker.state.previews import MoveBasis
-from pykbroker.state.progress import Progress
-from pykbroker.state.shift import Shift, Shifted, overwrite_problem
 from pykbroker.text import words
+from pykbroker.workbench.client import Client, ClientError
+from pykbroker.workbench.client.offsets import END, START, Offsets, by_topic, entries_of, list_offsets
+from pykbroker.workbench.state.model import Group
+from pykbroker.workbench.state.previews import MoveBasis
+from pykbroker.workbench.state.progress import Progress
+from pykbroker.workbench.state.shift import Shift, Shifted, overwrite_problem
 
 
 def move_bases(kafka: Kafka, progress: dict[TopicPartition, Progress]) -> dict[TopicPartition, MoveBasis]:
@@ -73,7 +73,7 @@ def why_overwritten(
     `changed` has the partitions of each group, or None for all of them.
     """
     from pykbroker.cli import why
-    from pykbroker.discovery import http_client
+    from pykbroker.workbench.discovery import http_client
 
     try:
         broker = why.find_broker(why.parse_address(addresses(options.bootstrap, kafka.config)[0]))

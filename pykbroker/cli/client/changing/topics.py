@@ -2,18 +2,18 @@
 
 from argparse import Namespace
 
+from pykbroker.broker.metadata.topic_names import is_internal
 from pykbroker.cli.client import topic_changes, topic_facts, topics
 from pykbroker.cli.client.changing.matching import topic_names, unchanged_topics
 from pykbroker.cli.client.connection import Kafka, describe
 from pykbroker.cli.client.screen import Failure, confirm, result, table, warn
-from pykbroker.client.errors import BrokerError
-from pykbroker.client.offsets import END, list_offsets
-from pykbroker.metadata.topic_names import is_internal
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.state.deleting import purge_warnings
-from pykbroker.state.model import Count, Topic
 from pykbroker.text import words
 from pykbroker.text.advice import command
+from pykbroker.workbench.client.errors import BrokerError
+from pykbroker.workbench.client.offsets import END, list_offsets
+from pykbroker.workbench.state.deleting import purge_warnings
+from pykbroker.workbench.state.model import Count, Topic
 
 
 def delete(kafka: Kafka, options: Namespace) -> None:

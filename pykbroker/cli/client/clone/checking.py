@@ -6,17 +6,17 @@ from bisect import bisect_left
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from pykbroker.admin.project import prepare
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.client.clone import configs
 from pykbroker.cli.client.clone.notes import Notes
 from pykbroker.cli.client.clone.schemas import write_folder
 from pykbroker.cli.client.screen import Failure
-from pykbroker.config.errors import ConfigError
-from pykbroker.project.model import DeclaredTopic, Project
-from pykbroker.project.reader import read_project
-from pykbroker.project.writer import format_project
-from pykbroker.registry.transfer.references import targets
-from pykbroker.serde.saved_schema import SavedSchema
+from pykbroker.workbench.admin.project import prepare
+from pykbroker.workbench.project.model import DeclaredTopic, Project
+from pykbroker.workbench.project.reader import read_project
+from pykbroker.workbench.project.writer import format_project
+from pykbroker.workbench.registry.transfer.references import targets
+from pykbroker.workbench.serde.saved_schema import SavedSchema
 
 _REASON = "with which the clone would not start"
 

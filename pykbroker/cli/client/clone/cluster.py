@@ -4,23 +4,23 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 
 from pykbroker import __version__
+from pykbroker.broker.metadata import topic_names
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.clone.configs import Described
 from pykbroker.cli.client.clone.notes import Notes
 from pykbroker.cli.client.clone.retrying import ask_each, cause_of, kind_of
 from pykbroker.cli.client.connection import Kafka, describe
 from pykbroker.cli.client.screen import Failure
-from pykbroker.client import Client, ClientError, admin, errors
-from pykbroker.metadata import topic_names
 from pykbroker.protocol.enums import ConfigResourceType, ConfigSource
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsResult
 from pykbroker.protocol.messages.metadata import MetadataResponseTopic
-from pykbroker.state.model import Topic
 from pykbroker.text import words
 from pykbroker.text.globs import check_unmatched, matches_glob
 from pykbroker.text.near_names import most_similar
+from pykbroker.workbench.client import Client, ClientError, admin, errors
+from pykbroker.workbench.state.model import Topic
 
 Listed = dict[str, MetadataResponseTopic]
 

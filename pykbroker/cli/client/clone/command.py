@@ -12,6 +12,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
+from pykbroker.broker.log.directory.log_dir import is_another_name
+from pykbroker.broker.metadata.topic_names import SCHEMAS_TOPIC
 from pykbroker.cli.client.clone import cluster, configs, release
 from pykbroker.cli.client.clone.checking import Draft
 from pykbroker.cli.client.clone.notes import Notes
@@ -24,13 +26,11 @@ from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT
 from pykbroker.cli.schemas.retries import MAX_WAIT_SECONDS
 from pykbroker.cli.schemas.sources import Source
 from pykbroker.ids import TopicPartition
-from pykbroker.log.directory.log_dir import is_another_name
-from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
-from pykbroker.project.location import FILE_NAME
-from pykbroker.project.model import Project
-from pykbroker.registry.errors import RegistryError
-from pykbroker.state.model import Topic
 from pykbroker.text import words
+from pykbroker.workbench.project.location import FILE_NAME
+from pykbroker.workbench.project.model import Project
+from pykbroker.workbench.registry.errors import RegistryError
+from pykbroker.workbench.state.model import Topic
 
 # The next clone replaces this folder as a whole, so it must not be one that a project has for its own files.
 _FOLDER = "cloned"

@@ -11,17 +11,17 @@ from collections.abc import Mapping
 from functools import partial
 from typing import NamedTuple
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.config.known_names import KAFKA_VERSION, base_name
+from pykbroker.broker.config.topic_config import TopicConfig
+from pykbroker.broker.config.types import INERT, InvalidValue, is_valid, parse_valid
+from pykbroker.broker.config.validation.validate import validate_broker, validate_topic_overrides
+from pykbroker.broker.config.values import ConfigValues
 from pykbroker.cli.client.clone.notes import Notes
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.known_names import KAFKA_VERSION, base_name
-from pykbroker.config.topic_config import TopicConfig
-from pykbroker.config.types import INERT, InvalidValue, is_valid, parse_valid
-from pykbroker.config.validation.validate import validate_broker, validate_topic_overrides
-from pykbroker.config.values import ConfigValues
 from pykbroker.errors import KafkaError
-from pykbroker.loading.limits import Extent, Limits, as_configs
-from pykbroker.serde.saved_topic import accepted_settings
+from pykbroker.workbench.loading.limits import Extent, Limits, as_configs
+from pykbroker.workbench.serde.saved_topic import accepted_settings
 
 # The topic configs that clients notice. The broker's defaults for them are cloned too.
 _NOTICED_CONFIGS = re.compile(

@@ -16,15 +16,15 @@ from pykbroker.cli.client.clone.retrying import ask_each, cause_of, is_temporary
 from pykbroker.cli.client.connection import Kafka, is_denial
 from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.records.last import starts_of_last
-from pykbroker.client.consumer import MAX_POLL_RECORDS
-from pykbroker.client.errors import BrokerError, ClientError, ConnectionFailed
-from pykbroker.client.offsets import END, START, Offsets, list_offsets_at
-from pykbroker.client.reader import Jump
-from pykbroker.client.topic_watch import Change, Layout
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.serde.record import Record
-from pykbroker.state.model import Topic
+from pykbroker.workbench.client.consumer import MAX_POLL_RECORDS
+from pykbroker.workbench.client.errors import BrokerError, ClientError, ConnectionFailed
+from pykbroker.workbench.client.offsets import END, START, Offsets, list_offsets_at
+from pykbroker.workbench.client.reader import Jump
+from pykbroker.workbench.client.topic_watch import Change, Layout
+from pykbroker.workbench.serde.record import Record
+from pykbroker.workbench.state.model import Topic
 
 _ISOLATION = "read_committed"
 _DELETED = "the topic was deleted during the clone"

@@ -10,7 +10,7 @@ from typing import Any
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas.rest import Denied
 from pykbroker.cli.schemas.sources import Source
-from pykbroker.registry.errors import Code, RegistryError
+from pykbroker.workbench.registry.errors import Code, RegistryError
 
 MAX_LOST_SECONDS = 120.0  # for all quick requests that fail
 _QUICK_ATTEMPTS = 4

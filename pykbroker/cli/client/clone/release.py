@@ -5,8 +5,8 @@ If no release or several match, a note says which one was chosen.
 
 from collections.abc import Iterable
 
+from pykbroker.broker.metadata.image import METADATA_VERSION
 from pykbroker.cli.client.clone.notes import Notes
-from pykbroker.metadata.image import METADATA_VERSION
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.messages.api_versions import ApiVersionsResponse
 from pykbroker.protocol.releases.release import ABSENT, Release, release_of

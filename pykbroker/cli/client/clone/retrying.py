@@ -7,9 +7,9 @@ from typing import TypeVar
 
 from pykbroker.cli.client.clone.notes import Kind
 from pykbroker.cli.client.connection import is_denial
-from pykbroker.client import Client, ClientError, topic_watch
-from pykbroker.client.errors import BrokerError
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.workbench.client import Client, ClientError, topic_watch
+from pykbroker.workbench.client.errors import BrokerError
 
 K = TypeVar("K")
 V = TypeVar("V")

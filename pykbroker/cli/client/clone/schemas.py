@@ -13,20 +13,20 @@ from pykbroker.cli.client.clone.registry import RegistryReads
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas.rest import Denied
 from pykbroker.cli.schemas.sources import Source
-from pykbroker.registry.errors import RegistryError
-from pykbroker.registry.rest import path_of
-from pykbroker.registry.settings import LEVEL, MEMBERS
-from pykbroker.registry.state import DEFAULT_LEVEL, State
-from pykbroker.registry.transfer.calls import NotRestored, find, in_memory
-from pykbroker.registry.transfer.export import export_subjects, export_used
-from pykbroker.registry.transfer.folder import folder_files
-from pykbroker.registry.transfer.frames import Uses
-from pykbroker.registry.transfer.references import in_order
-from pykbroker.registry.transfer.responses import expect, expect_list
-from pykbroker.registry.transfer.restore import Restorer, topic_of
-from pykbroker.serde.saved_schema import Place, SavedSchema
 from pykbroker.text import words
 from pykbroker.text.globs import check_unmatched, matches_glob
+from pykbroker.workbench.registry.errors import RegistryError
+from pykbroker.workbench.registry.rest import path_of
+from pykbroker.workbench.registry.settings import LEVEL, MEMBERS
+from pykbroker.workbench.registry.state import DEFAULT_LEVEL, State
+from pykbroker.workbench.registry.transfer.calls import NotRestored, find, in_memory
+from pykbroker.workbench.registry.transfer.export import export_subjects, export_used
+from pykbroker.workbench.registry.transfer.folder import folder_files
+from pykbroker.workbench.registry.transfer.frames import Uses
+from pykbroker.workbench.registry.transfer.references import in_order
+from pykbroker.workbench.registry.transfer.responses import expect, expect_list
+from pykbroker.workbench.registry.transfer.restore import Restorer, topic_of
+from pykbroker.workbench.serde.saved_schema import Place, SavedSchema
 
 
 class SchemaCopy:

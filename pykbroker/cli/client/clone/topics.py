@@ -17,20 +17,20 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import IO
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.topic_config import TopicConfig
 from pykbroker.cli.client.clone import cluster, configs
 from pykbroker.cli.client.clone.notes import Notes
 from pykbroker.cli.client.clone.records import RecordSource
 from pykbroker.cli.client.clone.schemas import SchemaCopy
 from pykbroker.cli.client.connection import Kafka
-from pykbroker.client.offsets import Offsets
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.topic_config import TopicConfig
-from pykbroker.loading.limits import CREATE_TIME, Extent, Limits
-from pykbroker.project.model import DeclaredTopic, RecordsFile
-from pykbroker.registry.transfer.frames import Uses
-from pykbroker.serde import saved_topic
-from pykbroker.serde.record import NewRecord, Record
-from pykbroker.state.model import Topic
+from pykbroker.workbench.client.offsets import Offsets
+from pykbroker.workbench.loading.limits import CREATE_TIME, Extent, Limits
+from pykbroker.workbench.project.model import DeclaredTopic, RecordsFile
+from pykbroker.workbench.registry.transfer.frames import Uses
+from pykbroker.workbench.serde import saved_topic
+from pykbroker.workbench.serde.record import NewRecord, Record
+from pykbroker.workbench.state.model import Topic
 
 _MAX_STEM = 100
 _WINDOWS_DEVICE = re.compile(r"(con|prn|aux|nul|com\d|lpt\d)(\..*)?")

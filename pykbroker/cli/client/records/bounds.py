@@ -14,11 +14,11 @@ from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.records.last import starts_of_last
 from pykbroker.cli.client.screen import remark, warn
-from pykbroker.client.offsets import START, Offsets, list_offsets
 from pykbroker.ids import TopicPartition
-from pykbroker.serde.position import Position
-from pykbroker.serde.record import Record
 from pykbroker.text import words
+from pykbroker.workbench.client.offsets import START, Offsets, list_offsets
+from pykbroker.workbench.serde.position import Position
+from pykbroker.workbench.serde.record import Record
 
 _LIKELY_TIME = 10**12  # in milliseconds, the year 2001
 _MANY_OFFSETS = 200_000  # reading them takes seconds

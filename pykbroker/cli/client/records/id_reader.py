@@ -2,18 +2,18 @@
 
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
-from pykbroker.client import ClientError
-from pykbroker.client.offsets import Offsets
-from pykbroker.client.reader import Jump, payload_of
-from pykbroker.client.topic_watch import Change, Layout
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.batch import BatchHeader, Buffer
 from pykbroker.record.control import ControlType, control_type_of
 from pykbroker.record.reader import iterate_payload
-from pykbroker.serde.filtering.id_matcher import Decode
-from pykbroker.serde.record import Record
-from pykbroker.state.trace import NO_LEADER, Tracer, Unread
+from pykbroker.workbench.client import ClientError
+from pykbroker.workbench.client.offsets import Offsets
+from pykbroker.workbench.client.reader import Jump, payload_of
+from pykbroker.workbench.client.topic_watch import Change, Layout
+from pykbroker.workbench.serde.filtering.id_matcher import Decode
+from pykbroker.workbench.serde.record import Record
+from pykbroker.workbench.state.trace import NO_LEADER, Tracer, Unread
 
 ISOLATION = "read_uncommitted"
 

@@ -6,9 +6,9 @@ Compaction and transactions leave offsets without a record, so the records are c
 from collections import deque
 from collections.abc import Callable, Container, Iterable
 
-from pykbroker.client.offsets import Offsets
 from pykbroker.ids import TopicPartition
-from pykbroker.serde.record import Record
+from pykbroker.workbench.client.offsets import Offsets
+from pykbroker.workbench.serde.record import Record
 
 _WINDOW_GROWTH = 4
 

@@ -6,7 +6,7 @@ from contextlib import closing
 
 from pykbroker.cli.client.records.shown_spool import ShownSpool
 from pykbroker.cli.client.screen import Failure
-from pykbroker.serde.record import NewRecord
+from pykbroker.workbench.serde.record import NewRecord
 
 _MAX_REPEATED_BYTES = 256 << 20
 _MAX_CATCH_UP_SECONDS = 0.1  # makes up for late wake-ups, but allows no burst after the input or the broker has stalled

@@ -5,9 +5,9 @@ from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.group_progress import with_next_offsets
 from pykbroker.cli.client.reader import report_offsets_after_the_end
 from pykbroker.cli.client.screen import Failure, remark, warn
-from pykbroker.client.offsets import Offsets
-from pykbroker.serde.position import Position
 from pykbroker.text import words
+from pykbroker.workbench.client.offsets import Offsets
+from pykbroker.workbench.serde.position import Position
 
 _SHOWN = {"start": "all are shown (-o end shows none)", "end": "none are shown"}
 

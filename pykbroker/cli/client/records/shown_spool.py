@@ -4,7 +4,7 @@ import sys
 from typing import Any
 
 from pykbroker.cli.common.progress import Progress
-from pykbroker.serde.temporary.spool import RecordSpool
+from pykbroker.workbench.serde.temporary.spool import RecordSpool
 
 _MIN_SHOWN_BYTES = 1 << 20
 

@@ -5,6 +5,7 @@ from contextlib import closing, suppress
 from datetime import datetime
 from typing import Any
 
+from pykbroker.broker.metadata.topic_names import GROUP_METADATA_TOPIC, SCHEMAS_TOPIC
 from pykbroker.cli.client import group_facts, topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.group_progress import progress_of
@@ -14,13 +15,12 @@ from pykbroker.cli.common.output import as_json
 from pykbroker.cli.common.progress import shown_if_slow
 from pykbroker.cli.schemas.decoding import Decoder
 from pykbroker.cli.schemas.types import types_of
-from pykbroker.client import ClientError
-from pykbroker.client.offsets import END, START, Offsets, list_available_offsets
 from pykbroker.ids import TopicPartition
-from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, SCHEMAS_TOPIC
-from pykbroker.state.model import Group, Topic
-from pykbroker.state.trace import NO_COORDINATOR, GroupCommit, Trace, TracedRecord, Tracer, Unread, gaps_of
 from pykbroker.text import words
+from pykbroker.workbench.client import ClientError
+from pykbroker.workbench.client.offsets import END, START, Offsets, list_available_offsets
+from pykbroker.workbench.state.model import Group, Topic
+from pykbroker.workbench.state.trace import NO_COORDINATOR, GroupCommit, Trace, TracedRecord, Tracer, Unread, gaps_of
 
 _SHOWN_VALUE_CHARACTERS = 60
 

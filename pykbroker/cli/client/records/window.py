@@ -3,7 +3,7 @@
 Producers choose the timestamps, so an older record can follow a newer one anywhere in a partition.
 """
 
-from pykbroker.serde.record import Record
+from pykbroker.workbench.serde.record import Record
 
 
 class Window:

@@ -5,6 +5,7 @@ from argparse import Namespace
 from collections.abc import Collection
 from shlex import join
 
+from pykbroker.broker.controller.election.longest_log.election import LogEnd
 from pykbroker.cli.client import screen
 from pykbroker.cli.client.connection import Kafka, describe
 from pykbroker.cli.client.removal import requests
@@ -12,11 +13,10 @@ from pykbroker.cli.client.removal.plan import Plan, best_first, plan_removal
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.client.topic_changes import binding_min_isr
 from pykbroker.cli.common.output import as_json
-from pykbroker.client.errors import ConnectionFailed
-from pykbroker.controller.election.longest_log.election import LogEnd
 from pykbroker.ids import TopicPartition
 from pykbroker.text import words
 from pykbroker.text.advice import command
+from pykbroker.workbench.client.errors import ConnectionFailed
 
 _PAUSE = 0.2  # seconds
 _UNCHANGED = "Nothing was changed."

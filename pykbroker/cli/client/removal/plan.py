@@ -11,7 +11,7 @@ be lost in the partitions that have no leader, and in those whose leader was ele
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
-from pykbroker.controller.election.longest_log.election import LogEnd, longest
+from pykbroker.broker.controller.election.longest_log.election import LogEnd, longest
 from pykbroker.ids import TopicPartition
 
 

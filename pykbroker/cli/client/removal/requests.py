@@ -6,12 +6,9 @@ A broker that is not ready serves only the APIs that node/client_gate.py lists f
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any, TypeVar
 
+from pykbroker.broker.controller.election.longest_log.election import LogEnd
+from pykbroker.broker.controller.election.longest_log.survey import FETCH_VERSION, LIST_OFFSETS_VERSION, Survey
 from pykbroker.cli.client.removal.plan import Partition
-from pykbroker.client import Client, admin
-from pykbroker.client.errors import ConnectionFailed, NoResponse, check, check_all
-from pykbroker.client.offsets import by_topic, entries_of
-from pykbroker.controller.election.longest_log.election import LogEnd
-from pykbroker.controller.election.longest_log.survey import FETCH_VERSION, LIST_OFFSETS_VERSION, Survey
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import (
@@ -29,6 +26,9 @@ from pykbroker.protocol.messages.describe_topic_partitions import DescribeTopicP
 from pykbroker.protocol.messages.elect_leaders import ElectLeadersRequest, TopicPartitions
 from pykbroker.protocol.messages.unregister_broker import UnregisterBrokerRequest
 from pykbroker.protocol.sentinels import NO_LEADER_EPOCH
+from pykbroker.workbench.client import Client, admin
+from pykbroker.workbench.client.errors import ConnectionFailed, NoResponse, check, check_all
+from pykbroker.workbench.client.offsets import by_topic, entries_of
 
 T = TypeVar("T")
 _MAX_PARTITIONS = 1000  # in one request, because the controller limits the records that it writes at a time

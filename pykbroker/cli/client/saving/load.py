@@ -1,4 +1,4 @@
-"""pykbroker load: restores a saved topic or a dump in any Kafka. Its rules are in pykbroker.loading."""
+"""pykbroker load: restores a saved topic or a dump in any Kafka. Its rules are in pykbroker.workbench.loading."""
 
 import os
 import sys
@@ -17,22 +17,22 @@ from pykbroker.cli.client.records.shown_spool import ShownSpool
 from pykbroker.cli.client.screen import Failure, remark, warn
 from pykbroker.cli.client.writer import ASSUMED_CONFIGS
 from pykbroker.cli.schemas.types import rules_of
-from pykbroker.client.errors import ClientError
-from pykbroker.loading.content import SavedRecords
-from pykbroker.loading.destination import NewTopic
-from pykbroker.loading.headers import HeaderFilter
-from pykbroker.loading.limits import CREATE_TIME, Limits
-from pykbroker.loading.options import LoadOptions
-from pykbroker.serde import saved_topic
-from pykbroker.serde.dumps.recognition import likely_tool
-from pykbroker.serde.options import COMMAND, ReadOptions
-from pykbroker.serde.record import NewRecord
-from pykbroker.serde.saved_topic import SavedTopic
 from pykbroker.text import words
 from pykbroker.text.advice import command
+from pykbroker.workbench.client.errors import ClientError
+from pykbroker.workbench.loading.content import SavedRecords
+from pykbroker.workbench.loading.destination import NewTopic
+from pykbroker.workbench.loading.headers import HeaderFilter
+from pykbroker.workbench.loading.limits import CREATE_TIME, Limits
+from pykbroker.workbench.loading.options import LoadOptions
+from pykbroker.workbench.serde import saved_topic
+from pykbroker.workbench.serde.dumps.recognition import likely_tool
+from pykbroker.workbench.serde.options import COMMAND, ReadOptions
+from pykbroker.workbench.serde.record import NewRecord
+from pykbroker.workbench.serde.saved_topic import SavedTopic
 
 if TYPE_CHECKING:
-    from pykbroker.serde.encoders import Encoders
+    from pykbroker.workbench.serde.encoders import Encoders
 
 _OPEN_PIPE_SECONDS = 3  # a dump that has not ended by then may come from a consumer that never ends
 
@@ -119,7 +119,7 @@ class _Records:
 
     def _encoders(self, topic: str) -> "Encoders":
         from pykbroker.cli.client.schema_source import RemoteSchemas
-        from pykbroker.serde.encoders import encoders_for_records
+        from pykbroker.workbench.serde.encoders import encoders_for_records
 
         with closing(RemoteSchemas(self._kafka, self._options, topic)) as schemas:
             return encoders_for_records(schemas, rules_of(self._kafka, self._options, topic), COMMAND)
@@ -159,7 +159,7 @@ class _Topic(RemoteTopic):
         elif not self.is_new and self.name == saved.name and not saved.is_handwritten:
             remark(f"{self.name} exists: the records are appended.")  # another topic is the user's own choice
         if saved.schemas and not self._options.no_schemas:
-            from pykbroker.registry.transfer.restore import warn_of_renaming
+            from pykbroker.workbench.registry.transfer.restore import warn_of_renaming
 
             warn_of_renaming(saved.schemas, saved.name, self.name, warn)
         with closing(self._start_writer(self._options.compression, may_compress=True)) as writer:

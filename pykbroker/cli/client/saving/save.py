@@ -13,6 +13,7 @@ from collections.abc import Generator, Iterator
 from contextlib import ExitStack, closing, suppress
 from itertools import chain
 
+from pykbroker.broker.metadata.topic_names import SCHEMAS_TOPIC
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
@@ -20,18 +21,17 @@ from pykbroker.cli.client.records import bounds
 from pykbroker.cli.client.screen import Failure, confirm, result, warn
 from pykbroker.cli.common.output import PIPE_BYTES, goes_to_file
 from pykbroker.cli.common.progress import Progress
-from pykbroker.client.offsets import END, Offsets, list_offsets
-from pykbroker.client.reader import Jump
-from pykbroker.metadata.topic_names import SCHEMAS_TOPIC
-from pykbroker.registry.transfer.frames import Uses
-from pykbroker.serde import saved_topic
-from pykbroker.serde.record import Record
-from pykbroker.serde.saved_schema import SavedSchema
-from pykbroker.serde.saved_topic import SavedTopic
-from pykbroker.serde.temporary.spool import Spool
-from pykbroker.serde.text import text_lines
 from pykbroker.text import words
 from pykbroker.text.escaping import escape_json
+from pykbroker.workbench.client.offsets import END, Offsets, list_offsets
+from pykbroker.workbench.client.reader import Jump
+from pykbroker.workbench.registry.transfer.frames import Uses
+from pykbroker.workbench.serde import saved_topic
+from pykbroker.workbench.serde.record import Record
+from pykbroker.workbench.serde.saved_schema import SavedSchema
+from pykbroker.workbench.serde.saved_topic import SavedTopic
+from pykbroker.workbench.serde.temporary.spool import Spool
+from pykbroker.workbench.serde.text import text_lines
 
 
 class _WholeReader(Reader):
@@ -151,7 +151,7 @@ def _used_schemas(kafka: Kafka, options: Namespace, uses: Uses) -> list[SavedSch
     if not uses.samples:
         return []
     from pykbroker.cli.schemas.saved import OptionalRegistry
-    from pykbroker.registry.transfer.export import export_used
+    from pykbroker.workbench.registry.transfer.export import export_used
 
     with closing(OptionalRegistry(kafka, options)) as registry:
         try:

@@ -2,15 +2,15 @@
 
 from collections.abc import Callable, Iterator
 
+from pykbroker.broker.log.directory.saved_copies import copy_at, partition_of
+from pykbroker.broker.log.inspection.batches import BadBytes, FoundBatch
+from pykbroker.broker.log.inspection.copy_content import batches_of
+from pykbroker.broker.metadata.topic_names import CLUSTER_METADATA_TOPIC, SCHEMAS_TOPIC
 from pykbroker.errors import KafkaError
-from pykbroker.log.directory.saved_copies import copy_at, partition_of
-from pykbroker.log.inspection.batches import BadBytes, FoundBatch
-from pykbroker.log.inspection.copy_content import batches_of
-from pykbroker.metadata.topic_names import CLUSTER_METADATA_TOPIC, SCHEMAS_TOPIC
 from pykbroker.record.reader import iterate_records
-from pykbroker.serde.record import NewRecord
-from pykbroker.serde.saved_topic import SavedTopic
 from pykbroker.text import words
+from pykbroker.workbench.serde.record import NewRecord
+from pykbroker.workbench.serde.saved_topic import SavedTopic
 
 _MAX_SHOWN = 3  # damaged places
 _COMMIT = b"\0\0\0\1"  # the key of a commit marker

@@ -5,9 +5,9 @@ import re
 from base64 import b64decode
 from typing import Any
 
+from pykbroker.broker.log.inspection.decoding import coordinator_json, decode_control, decode_metadata, without_secrets
+from pykbroker.broker.log.inspection.dump_batches import codec_name
 from pykbroker.errors import MalformedFrame
-from pykbroker.log.inspection.decoding import coordinator_json, decode_control, decode_metadata, without_secrets
-from pykbroker.log.inspection.dump_batches import codec_name
 from pykbroker.protocol.enums import TRANSACTION_STATE_STATE_NAME
 from pykbroker.protocol.json_form import to_json
 from pykbroker.protocol.message_classes import embedded_class
@@ -82,7 +82,7 @@ def record_content(record: BatchRecord, decoder: str | None) -> list[str]:
 
 
 def _decode_members(members: list[dict[str, Any]]) -> None:
-    from pykbroker.web.api.wire.answers import embedded  # it loads Trio, which other records do not need
+    from pykbroker.workbench.web.api.wire.answers import embedded  # it loads Trio, which other records do not need
 
     for member in members:
         for field in ("subscription", "assignment"):

@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from pykbroker.cli.client.screen import remark
 from pykbroker.cli.scripts.command import is_true
 from pykbroker.cli.scripts.formats.deserializers import WINDOW_PROPERTIES, deserializer_of
-from pykbroker.serde.record import Record, name_bytes
+from pykbroker.workbench.serde.record import Record, name_bytes
 
 _PARTS = ("key", "value", "headers")
 _NESTED = {f"{part}.deserializer.{name}" for part in _PARTS for name in WINDOW_PROPERTIES}

@@ -5,9 +5,9 @@ import struct
 from collections.abc import Callable, Mapping
 from functools import partial
 
+from pykbroker.broker.config.types import java_double
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.scripts.missing import advise_schema_script
-from pykbroker.config.types import java_double
 
 SERIALIZATION = "org.apache.kafka.common.serialization."
 NUMBERS = {"Short": ">h", "Integer": ">i", "Long": ">q", "Float": ">f", "Double": ">d"}  # with their struct formats
@@ -50,7 +50,7 @@ def _plain(part: str, name: str, *others: str) -> Deserializer:
 
 
 def _windowed(size: int | None, inner: Deserializer, part: str, data: bytes) -> bytes:
-    from pykbroker.serde.type_codecs.windows import SESSION, TIME
+    from pykbroker.workbench.serde.type_codecs.windows import SESSION, TIME
 
     try:
         key, window = (TIME if size else SESSION).split(data)

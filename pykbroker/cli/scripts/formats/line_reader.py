@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.scripts.command import is_true, java_split
-from pykbroker.serde.record import NewRecord
+from pykbroker.workbench.serde.record import NewRecord
 
 READER_DEFAULTS = {
     "parse.key": "false",

@@ -4,10 +4,10 @@ import json
 from collections.abc import Callable
 from typing import Any
 
+from pykbroker.broker.log.inspection.decoding import coordinator_json
 from pykbroker.cli.client.screen import Failure
 from pykbroker.errors import MalformedFrame
-from pykbroker.log.inspection.decoding import coordinator_json
-from pykbroker.serde.record import Record
+from pykbroker.workbench.serde.record import Record
 
 _KAFKA_3 = "kafka.coordinator.group.GroupMetadataManager$OffsetsMessageFormatter"
 NAMES: tuple[str, ...] = (_KAFKA_3, "org.apache.kafka.tools.consumer.OffsetsMessageFormatter")

@@ -9,9 +9,9 @@ from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas import location, rest
 from pykbroker.cli.schemas.sources import SchemaReader
 from pykbroker.cli.scripts.environment import CONNECT_TIMEOUT_SECONDS, Environment
-from pykbroker.discovery.projects import broker_processes
-from pykbroker.discovery.running import running
-from pykbroker.schemas.base import AVRO, JSON, PROTOBUF
+from pykbroker.workbench.discovery.projects import broker_processes
+from pykbroker.workbench.discovery.running import running
+from pykbroker.workbench.schemas.base import AVRO, JSON, PROTOBUF
 
 URL, VALIDATES = "schema.registry.url", "json.fail.invalid.schema"
 SHARED_DEFAULTS = {URL: "http://localhost:8081", VALIDATES: "true"}

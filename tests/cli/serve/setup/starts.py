@@ -6,11 +6,11 @@ from pathlib import Path
 
 import trio
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.node.broker import Broker
 from pykbroker.cli.serve.node_setup import NodeSetup
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.node.broker import Broker
-from tests.node.test_broker import Client
-from tests.node.test_observer_server import client_of
+from tests.broker.node.test_broker import Client
+from tests.broker.node.test_observer_server import client_of
 from tests.support.waiting import advancing_while_idle, run_tasks_until
 
 

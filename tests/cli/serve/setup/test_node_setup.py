@@ -6,16 +6,16 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.log.directory.log_dir import LAST_START, METADATA_DIRECTORY
+from pykbroker.broker.node.setup.last_start import save, settings_of
+from pykbroker.broker.node.shared_server import StartError
+from pykbroker.broker.raft.quorum import quorum_state
 from pykbroker.cli.main import main
 from pykbroker.cli.serve.directories import is_broker_data
 from pykbroker.cli.serve.node_setup import NodeSetup
 from pykbroker.ids import STAND_IN_ID
-from pykbroker.log.directory.log_dir import LAST_START, METADATA_DIRECTORY
-from pykbroker.node.setup.last_start import save, settings_of
-from pykbroker.node.shared_server import StartError
-from pykbroker.raft.quorum import quorum_state
+from tests.broker.node.test_broker import create, produce
 from tests.cli.serve.setup.starts import config_in, serving, start_and_stop
-from tests.node.test_broker import create, produce
 
 OF_BROKER = {"process.roles": "broker", "controller.quorum.voters": "100@localhost:1"}
 VOTERS = {"controller.quorum.voters": "1@localhost:1,2@localhost:2,3@localhost:3"}

@@ -7,21 +7,21 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.config.parse import load
+from pykbroker.broker.log.directory.log_dir import LAST_START
+from pykbroker.broker.node.setup import last_start
+from pykbroker.broker.node.setup.retention import RETENTION, kept_settings
 from pykbroker.cli.serve.node_setup import NodeSetup
-from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.config.parse import load
 from pykbroker.ids import TopicPartition
-from pykbroker.log.directory.log_dir import LAST_START
-from pykbroker.node.setup import last_start
-from pykbroker.node.setup.retention import RETENTION, kept_settings
 from pykbroker.protocol.enums import ConfigResourceType
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreateTopicsRequest
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.record.builder import build_batch
 from pykbroker.testing import KafkaBroker
+from tests.broker.node.test_broker import Client
 from tests.cli.serve.setup.starts import config_in, serving
-from tests.node.test_broker import Client
 
 MS, HOURS, POLICY = "log.retention.ms", "log.retention.hours", "log.cleanup.policy"
 OFFSETS = "offsets.retention.minutes"

@@ -1,0 +1,150 @@
+"""Tells data, such as numbers, dates and codes, from the words that name a column."""
+
+import re
+
+from pykbroker.workbench.serde.cells.words import NULLS
+from pykbroker.workbench.serde.csv_cells import Cells
+from pykbroker.workbench.serde.options import FIRST_YEAR
+
+_YEAR = re.compile(r"\b(?:19|20)\d\d\b")
+_USUAL_NAME = re.compile(
+    r"(?i)(.*[ _])?(id|name)|key|value|e-?mail|date|day|item|product|city|amount|price|count|quantity|qty|score|age"
+)
+_NO_VALUE = NULLS | {"", "-", "?", "unknown", "missing", "pending", "tbd"}
+_DIGITS = re.compile(r"\d+")
+# A number, a date or a time in digits, or an amount such as ($5) or 5.00 EUR.
+_NUMERIC = re.compile(r"[-+]?\d[\d.,:/ TZ+-]*([eE][-+]\d+)?|\W*\d[\W\d]*|\W*\w{0,3}\W*\d[\d,.]*[.,]\d\d\W*\w{0,3}")
+_PERIOD = re.compile(r"^[<>≤≥]|\d[-–/:]\d|\d\+$|^\d\d?\.\d\d?\.\d\d")  # <18, 18-64, 65+, 2026-01, 12:00, 1.3.26
+_LITERAL = re.compile(r'(?is)[\w.+-]+@[\w-]+\.\S+|\w+://\S+|true|false|(?-i:[tf])|[\[{]\s*["{].*')
+_NUMBERED_NAME = re.compile(r"(?:[^\W\d]|[ .-]){2,}(\d\d?|256)|[a-z]\d")  # address_1, sha256, x1
+_SNAKE_CASE = re.compile(r"[a-z\d]+(?:_[a-z\d]+)+")  # md5_hash, col_100
+_LABEL = re.compile(r"[^:]+:([\s,;|]|$)")
+_MAX_LENGTH = 100  # the start of a longer cell shows its kind
+
+
+def kind(cell: str) -> str | None:
+    """Returns "year", "number", "period", "literal" or "code", or None for words."""
+    cell = cell[:_MAX_LENGTH]
+    if _LITERAL.fullmatch(cell):
+        return "literal"
+    if not _DIGITS.search(cell):
+        return None
+    if _NUMERIC.fullmatch(cell):
+        return "year" if _YEAR.fullmatch(cell) else "period" if _PERIOD.search(cell) else "number"
+    from pykbroker.workbench.serde.cells.times import (
+        moment_of,  # a table of words and numbers is read sooner without it
+    )
+
+    return "period" if moment_of(cell, FIRST_YEAR) else "code" if " " not in cell else None
+
+
+def is_data(cell: str) -> bool:
+    return bool(kind(cell)) and not _is_numbered_name(cell) and not _SNAKE_CASE.fullmatch(cell)
+
+
+def _is_numbered_name(cell: str) -> bool:
+    """Returns whether a cell is like address_1 or Q1. Capitals before two digits are a code, such as LH59."""
+    return bool(_NUMBERED_NAME.fullmatch(cell.lower())) and not (cell.isupper() and cell[-2:].isdigit())
+
+
+def has_value(cell: str) -> bool:
+    return cell.casefold() not in _NO_VALUE
+
+
+def column(rows: list[Cells], at: int) -> list[str]:
+    """Returns the cells of a column, without empty ones and null markers."""
+    return [cell for row in rows for cell in row.cells[at : at + 1] if has_value(cell)]
+
+
+def data_cell(table: list[Cells]) -> str | None:
+    """Returns a cell of the first row that is like the data below it, and so is hardly a name."""
+    cells, rows = table[0].cells, table[1:]
+    if _counts_up(cells) and not any(_counts_up(row.cells) for row in rows):
+        return None
+    # A single year may be an amount, as in `Rent,2000`.
+    has_years = len(list(filter(_YEAR.fullmatch, cells))) > 1 or _is_only_lower_case(table)
+    has_name = any(has_value(cell) and not kind(cell) for cell in _cells_above_data(table))
+    has_name = has_name or any(map(_USUAL_NAME.fullmatch, cells))
+    for at, cell in enumerate(cells):
+        if (own := kind(cell)) or _DIGITS.search(cell):
+            below = column(rows, at)
+            is_amount = not has_years and (not below or any(map(_NUMERIC.fullmatch, below)))
+            is_like_others = 2 * sum(_are_alike(cell, each, has_name=has_name) for each in below) > len(below)
+            is_only_row = not rows and is_data(cell) and len(cell) > 1 and not _NUMBERED_NAME.fullmatch(cell.lower())
+            if own == "number" or is_like_others or (is_amount if own == "year" else is_only_row):
+                return cell
+    above_data = _cells_above_data(table)
+    return None if any(map(has_value, above_data)) else next(filter(None, above_data), None)  # a null marker
+
+
+def _cells_above_data(table: list[Cells]) -> list[str]:
+    columns = ((cell, column(table[1:], at)) for at, cell in enumerate(table[0].cells))
+    return [cell for cell, below in columns if below and all(map(kind, below))]
+
+
+def _are_alike(cell: str, value: str, *, has_name: bool) -> bool:
+    """Returns whether the cell is like a value below it. `has_name` says that another cell of its row is a name."""
+    own = kind(cell)
+    if own and own != "code":
+        return own == kind(value) and not (has_name and cell in ("t", "f"))  # psql's booleans are names too
+    # Many names have digits, such as s3_key. So user1 is like user2, but col1 is not like val1.
+    if _is_numbered_name(cell):
+        return _DIGITS.sub("0", cell) == _DIGITS.sub("0", value)
+    if _NUMBERED_NAME.fullmatch(cell.lower()):  # DE31 is like LH7, but ICD10 is not like E11
+        return len(_DIGITS.sub("", cell)) == len(_DIGITS.sub("", value)) and _shape(cell) == _shape(value)
+    is_short = len(_DIGITS.findall(cell)) < 3  # unlike a UUID
+    if own and not (is_short and (has_name or ("_" in cell and "_" not in value))):
+        return own == kind(value)
+    return _shape(cell) == _shape(value)
+
+
+def _shape(cell: str) -> str:
+    """Returns what codes such as AB-12 and C-3 have in common, or the words `12 Main St` and `3 High Road`."""
+    digits = _DIGITS.sub("0", cell[:_MAX_LENGTH])
+    return re.sub(r"\D+", "a", digits) if " " in cell else re.sub("[A-Z]+", "A", re.sub(r"[^\W\dA-Z_]+", "a", digits))
+
+
+def _counts_up(cells: list[str]) -> bool:
+    """Returns whether the numbers of a row are 0, 1, 2 and so on, as pandas names columns, and no coincidence."""
+    numbers = [cell for cell in cells if kind(cell) == "number"]
+    return len(numbers) >= (2 if cells[:2] == ["", "0"] else 5) and numbers == [
+        str(at + (numbers[0] == "1")) for at in range(len(numbers))
+    ]
+
+
+def names_above_data(table: list[Cells]) -> list[str]:
+    """Returns the cells of the first row that are names above a column of data. A record has none."""
+    names = list(filter(has_value, _cells_above_data(table)))
+    return names if names and not data_cell(table) else []
+
+
+def has_clear_header(table: list[Cells]) -> bool:
+    """Returns whether the first row has names, even if the file may as well be plain lines."""
+    if not table or data_cell(table):
+        return False
+    is_lower_case = len(table) > 1 and _is_only_lower_case(table)
+    return is_lower_case or any(map(_USUAL_NAME.fullmatch, table[0].cells)) or bool(names_above_data(table))
+
+
+def _is_only_lower_case(table: list[Cells]) -> bool:
+    first, *below = ("".join(row.cells).islower() for row in table)
+    return first and not any(below)
+
+
+def likeness_to_names(row: Cells) -> tuple[bool, ...]:
+    """Orders rows by how much they look like a header."""
+    cells = list(filter(None, row.cells))
+    has_one_style = len({cell[0].isupper() for cell in cells}) == 1
+    return not is_title(row), any(map(_USUAL_NAME.fullmatch, cells)), "".join(cells).islower(), has_one_style
+
+
+def is_label(row: Cells) -> bool:
+    return _LABEL.match(next(filter(None, row.cells), "")) is not None
+
+
+def is_title(row: Cells) -> bool:
+    """Returns whether a row is like `Report 2026`, `Report,March 2026` or `Source: the shop`."""
+    cells = list(filter(None, row.cells))
+    if not 0 < len(cells) <= 2 or (len(cells) == 1 and _NUMERIC.fullmatch(cells[0])):
+        return False
+    return is_label(row) or any(" " in each and _YEAR.search(each) for each in cells)

@@ -1,0 +1,63 @@
+"""Decides how long the service is watched after its first rejected write. These times are no part of the proof."""
+
+from math import ceil, inf
+from typing import NamedTuple
+
+from pykbroker.workbench.shake.mishaps.text import MAX_SECONDS
+
+MAX_WAITS = 5  # A run ends at the latest after this many times `wait_seconds`.
+IDLE, RETRYING = "is idle", "keeps retrying"
+RESTART_SECONDS = 1.0  # the time for an application to replace a consumer that it has closed
+# A service gets this long to stop, plus a multiple of the time that it took to write, because the machine may be slow.
+_STOP_SECONDS, _SLOW_FACTOR = 2.0, 3
+_BACKOFF_FACTOR = 2.5  # The next pause between two attempts may be twice the last one, plus jitter.
+_JITTER_SECONDS = 0.5
+
+
+class Activity(NamedTuple):
+    """All fields are seconds."""
+
+    age: float  # since the first rejection
+    idle: float  # since the last write, delivery or commit
+    absent: float  # since the service's last consumer has left
+    retrying: float  # from the first rejection, or from a later commit, to the last rejection
+    longest_pause: float  # between two rejections
+
+
+def why_over(activity: Activity, wait_seconds: float) -> str | None:
+    if min(activity.idle, activity.absent) >= RESTART_SECONDS:
+        return "has stopped"
+    if activity.idle >= wait_seconds:
+        return IDLE
+    return RETRYING if activity.retrying > wait_seconds or activity.age > MAX_WAITS * wait_seconds else None
+
+
+def has_given_up(activity: Activity, wait_seconds: float, has_enough_rejections: bool) -> bool:
+    """Returns whether an outage may end without rescuing a record that the service is about to give up on.
+
+    The count of the first run is not enough, because a service that retries until a deadline may make more attempts
+    or fewer in this run.
+    """
+    pause = _BACKOFF_FACTOR * activity.longest_pause + _JITTER_SECONDS
+    return activity.idle >= (min(pause, wait_seconds) if has_enough_rejections else wait_seconds)
+
+
+def has_stopped_by_itself(left_after: float, blocked_after: float, work_seconds: float) -> bool:
+    """Returns whether the service has left because of the rejection, and was not closed by its test.
+
+    `left_after` and `blocked_after` count from the last rejection, and are inf if the event has not happened.
+    `blocked_after` is the start of a kit's wait that lasted until the run ended. A test in such a wait closes nothing,
+    so the service may then take any time. `work_seconds` is the time from its input to its first rejected write.
+    """
+    return left_after < inf and min(left_after, blocked_after) <= _STOP_SECONDS + _SLOW_FACTOR * work_seconds
+
+
+def longer_pause(work_seconds: float, wait_seconds: float) -> int:
+    """Returns the pause for a service that has needed `work_seconds` from a record to its first write."""
+    return ceil(min(_SLOW_FACTOR * work_seconds, MAX_WAITS * wait_seconds, MAX_SECONDS))
+
+
+def may_react(activity: Activity, wait_seconds: float) -> bool:
+    """Returns whether a service that is still connected may only be pausing between two attempts."""
+    pause = max(wait_seconds, _BACKOFF_FACTOR * activity.longest_pause)
+    return activity.idle < pause and activity.age <= MAX_WAITS * wait_seconds

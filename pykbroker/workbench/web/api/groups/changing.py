@@ -1,0 +1,397 @@
+"""Changes offsets and deletes groups. It sends ordinary Kafka requests, so the coordinator validates each change."""
+
+import time
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from pykbroker.broker.coordinator.group.group_types import SHARE
+from pykbroker.broker.pending import give_way
+from pykbroker.broker.replica.list_offsets import CONSUMER, offset_for
+from pykbroker.errors import KafkaError
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.messages import alter_share_group_offsets as share
+from pykbroker.protocol.messages import delete_share_group_offsets, offset_delete
+from pykbroker.protocol.messages import offset_commit as commit
+from pykbroker.protocol.messages.delete_groups import DeleteGroupsRequest
+from pykbroker.text import words
+from pykbroker.text.globs import select
+from pykbroker.workbench.admin.cluster import Cluster
+from pykbroker.workbench.admin.local_broker import LocalBroker
+from pykbroker.workbench.admin.operation import broker_call
+from pykbroker.workbench.admin.recent_clients import assigned_by_group, assigned_partitions
+from pykbroker.workbench.admin.records.group_progress import count_spans, progress_of
+from pykbroker.workbench.admin.records.reader import PartitionReader
+from pykbroker.workbench.admin.records.scanner import Scanner
+from pykbroker.workbench.serde import position as moments
+from pykbroker.workbench.state.previews import MoveBasis, outdated_move
+from pykbroker.workbench.state.progress import Effect, Progress, finished_warnings
+from pykbroker.workbench.state.shift import (
+    MAX_COUNTED,
+    Shift,
+    Shifted,
+    overwrite_problem,
+    reset_warnings,
+    shift_warnings,
+)
+from pykbroker.workbench.web.api.endpoint import endpoint
+from pykbroker.workbench.web.api.flow.group import Group
+from pykbroker.workbench.web.api.flow.sampling import Flow
+from pykbroker.workbench.web.api.flow.topic import Partition
+from pykbroker.workbench.web.api.groups.detail import find
+
+Offsets = dict[str, dict[int, int]]  # by topic and partition
+Partitions = dict[tuple[str, int], Partition]
+_COMMIT_BY_NAME = 9  # later versions of OffsetCommit take topic ids
+_MAX_PARTITIONS = 2000
+
+
+class OffsetMove(NamedTuple):
+    """A planned offset change. `again` and `skipped` count the records that would be reread or skipped.
+    A partition without a committed offset counts from its start. Unless `is_exact`, they are upper bounds.
+    """
+
+    topic: str
+    partition: int
+    old: int | None
+    new: int
+    again: int
+    skipped: int
+    is_exact: bool
+    basis: MoveBasis
+
+
+class OffsetPlan(NamedTuple):
+    """`offsets`: by topic and partition, as POST /api/groups/offsets takes them. `warnings` are about the target."""
+
+    moves: list[OffsetMove]
+    offsets: Offsets
+    warnings: list[str]
+
+
+class MatchingGroup(NamedTuple):
+    """A group that a glob matches. It can be deleted only if it has no `members`, and no other `obstacle`."""
+
+    name: str
+    members: int
+    obstacle: str | None
+
+
+@broker_call
+async def shifted_offset(local: LocalBroker, topic: str, number: int, committed: int, count: int) -> Shifted:
+    """Returns the offset that is `count` records from `committed`, in a partition that this broker leads."""
+    partition = local.broker.replicas.partition(TopicPartition(topic, number))
+    partition.check_leader()
+    log = partition.log
+    shift = Shift(committed, count, log.log_start_offset, log.last_stable_offset, log.high_watermark)
+    while window := shift.window:
+        reader, offsets = PartitionReader(log, Scanner(window.start, window.stop)), []
+        while not reader.scanner.is_done:
+            offsets += [offset for offset, *_ in await reader.read_all(skips_aborted=True)]
+            await give_way()
+        shift.take(offsets)
+    return shift.finish()
+
+
+@broker_call
+async def offsets_at(local: LocalBroker, partitions: list[tuple[str, int]], timestamp: int) -> list[int]:
+    """Returns each partition's first offset at or after `timestamp`, or -1 if there is none."""
+    found = []
+    for key in partitions:
+        partition = local.broker.replicas.partition(TopicPartition(*key))
+        found.append(
+            offset_for(partition, timestamp, isolation_level=0, replica_id=CONSUMER, current_leader_epoch=-1).offset
+        )
+        await give_way()
+    return found
+
+
+@broker_call
+async def commit_offsets(local: LocalBroker, name: str, offsets: Offsets) -> None:
+    request = commit.OffsetCommitRequest(group_id=name)
+    for topic, wanted in offsets.items():
+        rows = [commit.OffsetCommitRequestPartition(partition_index=n, committed_offset=at) for n, at in wanted.items()]
+        request.topics.append(commit.OffsetCommitRequestTopic(name=topic, partitions=rows))
+    answer = await local.client.ask(request, _COMMIT_BY_NAME)
+    _check(*(row for topic in answer.topics for row in topic.partitions))
+
+
+@broker_call
+async def alter_share_offsets(local: LocalBroker, name: str, offsets: Offsets) -> None:
+    request, row_of = share.AlterShareGroupOffsetsRequest(group_id=name), share.AlterShareGroupOffsetsRequestPartition
+    for topic, wanted in offsets.items():
+        rows = [row_of(partition_index=number, start_offset=at) for number, at in wanted.items()]
+        request.topics.append(share.AlterShareGroupOffsetsRequestTopic(topic_name=topic, partitions=rows))
+    answer = await local.client.ask(request)
+    _check(answer, *(row for topic in answer.responses for row in topic.partitions))
+
+
+@broker_call
+async def delete(local: LocalBroker, name: str) -> None:
+    _check(*(await local.client.ask(DeleteGroupsRequest(groups_names=[name]))).results)
+
+
+@broker_call
+async def delete_committed_offsets(local: LocalBroker, name: str, topic: str, numbers: list[int]) -> None:
+    partitions = list(map(offset_delete.OffsetDeleteRequestPartition, numbers))
+    request = offset_delete.OffsetDeleteRequest(name, [offset_delete.OffsetDeleteRequestTopic(topic, partitions)])
+    response = await local.client.ask(request)
+    entries = [entry for result in response.topics for entry in result.partitions]
+    if any(entry.error_code == ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC for entry in entries):
+        raise LookupError(f"A member of {words.name(name)} subscribes to {topic}. Stop it first.")
+    _check(response, *entries)
+
+
+@broker_call
+async def delete_share_offsets(local: LocalBroker, name: str, topic: str) -> None:
+    topics = [delete_share_group_offsets.DeleteShareGroupOffsetsRequestTopic(topic)]
+    response = await local.client.ask(delete_share_group_offsets.DeleteShareGroupOffsetsRequest(name, topics))
+    _check(response, *response.responses)
+
+
+def _check(*rows: Any) -> None:
+    for row in rows:
+        if row.error_code:
+            code = ErrorCode(row.error_code)
+            raise KafkaError(code, getattr(row, "error_message", None) or f"The coordinator answered {code.name}.")
+
+
+async def _coordinated(cluster: Cluster, name: str) -> tuple[Group, int]:
+    """Returns the group and its coordinator's id. Raises LookupError if it has no coordinator."""
+    group = await find(cluster, name, fresh=True)
+    if group.coordinator is None:
+        raise LookupError(
+            f"The coordinator of {words.name(name)} is not available. Try again when another broker has taken over."
+        )
+    return group, group.coordinator
+
+
+async def _stopped(cluster: Cluster, name: str, deed: str) -> tuple[Group, int]:
+    """Works like _coordinated(), but also raises LookupError if the group has members."""
+    group, coordinator = await _coordinated(cluster, name)
+    if members := group.state.members:
+        raise LookupError(
+            f"Group {words.name(name)} has {words.count(len(members), 'active member')}, and Kafka {deed} only while "
+            f"it has none. Stop {words.names(member.client or member.host for member in members)} first."
+        )
+    return group, coordinator
+
+
+async def _partitions(cluster: Cluster, wanted: Mapping[str, list[int] | None]) -> Partitions:
+    """Looks up the wanted partitions, and checks that each has a leader. None means all partitions of a topic."""
+    topics, found = (await cluster.part(Flow).picture()).topics, {}
+    for name, numbers in wanted.items():
+        if name not in topics:
+            raise LookupError(f"There is no topic {name!r}.")
+        known = topics[name].partitions
+        for number in range(len(known)) if numbers is None else numbers:
+            if not 0 <= number < len(known):
+                raise LookupError(f"Topic {name} has no partition {number}: its last partition is {len(known) - 1}.")
+            if known[number].leader is None:
+                where = "this node. Use `pykbroker groups reset`" if cluster.other_brokers else "the running brokers"
+                raise LookupError(f"Partition {name}-{number} has no leader on {where}.")
+            found[name, number] = known[number]
+        if len(found) > _MAX_PARTITIONS:
+            raise ValueError(f"At most {_MAX_PARTITIONS:,} partitions can be set at once: name a topic or partition.")
+    if not found:
+        raise ValueError("There is no offset to set: name a topic.")
+    return found
+
+
+async def _chosen(cluster: Cluster, group: Group, topic: str, partition: int | None) -> Partitions:
+    topics = [topic.strip()] if topic.strip() else list(group.rates)
+    return await _partitions(cluster, dict.fromkeys(topics, None if partition is None else [partition]))
+
+
+class _Standing(NamedTuple):
+    """Where a group is in one partition."""
+
+    leader: int
+    stable: int
+    basis: MoveBasis
+    progress: Progress
+
+
+async def _standings(cluster: Cluster, group: Group, partitions: Partitions) -> dict[TopicPartition, _Standing]:
+    """Copies what a plan needs from the sample, which changes while the plan is made."""
+    topics = (await cluster.part(Flow).picture()).topics
+    sampled = {key: (topics[key[0]].id, partition.leader, partition.last) for key, partition in partitions.items()}
+    progress = await progress_of(cluster, group.state, list(partitions))
+    standings = {}
+    for key, (topic_id, leader, last) in sampled.items():
+        if not (own := progress[key]).is_known:
+            raise LookupError(
+                f"The page cannot reach the share coordinator for {TopicPartition(*key)}. Try again, or use "
+                "`pykbroker groups reset` if that broker was started separately."
+            )
+        assert leader is not None
+        basis = MoveBasis(topic_id, last.start, last.end, own.offset, own.finished_offsets)
+        standings[TopicPartition(*key)] = _Standing(leader, last.end - last.readable.held_back, basis, own)
+    return standings
+
+
+async def _targets(
+    cluster: Cluster, partitions: dict[TopicPartition, _Standing], to: moments.Position
+) -> dict[TopicPartition, int]:
+    if to.kind != "time":
+        return {key: to.within(partition.basis.start, partition.basis.end) for key, partition in partitions.items()}
+    targets = {key: partition.basis.end for key, partition in partitions.items()}
+    led = {
+        number: [key for key, partition in partitions.items() if partition.leader == number]
+        for number in cluster.brokers.ids
+    }
+    for leader, keys in led.items():
+        found = (
+            await cluster.brokers.call(leader, offsets_at, [(topic, n) for topic, n in keys], to.number) if keys else []
+        )
+        targets |= {key: offset for key, offset in zip(keys, found, strict=True) if 0 <= offset < targets[key]}
+    return targets
+
+
+async def _add_finished(cluster: Cluster, plan: OffsetPlan, standings: dict[TopicPartition, _Standing]) -> None:
+    """Corrects a plan for the records that a share group has finished out of order."""
+    ranges = {
+        index: standings[TopicPartition(*move[:2])].progress.finished_around(move.new, move.basis.start)
+        for index, move in enumerate(plan.moves)
+        if move.partition in plan.offsets.get(move.topic, ())
+    }
+    spans = [(*plan.moves[index][:2], *part) for index, own in ranges.items() for part in own]
+    counts = await count_spans(cluster, spans)
+    for index, own in ranges.items():
+        move = plan.moves[index]
+        finished = {(start, end): counts[move.topic, move.partition, start, end] for start, end in own}
+        effect = Effect(move.again, move.skipped, move.is_exact).with_finished(move.new, finished)
+        plan.moves[index] = move._replace(**effect._asdict())
+    plan.warnings.extend(finished_warnings((plan.moves[index].new, own) for index, own in ranges.items()))
+
+
+async def _require_no_assigned(cluster: Cluster, name: str, partitions: list[TopicPartition] | None = None) -> None:
+    if problem := overwrite_problem(name, await assigned_partitions(cluster, name), partitions):
+        raise LookupError(f"Nothing was changed, because {problem}")
+
+
+@endpoint("GET", "/api/groups/plan")
+async def plan_offsets(
+    cluster: Cluster,
+    name: str,
+    to: str,
+    topic: str = "",
+    partition: int | None = None,
+    utc_offset: int = 0,
+    utc_offset_changes: moments.OffsetChanges = (),
+) -> OffsetPlan:
+    """Previews an offset reset: returns what the group would reread or skip, in one topic or in all of its topics.
+
+    `to`: start, end, an offset (1200), the last records of each partition (-10), an age (5m), a time (14:00) or a date.
+    `utc_offset`: the zone of that time, in seconds east of UTC. For a zone with daylight saving time,
+    `utc_offset_changes` lists pairs of a time in seconds since 1970 and the UTC offset from then on.
+    """
+    plan = OffsetPlan([], {}, [])
+    position = moments.parse(to, time.time(), utc_offset, utc_offset_changes, plan.warnings.append)
+    group = await find(cluster, name, fresh=True)
+    standings = await _standings(cluster, group, await _chosen(cluster, group, topic, partition))
+    targets = await _targets(cluster, standings, position)
+    bases = {key: standing.basis for key, standing in standings.items()}
+    begins = {key: min(max(basis.offset or 0, basis.start), basis.end) for key, basis in bases.items()}
+    spans = {key: (*key, min(begins[key], new), max(begins[key], new)) for key, new in targets.items()}
+    counts = await count_spans(cluster, list(spans.values()))
+    for key, new in targets.items():
+        records, is_exact, _ = counts[spans[key]]
+        again, skipped = (records, 0) if new < begins[key] else (0, records)
+        plan.moves.append(OffsetMove(*key, bases[key].offset, new, again, skipped, is_exact, bases[key]))
+        plan.offsets.setdefault(key.topic, {})[key.partition] = new
+    plan.warnings.extend(reset_warnings(position, targets, {key: basis.end for key, basis in bases.items()}))
+    await _add_finished(cluster, plan, standings)
+    return plan
+
+
+@endpoint("GET", "/api/groups/plan_shift")
+async def plan_shift(cluster: Cluster, name: str, by: int, topic: str = "", partition: int | None = None) -> OffsetPlan:
+    """Previews a shift of a group's offsets by `by` records: forward, or back if it is negative.
+
+    Transaction markers, aborted records and the gaps of compaction do not count. Partitions without an offset stay.
+    """
+    if not by:
+        raise ValueError("`by` must not be 0: give 1 to skip a record, or -1 to read one again.")
+    group, plan = await find(cluster, name, fresh=True), OffsetPlan([], {}, [])
+    results, without_offset = {}, []
+    standings = await _standings(cluster, group, await _chosen(cluster, group, topic, partition))
+    for key, (leader, stable, basis, _) in standings.items():
+        if (old := basis.offset) is None:
+            without_offset.append(key)
+            continue
+        new, records, _ = results[key] = await cluster.brokers.call(leader, shifted_offset, *key, old, by)
+        is_exact = not records or (abs(by) <= MAX_COUNTED and min(max(old, new), basis.end) <= stable)
+        plan.moves.append(OffsetMove(*key, old, new, max(-records, 0), max(records, 0), is_exact, basis))
+        if new != old:
+            plan.offsets.setdefault(key.topic, {})[key.partition] = new
+    plan.warnings.extend(shift_warnings(by, results, without_offset))
+    await _add_finished(cluster, plan, standings)
+    return plan
+
+
+@endpoint("POST", "/api/groups/offsets")
+async def set_offsets(cluster: Cluster, name: str, offsets: Offsets, shown: tuple[OffsetMove, ...] = ()) -> None:
+    """Sets the offsets of a group without members, by topic and partition. GET /api/groups/plan computes them.
+
+    `shown` has the moves of that plan. Nothing is set if the facts behind them have changed since.
+    """
+    if any(offset < 0 for rows in offsets.values() for offset in rows.values()):
+        raise ValueError("The offset must be 0 or more.")
+    keys = [TopicPartition(topic, number) for topic, rows in offsets.items() for number in rows]
+    await _require_no_assigned(cluster, name, keys)
+    group, coordinator = await _stopped(cluster, name, "sets a group's offsets")
+    await _partitions(cluster, {topic: list(rows) for topic, rows in offsets.items()})
+    if shown:
+        numbers: dict[str, list[int]] = {}
+        for move in shown:
+            numbers.setdefault(move.topic, []).append(move.partition)
+        standings = await _standings(cluster, group, await _partitions(cluster, numbers))
+        for move in shown:
+            key = TopicPartition(move.topic, move.partition)
+            if change := outdated_move(name, key, move.new, move.basis, standings[key].basis):
+                raise LookupError(f"Nothing was changed, because {change}. Check the new preview, then confirm.")
+    await cluster.brokers.call(
+        coordinator, alter_share_offsets if group.state.type == SHARE else commit_offsets, name, offsets
+    )
+    group.offsets_were_set()
+    await cluster.part(Flow).picture(fresh=True)
+
+
+@endpoint("POST", "/api/groups/delete")
+async def delete_group(cluster: Cluster, name: str) -> None:
+    """Deletes a group without members, and its offsets."""
+    await _require_no_assigned(cluster, name)
+    _, coordinator = await _stopped(cluster, name, "deletes a group")
+    await cluster.brokers.call(coordinator, delete, name)
+    await cluster.part(Flow).picture(fresh=True)
+
+
+@endpoint("POST", "/api/groups/delete_offsets")
+async def delete_topic_offsets(cluster: Cluster, name: str, topic: str) -> None:
+    """Deletes a group's offsets for one topic. No member may subscribe to it, and a share group may have no members."""
+    group, coordinator = await _coordinated(cluster, name)
+    if not (numbers := list(group.state.offsets.get(topic, ()))):
+        raise LookupError(f"Group {words.name(name)} has no offsets for {words.name(topic)}.")
+    if group.state.type == SHARE:
+        await _stopped(cluster, name, "deletes a share group's offsets")
+        await cluster.brokers.call(coordinator, delete_share_offsets, name, topic)
+    else:
+        await _require_no_assigned(cluster, name, [TopicPartition(topic, number) for number in numbers])
+        await cluster.brokers.call(coordinator, delete_committed_offsets, name, topic, numbers)
+    await cluster.part(Flow).picture(fresh=True)
+
+
+@endpoint("GET", "/api/groups/matching")
+async def matching_groups(cluster: Cluster, glob: str, kind: str = "") -> list[MatchingGroup]:
+    """Lists the groups whose whole name matches `glob`, such as `test-*,tmp-*`.
+
+    `kind` is classic, consumer, share or streams.
+    """
+    assigned = await assigned_by_group(cluster)
+    groups = (await cluster.part(Flow).picture(fresh=True)).groups
+    names = select(glob, (name for name, group in groups.items() if kind in ("", group.state.type))).names
+    return [
+        MatchingGroup(name, len(groups[name].state.members), overwrite_problem(name, assigned.get(name, ())))
+        for name in names
+    ]

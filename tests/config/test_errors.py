@@ -1,8 +1,0 @@
-"""ConfigError holds the one-line message that the command line prints."""
-
-from pykbroker.config import errors, parse
-
-
-def test_str_is_the_message() -> None:
-    assert str(errors.ConfigError("log.dirs: why")) == "log.dirs: why"
-    assert parse.ConfigError is errors.ConfigError

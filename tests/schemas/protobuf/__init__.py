@@ -1,1 +1,0 @@
-"""Tests of pykbroker.schemas.protobuf."""

@@ -1,0 +1,1 @@
+"""Tests of pykbroker.workbench.schemas.protobuf."""

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from functools import partial
+from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
 import trio
@@ -135,10 +136,13 @@ class CoordinatorServices:
                 from pykbroker.broker.coordinator.transaction.recovery_loop import TransactionRecovery
 
                 self._recovery = TransactionRecovery(self._broker, self.transactions, self.groups)
+        offsets = image.topics.get(GROUP_METADATA_TOPIC)
+        may_load_members = not self._has_kafka_sessions and offsets is not None and offsets.id in delta.changed_topics
+        if may_load_members and self._ended_members is None:
+            yield _import_watcher  # in a thread, before a member can join
         for elections in self._elections:
             yield from elections.on_metadata_update(delta, image)
-        offsets = image.topics.get(GROUP_METADATA_TOPIC)
-        if not self._has_kafka_sessions and offsets is not None and offsets.id in delta.changed_topics:
+        if may_load_members:
             self.groups.runtime.write_all(self._on_loaded)
         if self._is_starting and not is_fenced:
             self._is_starting = False
@@ -168,6 +172,10 @@ class CoordinatorServices:
     def close(self) -> None:
         self.groups.runtime.close()
         self.transactions.runtime.close()
+
+
+def _import_watcher() -> None:
+    import_module("pykbroker.broker.coordinator.group.ended_members.expiry_loop")
 
 
 def _is_alone(node_id: int, image: "MetadataImage") -> bool:

@@ -1,4 +1,4 @@
-"""Events for topics that are deleted, get more partitions, are auto-created, or lose records."""
+"""Events for topics that are deleted, get more partitions or other leaders, are auto-created, or lose records."""
 
 from typing import NamedTuple
 
@@ -15,6 +15,12 @@ class PartitionsAdded(NamedTuple):
     """`names` has the topics that have more partitions than before, each with its earlier count."""
 
     names: dict[str, int]
+
+
+class LeadersChanged(NamedTuple):
+    """In each of these topics, a partition has a new leader or none."""
+
+    names: frozenset[str]
 
 
 class ArrivedExpired(NamedTuple):

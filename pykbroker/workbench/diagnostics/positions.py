@@ -13,6 +13,7 @@ from typing import ClassVar, NamedTuple
 
 from pykbroker.broker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.events.history import ConnectionHistory
+from pykbroker.events.topics import LeadersChanged
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.workbench.diagnostics.clients.identity import MAX_START_SECONDS
@@ -41,12 +42,11 @@ class Fetched(NamedTuple):
 
 
 class _Lookup(NamedTuple):
-    """An OffsetFetch result, and the partition's leader at that time."""
+    """An OffsetFetch result."""
 
     committed: int
     peer: Peer
     at: float
-    leader: int | None
 
 
 _Step = tuple[float, Start, Fetched | None]  # the time of a consumer's start (None), or of a fetch result
@@ -56,7 +56,7 @@ class PositionRule(Rule):
     """The base of rules that need to know a group's position in a partition."""
 
     APIS: ClassVar[tuple[int, ...]] = (ApiKey.OFFSET_FETCH, ApiKey.LIST_OFFSETS, ApiKey.FETCH)
-    EVENTS: ClassVar[tuple[type, ...]] = (Closed, Identified)
+    EVENTS: ClassVar[tuple[type, ...]] = (Closed, Identified, LeadersChanged)
 
     def __init__(self) -> None:
         self.positions = Positions()  # Diagnosis gives all its rules the same one
@@ -153,6 +153,9 @@ class Positions:
             self._closed_at[event.peer] = (history.closed_at if history else None) or view.now
         elif isinstance(event, Identified) and event.stranger in self._delayed:
             yield from self._catch_up(event, view)
+        elif isinstance(event, LeadersChanged):  # the consumer may have started at the earlier leader
+            for key in [key for key in self._lookups if key[2].topic in event.names]:
+                del self._lookups[key]
 
     def _catch_up(self, identified: Identified, view: View) -> list[_Step]:
         stranger, start = identified
@@ -200,11 +203,9 @@ class Positions:
         peer = sampled.sampled_request.peer
         self._connected[peer] = sampled.sampled_request.history
         for group, partition, committed in islice(committed_offsets(sampled, view), MAX_PARTITIONS):
-            self._lookups[peer.client, group, partition] = _Lookup(committed, peer, view.now, _leader(partition, view))
+            self._lookups[peer.client, group, partition] = _Lookup(committed, peer, view.now)
 
     def _is_current(self, lookup: _Lookup, view: View) -> bool:
-        if lookup.leader not in (None, view.broker.node_id):
-            return False  # the consumer has started at that leader, and only continues here
         is_fresh = max(view.now - MAX_START_SECONDS, view.incomplete_at) < lookup.at
         return is_fresh and self.is_connected(lookup.peer, view.now)
 
@@ -292,12 +293,6 @@ class Positions:
         """
         offset = self._requested.of(sampled.peer).get(partition)
         return offset if offset == (positions(sampled, view) or {}).get(partition) else None
-
-
-def _leader(partition: TopicPartition, view: View) -> int | None:
-    topic = view.broker.image.topics.get(partition.topic)
-    image = None if topic is None else topic.partitions.get(partition.partition)
-    return None if image is None or image.leader < 0 else image.leader
 
 
 def committed_offsets(sampled: SampledResponse, view: View) -> Iterator[tuple[str, TopicPartition, int]]:

@@ -12,7 +12,7 @@ import trio
 
 from pykbroker.broker.pending import Turn, in_thread
 from pykbroker.events.journal import Journal
-from pykbroker.events.topics import MAX_TOPICS, PartitionsAdded, TopicsDeleted
+from pykbroker.events.topics import MAX_TOPICS, LeadersChanged, PartitionsAdded, TopicsDeleted
 from pykbroker.isolation.kit import directed_to_kit, get_logger, is_unrelated_test_running
 from pykbroker.workbench.diagnostics.bugs_loop import collect_bugs, take_unowned_bugs
 from pykbroker.workbench.diagnostics.closed_connections import ClosedConnections
@@ -138,17 +138,25 @@ class Why:
             LOG.warning("%s", describe_absence(self._absence))
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
-        """Records deleted topics and added partitions in the journal, so that they are ordered with the requests."""
+        """Records changes of topics in the journal, so that they are ordered with the requests."""
         if deleted := tuple(topic.name for topic in islice(delta.deleted_topics.values(), MAX_TOPICS)):
             self.journal.note(TopicsDeleted(deleted))
         changed = islice(delta.changed_topics, MAX_TOPICS)
-        versions = ((delta.base.topics.by_id(topic_id), image.topics.by_id(topic_id)) for topic_id in changed)
+        versions = [(delta.base.topics.by_id(topic_id), image.topics.by_id(topic_id)) for topic_id in changed]
         if grown := {
             new.name: len(old.partitions)
             for old, new in versions
             if old and new and len(new.partitions) > len(old.partitions)
         }:
             self.journal.note(PartitionsAdded(grown))
+        if len(image.brokers) > 1 and (
+            moved := frozenset(
+                new.name
+                for old, new in versions
+                if old and new and any(each.leader != new.partitions[at].leader for at, each in old.partitions.items())
+            )
+        ):
+            self.journal.note(LeadersChanged(moved))
 
     async def _run_queries(self) -> None:
         await self._has_queries.wait()

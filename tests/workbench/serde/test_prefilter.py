@@ -199,6 +199,7 @@ def test_hints_about_case_and_spaces_are_those_of_decoding_every_record(kit, con
         rows[at] = {"a": random.choice([name, name.title(), name.upper(), f" {name}"]), "b": random.choice("yz")}
     topic = topic_with(kit, [{"value": json.dumps(row, ensure_ascii=seed == 0)} for row in rows])
     filters = [where for name in names for where in (f"a = {name}", f'a = "{name} "', f"a = {name} and b = y")]
+    filters += [f"a != {name} and b = y" for name in names]
     expected = [slowly(consume, topic, where) for where in filters]
     assert any(b"Case and spaces count" in errors for _, _, errors in expected)
     assert [consume(topic, where) for where in filters] == expected

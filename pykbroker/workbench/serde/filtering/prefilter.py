@@ -63,9 +63,10 @@ class Prefilter:
     def __init__(
         self, conditions: list[Condition], is_ready: Callable[[], bool], prefixes: Collection[Prefix] = ()
     ) -> None:
-        needed = list(filter(needs_text, conditions))
-        self._texts = {condition.literal.text for condition in needed}
-        self._searches = [search for condition in needed for search in _searches_of(condition)]
+        self._texts = {condition.literal.text for condition in conditions if needs_text(condition)}
+        self._searches = [
+            search for each in conditions if each.operator in ("=", "!=") for search in _searches_of(each)
+        ]
         self._is_ready = is_ready
         # These are by whether it is the key, for the parts that the filter reads.
         self._prefixes: dict[bool, tuple[bytes, ...]] = {}

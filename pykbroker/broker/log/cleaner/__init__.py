@@ -6,7 +6,6 @@ cleaning              the steps of one cleaning, with the slow ones yielded as j
 cleaner_loop          runs the cleanings, and their jobs in a thread           (CleanerThread)
 segment_groups        groups adjacent segments to be merged
 swap                  replaces segments with their cleaned versions
-metrics               the cleaner's gauges
 throttler             limits the cleaner's I/O rate
 cleaner               builds the offset map, then copies the retained records  (Cleaner)
 offset_map            key → its latest offset                                  (SkimpyOffsetMap)

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 import trio
 
 from pykbroker.broker.log.cleaner.manager import LogToClean, dirtiest_log
-from pykbroker.broker.log.cleaner.metrics import CleanerMetrics
 from pykbroker.broker.log.cleaner.state import CleaningAborted
 from pykbroker.broker.log.cleaner.throttler import Throttler
 from pykbroker.broker.log.directory import checkpoints
@@ -43,7 +42,6 @@ class CleanerLoop:
         self._running = 0
         self._throttler = Throttler(config().log_cleaner_io_max_bytes_per_second, logs.clock)
         self._changed = trio.Event()
-        self.metrics = CleanerMetrics(logs.clock.monotonic())
         self._written: dict[TopicPartition, int] = {}
 
     async def run(self) -> None:
@@ -80,7 +78,6 @@ class CleanerLoop:
 
     def next_log(self) -> LogToClean | None:
         """Returns the dirtiest log that is due for cleaning, if any, and marks it as in progress."""
-        self.metrics.last_run_at = self.logs.clock.monotonic()
         candidate = dirtiest_log(self.logs.awake(), self.logs.clock.wall_ms())
         if candidate is not None:
             candidate.log.cleaning.is_in_progress = True
@@ -112,13 +109,11 @@ class CleanerLoop:
         log = candidate.log
         generation = log.cleaning.generation
         try:
-            began = self.logs.clock.monotonic()
             cleaning = Cleaning(candidate, self._config(), self._pace(log, stop), keeps_deletes=self.keeps_deletes(log))
             # Recovery would take a gap above the checkpointed recovery point for lost records.
             await flush_sealed(log)
             await write_checkpoint(self.logs, checkpoints.RECOVERY_POINT)
             await _run(cleaning.steps())
-            self.metrics.last_clean_seconds = self.logs.clock.monotonic() - began
             log.delete_old_segments(self.logs.clock.wall_ms())
             if self._has_news():
                 await write_checkpoint(self.logs, checkpoints.CLEANER_OFFSET)

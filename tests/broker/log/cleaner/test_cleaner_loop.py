@@ -372,7 +372,6 @@ async def test_compact_delete_policy_applies_retention_soon_after_startup(
     store.clock.advance(100)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(cleaner.run)
-        await run_tasks_until(lambda: cleaner.metrics.last_run_at == store.clock.monotonic())
         await wait_all_tasks_blocked()
         assert log.log_start_offset == 0
         mock_clock.jump(15)

@@ -76,6 +76,20 @@ def test_a_leaked_file_fails_the_run_under_xdist(run, source):
     assert run(source, "-n1", "-o", "filterwarnings=error").failed == ["test_sample.py::test_last"]
 
 
+def test_only_the_notices_of_a_failed_test_are_shown(run, capfd):
+    source = """
+        from pykbroker.testing import notices
+
+        @pytest.mark.parametrize("passes", [True, False])
+        def test_it(passes):
+            notices.show(f"it passes: {passes}")
+            assert passes
+    """
+    run(source, "-p", "pykbroker.testing.plugin")
+    shown = [line for line in capfd.readouterr().out.splitlines() if line.startswith("pykbroker notice:")]
+    assert shown == ["pykbroker notice: test_sample.py::test_it[False]: it passes: False"]
+
+
 def test_a_run_whose_only_test_is_skipped_has_no_failure(run):
     summary = run("import pytest\n@pytest.mark.skip(reason='no Java')\ndef test_it(): pass")
     assert (summary.failed, summary.skipped) == ([], {"no Java": 1})

@@ -4,6 +4,7 @@ import faulthandler
 import gc
 import os
 import re
+import sys
 import tempfile
 from collections import Counter
 from collections.abc import Generator
@@ -101,6 +102,15 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
             for name in ("COVERAGE_PROCESS_START", "COVERAGE_PROCESS_CONFIG"):
                 patch.delenv(name, raising=False)
         return (yield)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_terminal_summary(terminalreporter: Any) -> None:
+    """Keeps only the kit's notices of failed tests, because many tests provoke one on purpose."""
+    if kit_plugin := sys.modules.get("pykbroker.testing.plugin"):
+        failed = [report.nodeid for kind in ("failed", "error") for report in terminalreporter.stats.get(kind, ())]
+        lines = kit_plugin._notices(terminalreporter.config)
+        lines[:] = [line for line in lines if any(f"{test}:" in line for test in failed)]
 
 
 def why_not_quick(item: pytest.Item) -> str | None:

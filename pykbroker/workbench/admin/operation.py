@@ -21,14 +21,6 @@ DEFAULT_OPTIONS = CallOptions()
 OPERATIONS: dict[str, AsyncFunction] = {}
 INTERNAL_OPERATIONS: dict[str, AsyncFunction] = {}
 BROKER_CALLS: dict[AsyncFunction, CallOptions] = {}
-_USE_SHAKING = "use --kafka-shake, or the marker's mishap="
-# The step of upgrading.md for each method and route that the last release had.
-REMOVED_OPERATIONS = {
-    "wait_notices": "remove the call, because a wait that runs out of time now raises",
-    **dict.fromkeys(("latest_schema", "schema_texts"), "use the registry's REST API"),
-    **dict.fromkeys(("inject_mishap", "mishap_state", "plan_mishaps", "settle_after_mishap"), _USE_SHAKING),
-    **dict.fromkeys(("extra_wait_seconds", "use_shaken_waits", "watch_for_mishaps"), _USE_SHAKING),
-}
 
 
 @overload

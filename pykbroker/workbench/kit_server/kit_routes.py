@@ -7,7 +7,6 @@ from pykbroker.text.near_names import closest
 from pykbroker.workbench.admin.catalog import catalog
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.json_values import shape_of, to_json
-from pykbroker.workbench.admin.operation import REMOVED_OPERATIONS
 from pykbroker.workbench.kit_server.fresh_kits import FreshKit, FreshKits, KitOptions, KitTestResult
 from pykbroker.workbench.kit_server.kit_records import response_with_decoded
 from pykbroker.workbench.kit_server.openapi import document
@@ -59,7 +58,7 @@ class KitRoutes:
         if name not in self._catalog:
             near = closest(name, self._catalog)
             advice = f"did you mean {near[0]}?" if near else "GET /api/openapi.json lists them"
-            raise HttpError(404, f"there is no operation {name}: {REMOVED_OPERATIONS.get(name, advice)}")
+            raise HttpError(404, f"there is no operation {name}: {advice}")
         entry = self._catalog[name]
         target = self._own.run if kit is None else partial(self._kits.call, kit)
         result = await target(entry.function, entry.parameters.read(request.json(), name))

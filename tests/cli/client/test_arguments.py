@@ -29,7 +29,7 @@ def no_connections(monkeypatch):
         ("topics --list", "verbs and names are plain words"),
         ("topics create a -p 0", "'0' is not a whole number from 1"),
         ("topics alter a", "alter needs"),
-        ("groups evict", "`pykbroker groups describe evict` shows a group named evict"),
+        ("groups evict", "evict needs the name of a group"),
         ("groups reset a", "reset needs --to"),
         ("groups a --dry-run", "belongs to `pykbroker groups reset`"),
         ("groups reset a --shift-by 0", "not a whole number other than 0"),

@@ -75,8 +75,7 @@ def save_restore(directory: str, restore: object) -> None:
 
 
 def _write(directory: str, settings: Mapping[str, str], restore: object, *, sync: bool) -> None:
-    # Release 0.9.2 ignores a file without the second key, and overwrites it.
-    fields = {"settings": settings, "earlier_retention": [], **({"restore": restore} if restore else {})}
+    fields = {"settings": settings, **({"restore": restore} if restore else {})}
     path = os.path.join(directory, LAST_START)
     Files().write_atomically(path, json.dumps(fields).encode(), sync=sync or bool(restore))
 

@@ -99,7 +99,7 @@ def pack(directory: str, brokers: int, path: str) -> None:
             for name, file in files.items():
                 if file.name == LAST_START:  # only the retention protects data. The rest describes this machine
                     retention = last_start.only(RETENTION, last_start.load([str(file.parent)]))
-                    archive.writestr(name, json.dumps({"settings": retention, "earlier_retention": []}))
+                    archive.writestr(name, json.dumps({"settings": retention}))
                     continue
                 with file.open("rb") as source, archive.open(name, "w", force_zip64=method == ZIP_STORED) as entry:
                     shutil.copyfileobj(source, entry, _CHUNK_BYTES)

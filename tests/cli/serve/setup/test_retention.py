@@ -182,4 +182,4 @@ def test_a_damaged_or_unwritable_file_stops_no_start(tmp_path: Path, caplog, con
 
 def test_the_file_has_the_keys_of_data_format_8(tmp_path: Path) -> None:
     last_start.save([str(tmp_path)], FOREVER)
-    assert json.loads((tmp_path / LAST_START).read_bytes()) == {"settings": FOREVER, "earlier_retention": []}
+    assert json.loads((tmp_path / LAST_START).read_bytes()) == {"settings": FOREVER}

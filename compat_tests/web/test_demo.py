@@ -50,7 +50,7 @@ def environment(folder):
 
 
 def leftovers(folder):
-    return [one for one in folder.rglob("*") if one.name != "running"]
+    return [one for one in folder.rglob("*") if one.name not in ("running", "members")]
 
 
 @contextmanager

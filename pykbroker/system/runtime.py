@@ -29,6 +29,16 @@ def runtime_folder() -> str:
     return path
 
 
+def members_folder() -> str:
+    """Returns the folder with the processes of group members, which may not exist. Raises OSError."""
+    return f"{runtime_folder()}/members"
+
+
+def members_prefix(cluster_id: str) -> str:
+    """Returns the start of the names of a cluster's files in members_folder()."""
+    return f"{cluster_id.encode()[:32].hex()}-"
+
+
 def read_only_folder() -> str | None:
     """Returns the usual runtime folder if this process can only read it, and so uses another. Raises OSError.
 

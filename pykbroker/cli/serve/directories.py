@@ -4,7 +4,7 @@ import os
 import re
 from argparse import ArgumentTypeError
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
 from pykbroker.broker.config.errors import ConfigError
@@ -101,7 +101,25 @@ def temporary_directory() -> Iterator[str]:
     except OSError as error:
         raise ConfigError(f"--ephemeral: {error.strerror}; set TMPDIR to a writable directory") from None
     with made as folder:
-        yield plain(folder)
+        try:
+            yield plain(folder)
+        finally:
+            _forget_members(plain(folder))
+
+
+def _forget_members(folder: str) -> None:
+    """Deletes what the runtime folder has about the members of the broker or the cluster in a data directory."""
+    from pykbroker.broker.log.directory.log_dir import LogDirError, read_meta_properties
+    from pykbroker.broker.log.files import Files
+    from pykbroker.system.runtime import members_folder, members_prefix
+
+    with suppress(OSError, LogDirError):  # most brokers have no such files, and another one prunes those that stay
+        names = os.listdir(members := members_folder())
+        nodes = [folder, *(entry.path for entry in os.scandir(folder) if entry.is_dir())]
+        if known := next(filter(None, (read_meta_properties(Files(), node) for node in nodes)), None):
+            for name in names:
+                if name.startswith(members_prefix(known.cluster_id)):
+                    os.unlink(os.path.join(members, name))
 
 
 def shown(path: str) -> str:

@@ -10,7 +10,9 @@ from pathlib import Path
 import pytest
 
 from pykbroker.broker.config.errors import ConfigError
+from pykbroker.broker.coordinator.group.ended_members.process_files import ProcessFiles
 from pykbroker.cli.serve.directories import shown, temporary_directory, wipe_command
+from pykbroker.system.socket_holders import Holder, Search
 
 
 @pytest.fixture(autouse=True)
@@ -85,6 +87,18 @@ def test_a_cluster_has_one_directory_to_wipe(home: Path) -> None:
         (home / "cluster" / name / "meta.properties").touch()
     (home / "cluster" / ".lock").touch()
     assert wipe_command([f"{home}/cluster"]) == "rm -r ~/cluster"
+
+
+@pytest.mark.parametrize("node", ["", "broker-1"])
+def test_the_members_files_are_deleted_with_temporary_data(monkeypatch, tmp_path, node):
+    monkeypatch.setenv("PYKBROKER_RUNTIME_DIR", str(tmp_path / "runtime"))
+    entries = {("g", "m"): frozenset({Holder(os.getpid(), "app", Search.started(os.getpid()))})}
+    with temporary_directory() as folder:
+        Path(folder, node).mkdir(exist_ok=True)
+        Path(folder, node, "meta.properties").write_text("version=1\nnode.id=1\ncluster.id=ours\n")
+        for cluster_id in ("ours", "another"):
+            ProcessFiles(cluster_id).write(entries)
+    assert (ProcessFiles("ours").read(entries), ProcessFiles("another").read(entries)) == ({}, entries)
 
 
 def test_a_missing_temporary_directory_is_reported_in_one_line(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -14,7 +14,7 @@ from typing import Final
 
 from pykbroker.isolation.kit import get_logger
 from pykbroker.isolation.unpatched import real_open, real_os
-from pykbroker.system.runtime import runtime_folder
+from pykbroker.system.runtime import members_folder, members_prefix
 from pykbroker.system.socket_holders import Holder, PidScope, is_replaced, pid_scope
 
 logger = get_logger(__name__)
@@ -35,7 +35,7 @@ class ProcessFiles:
         """Replaces the members' files. A member without processes has none."""
         for key, holders in entries.items():
             try:
-                folder, name = _folder(), self._name(key)
+                folder, name = members_folder(), self._name(key)
                 with suppress(FileNotFoundError):  # first, so that a full disk leaves no outdated file
                     real_os.unlink(f"{folder}/{name}")
                 if holders:
@@ -47,7 +47,7 @@ class ProcessFiles:
         """Returns the processes of the members whose files can be trusted."""
         entries = {}
         try:
-            folder, scope = _folder(), pid_scope()
+            folder, scope = members_folder(), pid_scope()
             for key in keys:
                 if holders := _read(folder, self._name(key), scope):
                     entries[key] = holders
@@ -59,13 +59,13 @@ class ProcessFiles:
     def prune() -> None:
         """Deletes the files that any cluster has left over."""
         with suppress(OSError):  # write() logs a folder that cannot be used
-            for entry in list(real_os.scandir(_folder())):
+            for entry in list(real_os.scandir(members_folder())):
                 with suppress(OSError):  # another broker has deleted it
                     if entry.stat(follow_symlinks=False).st_mtime < time.time() - MAX_AGE_SECONDS:
                         real_os.unlink(entry.path)
 
     def _name(self, key: MemberKey) -> str:
-        return _digest(json.dumps([self._cluster_id, *key]).encode())
+        return members_prefix(self._cluster_id) + _digest(json.dumps([self._cluster_id, *key]).encode())
 
     @staticmethod
     def _create(folder: str, name: str, holders: frozenset[Holder]) -> None:
@@ -76,10 +76,6 @@ class ProcessFiles:
             inode = real_os.fstat(file.fileno()).st_ino
             content = json.dumps([name, inode, time.time(), scope, sorted(holders)]).encode()
             file.write(b"%b %b" % (_digest(content).encode(), content))
-
-
-def _folder() -> str:
-    return f"{runtime_folder()}/members"
 
 
 def _digest(content: bytes) -> str:

@@ -1,4 +1,4 @@
-"""`pykbroker demo` as a process: its commands, the manual's puzzles in a browser, and its cleanup."""
+"""`pykbroker demo` as a process: its commands, its puzzles in a browser, and its cleanup."""
 
 import os
 import re
@@ -6,7 +6,6 @@ import select
 import socket
 import sys
 from contextlib import contextmanager
-from importlib.resources import files
 from subprocess import PIPE, STDOUT, Popen, run
 
 import pytest
@@ -16,7 +15,6 @@ from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.full, pytest.mark.own_broker]
 COMMAND = [sys.executable, "-m", "pykbroker", "demo"]
-MANUAL = (files("pykbroker") / "manual" / "start.md").read_text(encoding="utf-8")
 RED = re.compile(r"\bbad\b")
 
 
@@ -108,24 +106,29 @@ def test_only_billing_deduplicates_an_order_that_is_sent_twice(demo):
     assert "inventory got it twice and acted twice" in answer
 
 
-@pytest.mark.parametrize("number", [1, 2, 3])
-def test_the_steps_of_the_manual_solve_a_puzzle(page, demo, number):
-    section = MANUAL.split("### Puzzle")[number].partition("\n#")[0]
-    plant, look, read, mend = re.findall(r"^\d\. (.+)", section, re.MULTILINE)
+@pytest.mark.parametrize(
+    ("number", "group", "diagnosis"),
+    [
+        (1, "newsletter", "began at the end of signups and skips 12 older records"),
+        (2, "packing", "has 2 members for 1 partition of pickups"),
+        (3, "refunds", "came too late for 12 records of returns-0: records are removed after 2 days"),
+    ],
+    ids=["1", "2", "3"],
+)
+def test_the_page_solves_a_puzzle(page, demo, number, group, diagnosis):
     page.goto(f"{demo.url}/#events")
-    symptom = demo.type(re.match("Type `(.+?)`", plant)[1])
+    symptom = demo.type(f"puzzle {number}")
     assert "gets nothing" in symptom
     assert not re.search("offset|partition|retention", symptom)
 
-    view, group = re.fullmatch(r"On \*\*(\w+)\*\*, wait until \*\*(\w+)\*\* is red, and click it\.", look).groups()
-    page.get_by_role("link", name=view, exact=True).click()
+    page.get_by_role("link", name="Now", exact=True).click()
     expect(card(page, group)).to_have_class(RED)
     card(page, group).get_by_role("link", name=group, exact=True).click()
 
     expect(page.get_by_role("heading", level=1)).to_have_text(group)
-    expect(page.get_by_role("main")).to_contain_text(re.match('Read "(.+?)"', read)[1])
+    expect(page.get_by_role("main")).to_contain_text(diagnosis)
 
-    assert re.search(rf"Now {group}-1 has got [1-9]", demo.type(re.match("Type `(.+?)`", mend)[1]))
+    assert re.search(rf"Now {group}-1 has got [1-9]", demo.type(f"mend {number}"))
     page.go_back()
     expect(card(page, group)).not_to_have_class(RED)
 

@@ -1,4 +1,7 @@
-"""Learns from a topic's newest records where its keys are, and which partitioner has put them there. Sans-I/O."""
+"""Learns from a topic's newest records where its keys are, and which partitioner has put them there. Sans-I/O.
+
+It reads a limited number of records, so it misses a key that only older records have.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final, NamedTuple

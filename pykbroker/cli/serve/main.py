@@ -48,7 +48,12 @@ Settings have Kafka's names. Precedence, highest first: --set, other options, th
 (KAFKA_LOG_RETENTION_HOURS=1), the --config file, pykbroker.toml. An empty data directory is
 formatted with a new cluster id, or with the environment variable CLUSTER_ID. Unless
 advertised.listeners is set, the broker advertises the address that the client connected to.
-`pykbroker help` lists the manual."""
+`pykbroker help` lists the manual.
+
+Ctrl-C or SIGTERM stops the broker gracefully. A second signal ends it immediately, and the
+next start recovers the logs.
+
+exit code: 0 stopped gracefully; 1 the broker has failed; 2 invalid options or settings"""
 
 
 def parser() -> Parser:

@@ -2,6 +2,10 @@
 
 With port mapping the advertised and the local address differ too, so the rule relies on the client's behaviour. A
 client that works keeps the result of a lookup, and a monitor repeats it slowly. A client that cannot connect retries.
+
+The rule misses a client that behaves like a health check, as KafkaJS and the producers of Java and Go do. In a cluster,
+it misses one whose topic or group is in use on another broker, or that spreads its retries over several brokers. Behind
+a port mapping, it may report a health check until a client of the same host has written or read.
 """
 
 from collections.abc import Iterator

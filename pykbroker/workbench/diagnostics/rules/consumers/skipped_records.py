@@ -2,6 +2,8 @@
 
 That happens in a new partition, and after the records at the group's offset have been deleted. A consumer that lists
 the end for its lag sends the same requests, so a reset counts only if none of the records before it were sent.
+
+The skip of a new partition is missed if its leader has changed or restarted since the partition was added.
 """
 
 from collections import defaultdict

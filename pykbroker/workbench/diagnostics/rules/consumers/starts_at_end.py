@@ -4,6 +4,8 @@ A later record does not bring the skipped ones back, so the warning then stays a
 topic is usually intended, so only `pykbroker why GROUP` mentions it.
 
 skipped_records.py adds the resets of a group that already reads the topic.
+
+The rule cannot tell a reset from a deliberate seek to the end. In a cluster, it may count only one leader's records.
 """
 
 from dataclasses import dataclass, field

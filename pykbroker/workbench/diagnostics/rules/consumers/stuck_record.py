@@ -1,6 +1,9 @@
 """A group returns to the same offset again and again, by seeking or by restarting.
 
 A fetch returns many records, so the broker cannot know which of them fails, and never advises skipping one.
+
+The rule needs five fetches at one offset, so it misses a consumer that gives up sooner. It also misses one that has
+committed the record, and one that reconnects at each seek if another broker coordinates its group, which has no offset.
 """
 
 from dataclasses import dataclass

@@ -1,4 +1,7 @@
-"""A consumer left its group because its loop took longer than max.poll.interval.ms."""
+"""A consumer left its group because its loop took longer than max.poll.interval.ms.
+
+The rule misses a program that exits at the failed commit.
+"""
 
 from typing import NamedTuple
 

@@ -2,6 +2,8 @@
 
 The broker that created the topic reports it, because metadata does not show that a topic was auto-created. If other
 brokers get the writes, it watches the end offsets. It then knows neither the producer nor consumers without a group.
+
+If it gets none of the writes, the topic with the right name must be empty.
 """
 
 from pykbroker.protocol.apis import ApiKey

@@ -79,7 +79,10 @@ class BrokerMethods(Face, ABC):
         return Fault(self, self._call(disks.full_disk, id))
 
     def slow_disk(self, seconds: float, id: int | None = None) -> Fault:
-        """Adds `seconds` to each write of records, offsets or transaction state, on leaders and on followers."""
+        """Adds `seconds` to each write of records, offsets or transaction state, on leaders and on followers.
+
+        A write is dropped if its client has disconnected over a second before that wait ends.
+        """
         return Fault(self, self._call(disks.slow_disk, seconds, id))
 
 

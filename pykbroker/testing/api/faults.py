@@ -55,11 +55,18 @@ class FaultMethods(Face):
         return Fault(self, self._call(operations.fail, spelled(api), spelled(error), after=after, **rule))
 
     def delay(self, api: str | int, seconds: float, *, after: bool = False, **rule: Unpack[RuleOptions]) -> Fault:
-        """Delays each request by `seconds`. If `after` is true, handles the request and delays its response."""
+        """Delays each request by `seconds`. If `after` is true, handles the request and delays its response.
+
+        lift() and advancing the clock shorten the delay. Without `after`, a write is dropped if its client has
+        disconnected over a second before the delay ends.
+        """
         return Fault(self, self._call(operations.delay, spelled(api), seconds, after=after, **rule))
 
     def hold(self, api: str | int, *, after: bool = False, **rule: Unpack[RuleOptions]) -> Fault:
-        """Holds each request until the fault is lifted. If `after` is true, handles it and holds its response."""
+        """Holds each request until the fault is lifted. If `after` is true, handles it and holds its response.
+
+        Without `after`, a request is dropped if its client has disconnected over a second before lift().
+        """
         return Fault(self, self._call(operations.hold, spelled(api), after=after, **rule))
 
     def disconnect(self, api: str | int, **rule: Unpack[RuleOptions]) -> Fault:
@@ -86,14 +93,15 @@ class FaultMethods(Face):
     def cut_off(self, client_id: str, broker: int | None = None) -> Fault:
         """Blocks all requests and responses of the client until the fault is lifted.
 
-        Applies to all brokers, or only to `broker`.
+        Applies to all brokers, or only to `broker`. lift() closes the blocked connections.
         """
         return Fault(self, self._call(operations.cut_off, client_id, broker=broker))
 
     def evict(self, group: str, client_id: str) -> Fault:
         """Removes the client from the group, as after max.poll.interval.ms, and keeps it out until the fault is lifted.
 
-        Raises ValueError if the client is not a member.
+        Its commits fail, and its attempts to join get COORDINATOR_LOAD_IN_PROGRESS. `fired` counts the removal and each
+        rejected attempt. Raises ValueError if the client is not a member.
         """
         return Fault(self, self._call(eviction.evict, group, client_id))
 

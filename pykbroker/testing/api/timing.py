@@ -16,7 +16,8 @@ class KafkaClock(Face):
     def advance(self, /, **time: float) -> None:
         """Advances the brokers' clock, and returns when all work that has become due is done.
 
-        Takes the arguments of datetime.timedelta, such as minutes=10.
+        Takes the arguments of datetime.timedelta, such as minutes=10. LogAppendTime and produce() use the advanced
+        clock. The records of clients look old afterwards, so message.timestamp.before.max.ms may reject them.
         """
         self._link = self._link_of(self._owner)
         self._call(advance_clock, timedelta(**time).total_seconds())

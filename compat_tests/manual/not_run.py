@@ -42,12 +42,6 @@ NOT_RUN = (
         "compat_tests/manual/test_ci.py::test_the_commands_of_the_workflow_run_a_projects_tests",
     ),
     NotRun(
-        "testing",
-        "# conftest.py",
-        "needs a project with tests for anyio",
-        "compat_tests/testing/test_guest.py::test_the_failed_trio_variant_shows_the_fixture_that_removes_it",
-    ),
-    NotRun(
         "up",
         "# pykbroker.toml\n[ports]",
         "is a part of a file, and needs several checkouts",

@@ -8,7 +8,6 @@ import os
 import re
 import subprocess
 import sys
-import sysconfig
 import tempfile
 import tomllib
 import venv
@@ -24,7 +23,7 @@ PROGRAMS = "Scripts" if os.name == "nt" else "bin"
 PYTHON = VENV / PROGRAMS / "python"
 SETTINGS = ROOT / "pyproject.toml"
 PINS = ROOT / "tools" / "requirements.txt"
-OLDEST_PYTHON = "3.11"
+OLDEST_PYTHON = "3.14"
 # Tools that build pykbroker and the clients' source packages. Pinned, so that pip does not fetch the latest for each
 # build.
 BUILD_TOOLS = ("pip", "hatchling", "hatch-fancy-pypi-readme", "editables", "setuptools")
@@ -133,7 +132,7 @@ def _install_if_outdated() -> None:
     # `venv` keeps an existing interpreter, such as the Python 3.9 with which the README's first command has failed.
     is_foreign = (VENV / "pyvenv.cfg").exists() and not _has_this_python(VENV)
     venv.create(VENV, with_pip=True, clear=is_foreign, symlinks=os.name != "nt")  # as `python -m venv` does
-    if install_aiokafka_without_extensions() or pip_install("--no-deps", "-r", PINS):
+    if pip_install("--no-deps", "-r", PINS):
         sys.exit("installing failed: see pip's message above; a package index must be reachable")
     # --no-index turns a dependency that is missing from the pins into an error instead of a download.
     if pip_install("--no-index", "--no-build-isolation", "-e", ".[gzip,test]"):
@@ -145,19 +144,6 @@ def _has_this_python(folder: Path) -> bool:
     """Returns whether a virtual environment was made by this minor release. uv writes `version_info`."""
     settings = (folder / "pyvenv.cfg").read_text(encoding="utf-8", errors="replace")
     return bool(re.search(r"^version(_info)? *= *{}\.{}\b".format(*sys.version_info), settings, re.MULTILINE))
-
-
-def install_aiokafka_without_extensions() -> int:
-    """Installs the wheel for an older Python if there is none for this one, and returns pip's exit code.
-
-    Building aiokafka needs a compiler. Python ignores another version's extensions, so aiokafka uses its Python code.
-    """
-    if sys.version_info.minor < 15:
-        return 0
-    (pinned,) = re.findall(r"^aiokafka==\S+", PINS.read_text(encoding="utf-8"), re.MULTILINE)
-    packages = sysconfig.get_path("purelib", "venv", {"base": str(VENV)})
-    options = ("--no-deps", "--only-binary", ":all:", "--python-version", "3.14", "--upgrade", "--target", packages)
-    return pip_install(*options, pinned)
 
 
 def dependencies() -> list[str]:

@@ -1,6 +1,5 @@
 """pykbroker works with the lowest versions of its dependencies that pyproject.toml allows."""
 
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -32,9 +31,8 @@ EVERY_CODEC = ("compat_tests/confluent/test_confluent.py::test_every_codec_round
 )
 def test_the_lowest_versions_pass_the_tests_that_use_them(tmp_path: Path) -> None:
     install = (sys.executable, *environment.PIP_INSTALL, "--no-deps", "--target", tmp_path)
-    # regex has no wheel in its lowest version, and the quickest build suffices.
-    command = environment.at_low_priority(*install, "--no-cache-dir", *environment.lowest_versions())
-    subprocess.run(command, env=os.environ | {"CFLAGS": "-O0 -g0"}, check=True)
+    command = environment.at_low_priority(*install, *environment.lowest_versions())
+    subprocess.run(command, check=True)
     for tests in (UNIT_TESTS, EVERY_CODEC):
         files = run_pytest(tests, packages=tmp_path, modules=MODULES)
         assert [file for file in files if not file.is_relative_to(tmp_path)] == []

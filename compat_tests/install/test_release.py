@@ -127,7 +127,7 @@ def test_the_check_rejects_a_wheel_without_a_description(
 
 @pytest.mark.program("cc")
 def test_the_compiled_wheel_has_tags_that_pypi_accepts(stable_wheel: Path) -> None:
-    assert "-cp311-abi3-" in stable_wheel.name
+    assert "-cp314-abi3-" in stable_wheel.name
     for tag in parse_wheel_filename(stable_wheel.name)[3]:
         assert tag.platform.startswith(("manylinux", "musllinux", "macosx_", "win"))
 

@@ -14,8 +14,6 @@ pytestmark = [pytest.mark.live_index, pytest.mark.own_broker, pytest.mark.timeou
 
 DEPENDENCIES = environment.dependencies()
 PINS = [line for line in environment.PINS.read_text(encoding="utf-8").splitlines() if not line.startswith("#")]
-# tools/environment.py installs the wheel for 3.14 instead.
-NO_WHEEL_FOR_3_15 = {"aiokafka 0.14.0"}
 LAPTOPS = [platform for platform in PLATFORMS if not platform.startswith("musl")]
 
 
@@ -35,8 +33,8 @@ def test_the_release_that_pip_chooses_has_a_wheel(platform: str, python: str) ->
 @pytest.mark.parametrize(
     ("platform", "python", "requirement", "missing"),
     [
-        ("musl-x86_64", "3.12", "lz4<=4.4.5", "lz4 4.4.5"),
-        ("macos-intel", "3.12", "cryptography<=51.0.1", "cryptography 51.0.1"),
+        ("musl-x86_64", "3.14", "lz4<=4.4.5", "lz4 4.4.5"),
+        ("macos-intel", "3.14", "cryptography<=51.0.1", "cryptography 51.0.1"),
     ],
 )
 def test_a_missing_wheel_is_detected(platform: str, python: str, requirement: str, missing: str) -> None:
@@ -45,7 +43,7 @@ def test_a_missing_wheel_is_detected(platform: str, python: str, requirement: st
 
 
 @pytest.mark.parametrize(
-    ("platform", "python"), [("musl-aarch64", "3.15"), ("macos-intel", "3.13"), ("windows", "3.15")]
+    ("platform", "python"), [("musl-aarch64", "3.15"), ("macos-intel", "3.14"), ("windows", "3.15")]
 )
 def test_pip_downloads_these_releases_as_wheels(platform: str, python: str, tmp_path: Path) -> None:
     """Confirms the prediction with pip, which also resolves the dependencies that these releases declare."""
@@ -63,4 +61,4 @@ def test_pip_downloads_these_releases_as_wheels(platform: str, python: str, tmp_
 def test_the_test_environment_has_wheels(platform: str, python: str) -> None:
     target = Target(platform, python)
     missing = without_wheel(target, {pin.name: pin.specifier for pin in target.select(PINS)})
-    assert set(missing) <= (NO_WHEEL_FOR_3_15 if python == "3.15" else set())
+    assert missing == []

@@ -26,7 +26,7 @@ from pip._internal.commands import create_command
 from pip._internal.index.collector import LinkCollector, parse_links
 from pip._internal.models.link import Link
 
-PYTHONS = ("3.11", "3.12", "3.13", "3.14", "3.15")
+PYTHONS = ("3.14", "3.15")
 
 
 class Platform(NamedTuple):
@@ -135,5 +135,5 @@ def _parse(link: Link) -> File | None:
             _, version, _, tags = parse_wheel_filename(link.filename)
             return File(link, version, tags)
         return File(link, parse_sdist_filename(link.filename)[1], None)
-    except (InvalidSdistFilename, InvalidWheelFilename):
+    except InvalidSdistFilename, InvalidWheelFilename:
         return None

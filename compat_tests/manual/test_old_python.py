@@ -51,7 +51,7 @@ def test_both_commands_give_advice_that_replaces_the_old_python(tmp_path: Path) 
 
     def advice(command: str) -> list[str]:
         output = paste(command, code=1)
-        assert f"pykbroker needs Python 3.11 or newer, and this is {apple_python.RELEASE}." in output
+        assert f"pykbroker needs Python 3.14 or newer, and this is {apple_python.RELEASE}." in output
         assert "Traceback" not in output
         assert re.search("`brew install .+?`", output)[0] in (MANUAL / "start.md").read_text("utf-8")
         return re.search(r"^ +(python3\.\d+ .*)", output, re.MULTILINE)[1].split(" && ")

@@ -9,12 +9,9 @@ import pytest
 from tests.testing.test_fixture_order import *  # noqa: F403
 from tools import environment
 
-pytestmark = [
-    pytest.mark.own_broker,
-    pytest.mark.skipif(not environment.is_oldest_python(), reason="pytest 7.0 does not support newer Pythons"),
-]
-VERSION = "7.0.0"
-PACKAGES = (f"pytest=={VERSION}", "pluggy==1.0.0", "py==1.11.0", "tomli==2.0.1")  # .venv has the other dependencies
+pytestmark = pytest.mark.own_broker
+VERSION = "7.3.2"  # earlier releases do not run on Python 3.14
+PACKAGES = (f"pytest=={VERSION}", "pluggy==1.0.0")  # .venv has the other dependencies
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -9,7 +9,7 @@ from heapq import heapify, heappop, heappush
 from itertools import islice
 from math import inf
 from types import CoroutineType
-from typing import Any, Final, Generic, TypeAlias, TypeVar, cast
+from typing import Any, Final, TypeAlias, TypeVar, cast
 
 import outcome
 import trio
@@ -36,7 +36,7 @@ _MIN_ENTRIES_TO_PURGE: Final = 100
 _POLL_TIMER: trio.lowlevel.RunVar["_PollTimer"] = trio.lowlevel.RunVar("timer of long polls")
 
 
-class Pending(Generic[T]):
+class Pending[T]:
     """A future: completed once, on the event loop's thread, and awaited by any number of tasks.
 
     If no task is waiting, completing it needs no running loop, so state machines can be tested without Trio.
@@ -239,7 +239,7 @@ class _PollTimer:
         return bool(empty)
 
 
-async def eventually(result: NowOrLater[T]) -> T:
+async def eventually[T](result: NowOrLater[T]) -> T:
     """Returns `result`, awaiting it first if it is a coroutine."""
     return cast(T, await result if isinstance(result, CoroutineType) else result)
 
@@ -253,7 +253,7 @@ async def pause_after(count: int) -> None:
         await give_way()
 
 
-async def in_turns(entries: Iterable[T]) -> list[T]:
+async def in_turns[T](entries: Iterable[T]) -> list[T]:
     """Collects `entries` into a list, yielding to the event loop after every SLICE entries."""
     made: list[T] = []
     left = iter(entries)
@@ -299,7 +299,7 @@ class Turn:
         self._ends = self._monotonic() + self._seconds
 
 
-async def in_steps(steps: Generator[None, None, T], turn: Turn) -> T:
+async def in_steps[T](steps: Generator[None, None, T], turn: Turn) -> T:
     """Runs a computation that yields often, and returns its result. Other tasks run whenever `turn` is over.
 
     This delays them less than a thread does, which takes the GIL at each of their system calls.
@@ -322,13 +322,13 @@ def _limiter(variable: trio.lowlevel.RunVar[trio.CapacityLimiter], capacity: int
         return variable.get()
 
 
-async def in_limited_thread(function: Callable[[], T]) -> T:
+async def in_limited_thread[T](function: Callable[[], T]) -> T:
     """Runs a computation that may need much memory, like in_thread(). Only a few of them run at a time."""
     async with _limiter(_LIMITED_THREADS, _MAX_LIMITED_THREADS):
         return await in_thread(function)
 
 
-async def in_thread(function: Callable[[], T]) -> T:
+async def in_thread[T](function: Callable[[], T]) -> T:
     """Runs a long computation that touches no shared state in a thread, while the event loop continues."""
     # Return an error as a value. Raised through Trio, it would form a reference cycle that keeps buffers alive.
     results: list[outcome.Outcome[T]] = []
@@ -339,12 +339,12 @@ async def in_thread(function: Callable[[], T]) -> T:
     return results.pop().unwrap()
 
 
-async def compute(function: Callable[[], T], entry_count: int) -> T:
+async def compute[T](function: Callable[[], T], entry_count: int) -> T:
     """Runs `function` inline, or in a thread if `entry_count`, the number of entries it processes, exceeds `MANY`."""
     return await in_thread(function) if entry_count > MANY else function()
 
 
-def compute_or_return(function: Callable[[], T], entry_count: int) -> NowOrLater[T]:
+def compute_or_return[T](function: Callable[[], T], entry_count: int) -> NowOrLater[T]:
     """Returns the result of `function`.
 
     If `entry_count` exceeds MANY, returns a coroutine that runs it in a thread instead.

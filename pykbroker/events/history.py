@@ -4,12 +4,10 @@ The handlers record every write, fetch, commit and change of membership, so thos
 requests and most errors come from samples, so they are not counted. Times are in clock.monotonic seconds.
 """
 
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from pykbroker.ids import Uuid
 
-K = TypeVar("K")
-V = TypeVar("V")
 PartitionName = tuple[str, int]
 # The fetch offset and the bytes of a response with records, and the offset up to which the consumer could read.
 # If the bytes are 0, the response was shortened before it was sent, and ends exactly at that offset.
@@ -236,7 +234,7 @@ class ConnectionHistory:
         """Whether the connection has no part in writing, reading, a group or a transaction."""
         return not (self.written or self.fetched_at is not None or self.groups or self.transactional_id)
 
-    def put(self, table: dict[K, V], key: K, value: V) -> bool:
+    def put[K, V](self, table: dict[K, V], key: K, value: V) -> bool:
         """Sets an entry in one of this history's tables for partitions. Returns False if there is no room for it."""
         if key not in table:
             if self._entries >= MAX_ENTRIES or self._room.left <= 0:

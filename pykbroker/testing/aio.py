@@ -4,7 +4,7 @@ from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial, wraps
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate
 
 import outcome
 import trio
@@ -12,9 +12,6 @@ import trio
 from pykbroker.testing.loop_thread import running_loop
 from pykbroker.testing.monkey_patching import patching_library, start_beside_asyncio
 
-P = ParamSpec("P")
-T = TypeVar("T")
-S = TypeVar("S")
 # True in a worker, where blocking is allowed. A worker greenlet sees its thread's asyncio loop, but never blocks it.
 IS_WORKER = ContextVar("IS_WORKER", default=False)
 
@@ -26,7 +23,9 @@ class AsyncFace:
         self._waiting = waiting
 
 
-def awaitable(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[AsyncFace, P], Coroutine[Any, Any, T]]:
+def awaitable[S, **P, T](
+    method: Callable[Concatenate[S, P], T],
+) -> Callable[Concatenate[AsyncFace, P], Coroutine[Any, Any, T]]:
     """Returns an async method that runs the blocking `method` in a worker thread."""
 
     @wraps(method)
@@ -36,7 +35,7 @@ def awaitable(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[As
     return call
 
 
-async def _in_thread(work: Callable[[], T]) -> T:
+async def _in_thread[T](work: Callable[[], T]) -> T:
     """Runs `work` in a thread. If the caller is cancelled, `work` continues until it times out or the broker closes."""
     if running_loop() == "trio":
         # A separate limiter leaves Trio's default limiter to the program under test.

@@ -54,7 +54,7 @@ class LateChoices:
         self._choices.clear()
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_fixture_setup(self, fixturedef: Any, request: pytest.FixtureRequest) -> Generator[None, Any, None]:
+    def pytest_fixture_setup(self, fixturedef: Any, request: pytest.FixtureRequest) -> Generator[None, Any]:
         self._request = request
         if fixturedef.argname == NAME and self._kit_of([fixturedef]):
             self._last_kit = fixturedef

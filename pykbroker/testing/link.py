@@ -16,7 +16,7 @@ Operation = Callable[Concatenate[LocalCluster, P], Awaitable[T]]
 
 
 class Link(Protocol):
-    def call(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
+    def call[**P, T](self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         """Runs the operation and returns its result or raises its exception. Thread-safe."""
 
     def listeners(self) -> dict[str, str]:
@@ -44,7 +44,7 @@ class Face:
             raise RuntimeError("this KafkaBroker is not running: call start(), or use it in a `with` block")
         return self._link
 
-    def _call(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
+    def _call[**P, T](self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         __tracebackhide__ = True
         try:
             return self._running.call(operation, *arguments, **named)
@@ -52,7 +52,7 @@ class Face:
         except TimeoutError as error:
             raise error.with_traceback(None) from None
 
-    def _wait(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
+    def _wait[**P, T](self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         """Calls an operation that waits for a client.
 
         Raises RuntimeError if that would block an event loop in this thread, because the client may need that loop.
@@ -63,7 +63,7 @@ class Face:
         return self._call(operation, *arguments, **named)
 
 
-def method(operation: Operation[P, T]) -> Callable[Concatenate[Face, P], T]:
+def method[**P, T](operation: Operation[P, T]) -> Callable[Concatenate[Face, P], T]:
     """Turns an operation into a method with the same parameters and docstring.
 
     An operation named `wait_…` is called through _wait().

@@ -8,14 +8,13 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
 from contextvars import Context
-from typing import Any, TypeVar
+from typing import Any
 
 import trio
 
 from pykbroker.broker.config import loggers
 from pykbroker.testing.monkey_patching import Signal, patching_library
 
-T = TypeVar("T")
 WORKERS_TIMEOUT = 5.0  # seconds to wait for worker threads whose task was cancelled
 PATCHED_TIMEOUT = 5.0  # seconds that stop() waits in a process that was patched after the start
 PAUSE_TIMEOUT = 5.0  # seconds that pause() waits for a busy loop
@@ -107,7 +106,7 @@ class LoopThread:
             return RuntimeError("this KafkaBroker was closed before the call had finished")
         return RuntimeError(self.explain_failure(f"this KafkaBroker has crashed: {self._failure!r}"))
 
-    def run(self, work: Callable[..., Awaitable[T]], *arguments: Any) -> T:
+    def run[T](self, work: Callable[..., Awaitable[T]], *arguments: Any) -> T:
         """Runs `work` on the loop, and returns its result or raises its exception.
 
         Ctrl-C cancels it. Raises RuntimeError if the loop stops first.
@@ -133,7 +132,7 @@ class LoopThread:
         try:
             self._token.run_sync_soon(begin)
             return done.result()
-        except (CancelledError, trio.RunFinishedError):
+        except CancelledError, trio.RunFinishedError:
             self._is_over.wait()
             raise self._ended() from self._failure
         finally:

@@ -83,7 +83,7 @@ class VersionMatrix:
                 self._brokers.pop(broker, None)
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_fixture_setup(self, fixturedef: Any, request: pytest.FixtureRequest) -> Generator[None, Any, None]:
+    def pytest_fixture_setup(self, fixturedef: Any, request: pytest.FixtureRequest) -> Generator[None, Any]:
         self._setting_up.append((fixturedef, request))
         yield
         self._setting_up.pop()
@@ -111,7 +111,7 @@ class VersionMatrix:
             self._seen.gaps.append(f"a broker could not be read: {error}")
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any, None]:
+    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any]:
         outcome = yield
         if not outcome.excinfo:
             setattr(outcome.get_result(), NAME, _version_of(item))

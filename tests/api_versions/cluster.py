@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
-from typing import Any, TypeVar
+from typing import Any
 
 from pykbroker.ids import METADATA_TOPIC_ID
 from pykbroker.protocol.apis import API_TABLE
@@ -17,7 +17,6 @@ from tests.support.requests.asker import Topic, batch
 from tests.support.requests.cluster_asker import unique
 from tests.support.waiting import eventually
 
-T = TypeVar("T")
 METADATA = "__cluster_metadata"
 # The cases use this partition, because 0 could not be told from a field that was never set.
 PARTITION = 1
@@ -106,7 +105,7 @@ class Cluster:
         assert errors_of(response) == expected, f"{api} v{version}: {response}"
         return response
 
-    def shared(self, make: Callable[["Cluster"], T]) -> T:
+    def shared[T](self, make: Callable[["Cluster"], T]) -> T:
         """Returns what `make` has returned at its first call, for state that no case changes."""
         if make not in self._shared:
             self._shared[make] = make(self)

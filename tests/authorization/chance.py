@@ -2,9 +2,6 @@
 
 from collections.abc import Sequence
 from random import Random
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 class Chance:
@@ -18,10 +15,10 @@ class Chance:
         """Returns an integer from `low` to `high`, inclusive."""
         return low + int(self._random.random() * (high - low + 1))
 
-    def one(self, values: Sequence[T]) -> T:
+    def one[T](self, values: Sequence[T]) -> T:
         return values[self.number(0, len(values) - 1)]
 
-    def some(self, values: Sequence[T]) -> list[T]:
+    def some[T](self, values: Sequence[T]) -> list[T]:
         """Returns a non-empty subset of `values`, in their original order."""
         chosen = [value for value in values if self.happens(0.7)]
         return chosen or [self.one(values)]

@@ -4,7 +4,7 @@ import os
 import random
 from collections.abc import Coroutine, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import trio
 
@@ -29,7 +29,6 @@ from tests.broker.metadata.history import uuid
 from tests.support.descriptors import path_of
 from tests.support.metadata_logs import NOW, SUPPORTED, config
 
-T = TypeVar("T")
 CLUSTER = "MkU3OEVBNTcwNTJENDM2Qg"
 FEATURES = tuple(
     Feature(name=name, min_supported_version=low, max_supported_version=high) for name, (low, high) in SUPPORTED.items()
@@ -65,7 +64,7 @@ class PowerLossFiles(Files):
             os.truncate(path, min(self.synced.get(str(path), 0), path.stat().st_size))
 
 
-def now(coroutine: Coroutine[Any, Any, T]) -> T:
+def now[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Runs a coroutine that must not suspend, and returns its result."""
     try:
         coroutine.send(None)

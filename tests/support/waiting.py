@@ -3,12 +3,11 @@
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 import trio
 import trio.testing
 
-T = TypeVar("T")
 TIMEOUT_SECONDS = 60.0
 _MAX_PAUSE_SECONDS = 0.1
 # Trio wakes only the waiters with the shortest idle time, so the two functions that wait for idleness use the same.
@@ -16,7 +15,7 @@ _IDLE_SECONDS = 0.001
 _STEP_SECONDS = 0.005
 
 
-def eventually(
+def eventually[T](
     read: Callable[[], T],
     holds: Callable[[T], Any] = bool,
     *,

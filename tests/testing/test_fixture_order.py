@@ -25,7 +25,7 @@ def application():
 
 @pytest.fixture
 def run(pytester, monkeypatch):
-    """Uses only options that pytest 7.0 has, because compat_tests/testing repeats these tests on that version."""
+    """Uses only options that pytest 7.3 has, because compat_tests/testing repeats these tests on that version."""
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
 
     def run_modules(*options, **texts):

@@ -144,35 +144,6 @@ def test_a_failed_test_shows_what_the_broker_saw(run) -> None:
     result.stdout.no_fnmatch_line("*pykbroker/testing/*")
 
 
-def test_in_an_old_pytest_only_the_tests_that_use_the_kit_fail(run, pytester: pytest.Pytester) -> None:
-    # A plugin that -p names is loaded before ours. It removes the names that pytest 7.0 has added.
-    pytester.makepyfile(
-        old="""
-        import pytest
-
-        del pytest.StashKey, pytest.Config, pytest.Parser
-        pytest.__version__ = "6.2.5"
-        """
-    )
-    module = """
-        import pytest
-
-        @pytest.mark.kafka
-        def test_with_a_marker_for_selection(): pass
-
-        def test_with_the_fixture(kafka): pass
-
-        @pytest.mark.kafka(mishap="write-outage")
-        def test_with_a_mishap(): pass
-        """
-    options = ("-p", "old", "--disable-plugin-autoload", "-p", "pykbroker", "-W", "error", "-o", "pykbroker_env=A")
-    message = "*needs pytest 7.0 or later, but this is pytest 6.2.5*"
-    result = run(module, *options)
-    result.assert_outcomes(passed=1, errors=2)
-    result.stdout.fnmatch_lines([message, message])
-    run(module, *options, "--kafka-shake").stderr.fnmatch_lines([message])
-
-
 def test_the_kafka_fixture_of_an_earlier_plugin_wins_and_trio_may_be_broken(run, pytester: pytest.Pytester) -> None:
     pytester.makepyfile(trio="raise ImportError", own="import pytest\n@pytest.fixture\ndef kafka(): return 1")
     options = ("-p", "own", "--disable-plugin-autoload", "-p", "pykbroker")

@@ -7,7 +7,7 @@ import uuid
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing
-from typing import Any, TypeVar
+from typing import Any
 
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.message_classes import response_class
@@ -51,8 +51,6 @@ TARGETS = {
     "groups: transactions/s": "≥ 1.0",
     "groups: CPU ms per transaction": "≤ 0.5",
 }
-
-M = TypeVar("M", bound=Member)
 
 
 def groups(broker: Broker) -> dict[str, float]:
@@ -135,7 +133,7 @@ def _coordinator_error(answer: memoryview) -> int:
     return int(decode(bytes(answer), FIND, _FLEXIBLE_BODY)[0].coordinators[0].error_code)
 
 
-def until_stable(broker: Broker, team: Sequence[M], is_stable: Callable[[Sequence[M]], bool]) -> float:
+def until_stable[M: Member](broker: Broker, team: Sequence[M], is_stable: Callable[[Sequence[M]], bool]) -> float:
     """Returns the seconds from the first join until the group is stable, excluding connection setup."""
     with ExitStack() as stack:
         wires = [stack.enter_context(Wire(broker.address)) for _ in team]

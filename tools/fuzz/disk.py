@@ -5,7 +5,6 @@ import shutil
 import tempfile
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
-from typing import TypeVar
 
 import trio
 import trio.testing
@@ -28,7 +27,6 @@ from tools.fuzz.findings import Finding
 from tools.fuzz.mutate import Mutator
 
 FEW_FILES = {"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
-Result = TypeVar("Result")
 NOT_OURS = (".lock",)
 
 
@@ -61,7 +59,7 @@ def damage(mutator: Mutator, folder: Path) -> tuple[str, bytes]:
     return str(path.relative_to(folder)), changed
 
 
-def _run(function: Callable[..., Awaitable[Result]], *arguments: Path) -> Result:
+def _run[Result](function: Callable[..., Awaitable[Result]], *arguments: Path) -> Result:
     clock = trio.testing.MockClock(rate=RATE)
     return trio.run(function, VirtualClock(clock), *arguments, clock=clock)
 

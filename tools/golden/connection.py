@@ -3,7 +3,6 @@
 import socket
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.message import Message
@@ -13,7 +12,6 @@ from tools.oracle.jars import OracleError
 
 TIMEOUT_SECONDS = 120
 BODY = 4  # the position after a response header without tagged fields
-Response = TypeVar("Response", bound=Message)
 
 
 def exchange(port: int, request: bytes) -> bytes:
@@ -30,7 +28,9 @@ def exchange(port: int, request: bytes) -> bytes:
     return response
 
 
-def call(port: int, api: ApiKey, version: int, request: Message, response: type[Response]) -> Response:
+def call[Response: Message](
+    port: int, api: ApiKey, version: int, request: Message, response: type[Response]
+) -> Response:
     """Returns the decoded response, whose header must have no tagged fields in this version."""
     return response.decode(exchange(port, frame(api, version, request)), version, BODY)[0]
 

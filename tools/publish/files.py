@@ -18,7 +18,7 @@ COMPILED_PLATFORMS = (
 
 def patterns(version: str) -> list[str]:
     """Returns the patterns of the file names. A release has exactly one file for each."""
-    wheels = ["py3-none-any", *(f"cp311-abi3-{platform}" for platform in COMPILED_PLATFORMS)]
+    wheels = ["py3-none-any", *(f"cp314-abi3-{platform}" for platform in COMPILED_PLATFORMS)]
     return [f"pykbroker-{version}.tar.gz", *(f"pykbroker-{version}-{tag}.whl" for tag in wheels)]
 
 

@@ -1,7 +1,7 @@
 """The node's current config: the static config plus dynamic overrides from metadata (DynamicBrokerConfig, KIP-226)."""
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.broker.config.broker_config import BrokerConfig
 from pykbroker.broker.config.definitions import BROKER, QUOTA_BROKER, Row
@@ -27,8 +27,6 @@ if TYPE_CHECKING:
 LOG = get_logger("pykbroker.config")
 CLUSTER_DEFAULT = ""  # the resource name of the cluster-wide default config
 _NO_LIMIT = 2**63 - 1
-
-Values = TypeVar("Values", TopicConfig, GroupConfig)
 
 
 class BrokerLevels(NamedTuple):
@@ -116,7 +114,9 @@ class DynamicBrokerConfig:
         self.current = clamp_intervals(effective(self.static, levels))
         return self.on_broker_change()
 
-    def _derive(self, values: type[Values], kind: str, resource: str, overrides: Mapping[str, str]) -> Values:
+    def _derive[Values: (TopicConfig, GroupConfig)](
+        self, values: type[Values], kind: str, resource: str, overrides: Mapping[str, str]
+    ) -> Values:
         def report(name: str, error: InvalidValue) -> None:
             from pykbroker.broker.config.releases.removed import version_hint
             from pykbroker.text.advice import command

@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pykbroker.broker.controller import activation
 from pykbroker.broker.controller.broker_heartbeats import BrokerHeartbeats
@@ -61,7 +61,6 @@ if TYPE_CHECKING:
 # A large operation starts over if the metadata changes meanwhile. After this many attempts it runs without yielding.
 MAX_ATTEMPTS = 3
 MANY_RECORDS = 500  # replaying and writing this many records takes a few milliseconds
-T = TypeVar("T")
 logger = get_logger(__name__)
 
 
@@ -284,11 +283,11 @@ class Controller:
 
     # Requests
 
-    async def execute(self, decide: Callable[[MetadataImage], ControllerResult[T]]) -> T:
+    async def execute[T](self, decide: Callable[[MetadataImage], ControllerResult[T]]) -> T:
         """Runs `decide` on the newest image and returns its response once the records are committed and published."""
         return await self.submit(decide).wait()
 
-    async def execute_in_turns(self, decide: Callable[[MetadataImage], Deciding[T]]) -> T:
+    async def execute_in_turns[T](self, decide: Callable[[MetadataImage], Deciding[T]]) -> T:
         """Runs the generator `decide` on the newest image, and lets other tasks run whenever it yields.
 
         Starts over if the metadata changed meanwhile. After MAX_ATTEMPTS attempts, `decide` runs without interruption.
@@ -308,7 +307,7 @@ class Controller:
                 await give_way()
         return await self.execute(lambda image: run_to_completion(decide(image)))
 
-    async def execute_many(self, decide: Callable[[MetadataImage], ControllerResult[T]], count: int) -> T:
+    async def execute_many[T](self, decide: Callable[[MetadataImage], ControllerResult[T]], count: int) -> T:
         """Runs `decide` and returns its response once the records are committed and published.
 
         If `count`, the number of items in the request, is large, `decide` runs in a thread. It must therefore read only
@@ -322,7 +321,7 @@ class Controller:
                     return await pending.wait()
         return await self.execute(decide)
 
-    async def _submit_many(self, result: ControllerResult[T], image: MetadataImage) -> Pending[T] | None:
+    async def _submit_many[T](self, result: ControllerResult[T], image: MetadataImage) -> Pending[T] | None:
         """Submits a result computed from `image`, or returns None if the metadata has changed since.
 
         Large batches are prepared in a thread.
@@ -350,7 +349,7 @@ class Controller:
         batch = self._log.batch_of(records, self._version_of(records))
         return batch, delta, delta.apply(end + len(records) - 1, self._log.epoch)
 
-    def submit(self, decide: Callable[[MetadataImage], ControllerResult[T]]) -> Pending[T]:
+    def submit[T](self, decide: Callable[[MetadataImage], ControllerResult[T]]) -> Pending[T]:
         """Runs `decide` and writes its records.
 
         Returns a Pending for the response. If `decide` raises, nothing changes. Raises KafkaError(NOT_CONTROLLER).
@@ -581,5 +580,5 @@ class Controller:
         )
 
 
-def _decided(result: ControllerResult[T], _: MetadataImage) -> ControllerResult[T]:
+def _decided[T](result: ControllerResult[T], _: MetadataImage) -> ControllerResult[T]:
     return result

@@ -1,7 +1,7 @@
 """The result of a controller operation: records and a response (ControllerResult)."""
 
 from collections.abc import Generator
-from typing import TYPE_CHECKING, Generic, NamedTuple, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias, TypeVar
 
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
@@ -15,7 +15,7 @@ TURN = 30  # Topics or partitions to handle before yielding to other tasks. This
 PARTITION_CHECKS_PER_YIELD = 300
 
 
-class ControllerResult(NamedTuple, Generic[T]):
+class ControllerResult[T](NamedTuple):
     """`records` are appended as one atomic batch and may be empty. `response` is returned once they are durable."""
 
     records: "list[Message]"
@@ -26,7 +26,7 @@ class ControllerResult(NamedTuple, Generic[T]):
 Deciding: TypeAlias = Generator[None, None, ControllerResult[T]]
 
 
-def run_to_completion(deciding: Deciding[T]) -> ControllerResult[T]:
+def run_to_completion[T](deciding: Deciding[T]) -> ControllerResult[T]:
     """Runs the generator to its end without yielding to other tasks, and returns its result."""
     while True:
         try:

@@ -7,7 +7,7 @@ wait for it. Imported only if a linger time is set, because on a single broker a
 from collections.abc import Callable
 from logging import getLogger
 from math import inf
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from pykbroker.broker.coordinator.context import (
     TOO_LARGE,
@@ -25,7 +25,6 @@ from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 
-S = TypeVar("S", bound=Shard)
 # A batch above this size is written without lingering. Half of the default max.message.bytes.
 MAX_BATCH_BYTES: Final = 1 << 19
 MAX_BATCH_OPERATIONS = 500  # maximum operations per batch; writing that many takes a few milliseconds
@@ -33,7 +32,7 @@ MAX_BATCH_OPERATIONS = 500  # maximum operations per batch; writing that many ta
 Frames = list[Any]  # The encoded records of one operation, each as a tuple (key, value, 0).
 
 
-class BatchingContext(CoordinatorContext[S]):
+class BatchingContext[S: Shard](CoordinatorContext[S]):
     """A CoordinatorContext that combines the records of several operations into one append.
 
     It can assign offsets before the append, because it is the partition's only writer.

@@ -7,14 +7,12 @@ Kafka: InterBrokerSendThread, RequestAndCompletionHandler.
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.errors import KafkaError
 
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
-
-E = TypeVar("E")
 
 
 class BrokerRequest(NamedTuple):
@@ -32,7 +30,7 @@ class BrokerRequest(NamedTuple):
     on_failure: Callable[[KafkaError], None]
 
 
-class BrokerQueue(ABC, Generic[E]):
+class BrokerQueue[E](ABC):
     """Base class of the per-broker queues. Calls `on_work` when there may be a request to send."""
 
     def __init__(self) -> None:

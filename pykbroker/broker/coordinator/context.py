@@ -6,7 +6,7 @@ Synchronous and without tasks; `runtime_loop.py` drives it (CoordinatorRuntime.C
 import logging
 from collections import deque
 from collections.abc import Callable, Generator, Iterator
-from typing import Any, Final, Generic, NamedTuple, Protocol, TypeAlias, TypeVar
+from typing import Any, Final, NamedTuple, Protocol, TypeAlias
 
 from pykbroker.broker.coordinator.log_records import EndTransaction, FrameRecord, decode_batches, encode_batch
 from pykbroker.broker.coordinator.partition_writer import PartitionWriter
@@ -21,7 +21,6 @@ from pykbroker.protocol.sentinels import NO_PRODUCER_ID
 
 logger = get_logger(__name__)
 
-S = TypeVar("S", bound=Shard)
 
 LOADING: Final = "loading"
 ACTIVE: Final = "active"
@@ -91,7 +90,7 @@ class Settings(NamedTuple):
     batch_filter: BatchFilter | None = None
 
 
-class CoordinatorContext(Generic[S]):
+class CoordinatorContext[S: Shard]:
     """Holds one partition's shard and its uncommitted operations. `epoch` is the partition's leader epoch.
 
     `computations` holds slow work that the runtime runs in a thread. The runtime passes each result to `computed`.

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from math import inf
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import trio
 
@@ -21,12 +21,10 @@ from pykbroker.protocol.error_codes import ErrorCode
 
 logger = get_logger(__name__)
 
-S = TypeVar("S", bound=Shard)
-T = TypeVar("T")
 _TRIES = 3  # attempts to run an operation in a thread, before write_large runs it on the event loop
 
 
-class CoordinatorRuntime(Generic[S]):
+class CoordinatorRuntime[S: Shard]:
     """Runs operations on shards. An operation yields to other tasks only while it waits for the commit."""
 
     def __init__(
@@ -110,7 +108,7 @@ class CoordinatorRuntime(Generic[S]):
         """Returns the partition's leader epoch. Raises KafkaError NOT_COORDINATOR."""
         return self._context(partition).epoch
 
-    async def write(self, partition: int, operation: Callable[[S], Outcome[T]]) -> T | None:
+    async def write[T](self, partition: int, operation: Callable[[S], Outcome[T]]) -> T | None:
         """Runs an operation and returns its response once its records are committed.
 
         Raises KafkaError, which the caller must map to an error for clients.
@@ -120,7 +118,9 @@ class CoordinatorRuntime(Generic[S]):
             await waiter.wait()
         return outcome.response
 
-    def begin(self, partition: int, operation: Callable[[S], Outcome[T]]) -> "tuple[Outcome[T], Pending[None] | None]":
+    def begin[T](
+        self, partition: int, operation: Callable[[S], Outcome[T]]
+    ) -> "tuple[Outcome[T], Pending[None] | None]":
         """Runs an operation. Returns its outcome and a waiter for the commit, which is None if already committed.
 
         Raises KafkaError, which the caller must map to an error for clients.
@@ -135,7 +135,7 @@ class CoordinatorRuntime(Generic[S]):
                 self._wake()
         return outcome, waiter
 
-    async def write_large(
+    async def write_large[T](
         self, partition: int, operation: Callable[[S], Outcome[T]], basis: Callable[[S], object]
     ) -> T | None:
         """Runs a slow `operation` and encodes its records in a thread. Returns the response once they are committed.
@@ -153,7 +153,7 @@ class CoordinatorRuntime(Generic[S]):
                 return await self.write(partition, lambda _, outcome=outcome: outcome)  # type: ignore[misc]
         return await self.write(partition, operation)
 
-    def _decide(self, shard: S, operation: Callable[[S], Outcome[T]]) -> Outcome[T]:
+    def _decide[T](self, shard: S, operation: Callable[[S], Outcome[T]]) -> Outcome[T]:
         outcome = operation(shard)
         if outcome.records:
             settings = self._settings
@@ -163,7 +163,7 @@ class CoordinatorRuntime(Generic[S]):
                 outcome.encoded, outcome.records = EncodedBatch(outcome.records, batch), []
         return outcome
 
-    def write_all(self, operation: Callable[[S], Outcome[T]]) -> None:
+    def write_all[T](self, operation: Callable[[S], Outcome[T]]) -> None:
         """Runs `operation` on every shard, without waiting for commits. Shards that are loading run it afterwards."""
         for context in list(self._contexts.values()):
             context.write_eventually(operation)

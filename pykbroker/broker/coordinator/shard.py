@@ -1,15 +1,12 @@
 """The interface between the runtime and a shard: records, outcomes and the Shard protocol (CoordinatorResult)."""
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeAlias
 
 from pykbroker.broker.coordinator.timeline import Timeline
 
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
-
-T = TypeVar("T")
-T_contra = TypeVar("T_contra", contravariant=True)
 
 
 class CoordinatorRecord(NamedTuple):
@@ -38,10 +35,10 @@ class Marker(NamedTuple):
     transaction_version: int = 0
 
 
-class Reply(Protocol[T_contra]):
+class Reply[T](Protocol):
     """Receives a response. Implemented by Pending, or by a list in tests."""
 
-    def try_complete(self, value: T_contra) -> bool: ...
+    def try_complete(self, value: T) -> bool: ...
 
 
 Replies: TypeAlias = list[tuple[Reply[Any], Any]]
@@ -73,7 +70,7 @@ class Computation(NamedTuple):
     store: "Callable[[Any], Outcome[Any]]"
 
 
-class Outcome(Generic[T]):
+class Outcome[T]:
     """The result of a coordinator operation: records to write and responses to send.
 
     `records` are appended as one batch, or as several if needed when `atomic` is false. They are then replayed, unless

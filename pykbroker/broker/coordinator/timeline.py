@@ -2,10 +2,7 @@
 
 from collections import deque
 from collections.abc import Callable, ItemsView, Iterator
-from typing import Any, Final, Generic, TypeVar, cast
-
-K = TypeVar("K")
-V = TypeVar("V")
+from typing import Any, Final, cast
 
 _ABSENT: Final = object()
 
@@ -49,7 +46,7 @@ class Timeline:
         return len(self._journal)
 
 
-class TimelineDict(Generic[K, V]):
+class TimelineDict[K, V]:
     """An ordered dict. `[]`, `get` and iteration include uncommitted changes, and `committed_*` exclude them."""
 
     __slots__ = ("_now", "_older", "_timeline", "get")

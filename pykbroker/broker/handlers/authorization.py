@@ -7,7 +7,7 @@ Kafka: AuthHelper.
 
 from collections.abc import Callable, Iterable, Set
 from functools import cache
-from typing import TYPE_CHECKING, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, Protocol
 
 from pykbroker.broker.metadata.image import CLUSTER_NAME
 from pykbroker.broker.pending import in_turns
@@ -19,7 +19,6 @@ from pykbroker.protocol.error_codes import ErrorCode
 if TYPE_CHECKING:
     from pykbroker.broker.security.authorizer import StandardAuthorizer
 
-T = TypeVar("T")
 _DENIALS: Final = {
     ResourceType.TOPIC: (ErrorCode.TOPIC_AUTHORIZATION_FAILED, "Topic authorization failed."),
     ResourceType.GROUP: (ErrorCode.GROUP_AUTHORIZATION_FAILED, "Group authorization failed."),
@@ -113,7 +112,7 @@ def require_acls(node: Guarded, ctx: RequestContext, operation: AclOperation) ->
     return node.authorizer
 
 
-async def split(
+async def split[T](
     node: Guarded,
     ctx: RequestContext,
     operation: AclOperation,

@@ -5,7 +5,7 @@ A forwarding broker has done most of these checks, but a tool with --bootstrap-c
 
 import itertools
 from collections.abc import Container, Iterable, Mapping, Sequence
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from pykbroker.broker.config.releases.removed import Kind, note_settings, version_hint
 from pykbroker.broker.config.types import Definitions
@@ -31,10 +31,7 @@ class ConfigResource(Protocol):
     configs: list[Any]
 
 
-R = TypeVar("R", bound=ConfigResource)
-
-
-def distinct(resources: Iterable[R]) -> tuple[dict[Key, R], list[tuple[Key, KafkaError]]]:
+def distinct[R: ConfigResource](resources: Iterable[R]) -> tuple[dict[Key, R], list[tuple[Key, KafkaError]]]:
     """Returns the resources to alter, and errors for unknown resource types and duplicates."""
     by_key: dict[Key, R] = {}
     repeated: set[Key] = set()
@@ -52,7 +49,7 @@ def distinct(resources: Iterable[R]) -> tuple[dict[Key, R], list[tuple[Key, Kafk
     return by_key, rejected
 
 
-def left_over(resources: Sequence[R], done: Container[int]) -> tuple[list[int], list[R]]:
+def left_over[R: ConfigResource](resources: Sequence[R], done: Container[int]) -> tuple[list[int], list[R]]:
     """Returns (indexes, resources) for the resources that the broker has not handled itself."""
     places = [place for place in range(len(resources)) if place not in done]
     return places, [resources[place] for place in places]
@@ -82,7 +79,7 @@ def note_client_settings(definitions: Definitions, kind: Kind, texts: Mapping[st
         LOG.warning("rejected the config %s=%s of client %s%s", name, value, client, hint, extra=once(kind, name))
 
 
-async def without_denied(
+async def without_denied[R: ConfigResource](
     node: Guarded, ctx: RequestContext, resources: dict[Key, R], rejected: list[tuple[Key, KafkaError]]
 ) -> dict[Key, R]:
     """Returns the resources that the client may alter. Appends the denied resources to `rejected`."""

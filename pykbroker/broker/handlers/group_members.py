@@ -4,7 +4,7 @@ Kafka: handle…GroupHeartbeat and handle…GroupDescribe of KafkaApis.
 """
 
 from collections.abc import Callable, Iterable
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from pykbroker.broker.handlers.authorization import authorized_operations, denied_names, may
 from pykbroker.broker.pending import pause_after
@@ -13,8 +13,6 @@ from pykbroker.broker.services import Services
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
-
-G = TypeVar("G")
 
 HIDDEN_TOPICS_MESSAGE: Final = "The group has described topic(s) that the client is not authorized to describe."
 
@@ -43,7 +41,7 @@ async def has_hidden(broker: Services, ctx: RequestContext, names: Iterable[str]
     return bool(await denied_names(broker, ctx, AclOperation.DESCRIBE, ResourceType.TOPIC, names))
 
 
-async def hide_unauthorized_groups(
+async def hide_unauthorized_groups[G](
     broker: Services, ctx: RequestContext, groups: list[G], topics: Callable[[G], Iterable[str]], hide: Callable[[G], G]
 ) -> list[G]:
     """Returns `groups`. If the client may not describe one of a group's topics, hide(group) replaces that group."""

@@ -4,7 +4,7 @@ import gc
 import threading
 from collections.abc import Iterator, Sequence
 from copy import copy
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from pykbroker.broker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.broker.pending import SLICE, give_way
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
 
 _SAMPLE = 16
 PIECE = 500  # the partitions in each part of a split request; handling them takes a few milliseconds
-T = TypeVar("T")
 
 
 class GcTuning:
@@ -99,7 +98,7 @@ def empty(*collections: list[Any] | dict[Any, Any]) -> None:
                 entries.popitem()
 
 
-def in_pieces(request: T, topics: Sequence[Any]) -> Iterator[T]:
+def in_pieces[T](request: T, topics: Sequence[Any]) -> Iterator[T]:
     """Splits `request` into requests of at most PIECE partitions. A larger topic spans several of them."""
     piece: list[Any] = []
     room = PIECE
@@ -117,7 +116,7 @@ def in_pieces(request: T, topics: Sequence[Any]) -> Iterator[T]:
         yield with_entries(request, topics=piece)
 
 
-def with_entries(message: T, **entries: list[Any]) -> T:
+def with_entries[T](message: T, **entries: list[Any]) -> T:
     """Returns a shallow copy of `message` with the given arrays replaced."""
     changed = copy(message)
     for name, value in entries.items():

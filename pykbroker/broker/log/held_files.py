@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from threading import local
-from typing import TypeVar
 
 from pykbroker import system
 from pykbroker.isolation.kit import get_logger
@@ -22,7 +21,6 @@ _MIN_PAUSE, _MAX_PAUSE = 0.01, 0.1
 _REPORT_INTERVAL_SECONDS = 150.0
 _MAX_REPORTED_FILES = 1000
 
-Result = TypeVar("Result")
 _thread_wait = local()
 _refused: dict[str, float] = {}
 
@@ -69,7 +67,7 @@ def without_waiting() -> AbstractContextManager[None]:
     return _waiting(0)
 
 
-def try_again(call: Callable[[], Result], path: str, error: OSError) -> Result:
+def try_again[Result](call: Callable[[], Result], path: str, error: OSError) -> Result:
     """Retries `call`, which failed with `error`, until `path` is unlocked or the wait times out.
 
     A timeout raises HeldForNow, or HeldTooLong inside waiting_for_held_files(). Any other OSError is re-raised.

@@ -1,13 +1,9 @@
 """A copy-on-write mapping, which lets successive metadata images share their unchanged parts."""
 
 from collections.abc import Mapping
-from typing import Generic, TypeVar
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 
-class CopyOnWrite(Generic[K, V]):
+class CopyOnWrite[K, V]:
     __slots__ = ("_current", "_own")
 
     def __init__(self, base: Mapping[K, V]) -> None:

@@ -9,7 +9,7 @@ import logging
 import types
 from collections.abc import Callable, Coroutine, Generator, Sequence
 from functools import partial
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 import trio
 
@@ -50,7 +50,6 @@ HANDLING: Final = 1
 WAITING: Final = 2
 WRITING: Final = 3
 MUTED: Final = 4
-T = TypeVar("T")
 
 
 FrameParts = tuple[Sequence[Part], int]  # (parts of a response frame including its length prefix, total size)
@@ -458,7 +457,7 @@ class Connection:
             self.close("bug")
 
     @types.coroutine
-    def _await_and_measure(self, work: Coroutine[Any, Any, T]) -> Generator[Any, Any, T]:
+    def _await_and_measure[T](self, work: Coroutine[Any, Any, T]) -> Generator[Any, Any, T]:
         """Awaits `work`, and adds the time that it runs to this connection's usage, for fair scheduling."""
         monotonic = self._shared.clock.monotonic
         sent = None

@@ -16,7 +16,7 @@ A connection is overdue in two cases:
 
 from math import inf, log2
 from operator import attrgetter
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 # The time slices of a pass and of a turn, in seconds. A pass has about 50 µs of overhead, and a client waits for at
 # most two passes.
@@ -67,10 +67,7 @@ class Account:
         self.charge(seconds, now)
 
 
-T = TypeVar("T", bound=Account)
-
-
-class Turns(Generic[T]):
+class Turns[T: Account]:
     """The queue of connections that wait for a turn. For each pass, call begin_pass(), then next() until None."""
 
     __slots__ = ("_began_with_overdue", "_overtaking_since", "_pass_ends", "_pass_is_fresh", "_passes", "_waiting")

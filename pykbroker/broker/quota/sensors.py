@@ -1,7 +1,7 @@
 """Finds the quota that applies to a client. Kafka: ClientQuotaManager.DefaultQuotaCallback, SensorAccess."""
 
 from collections.abc import Callable, Mapping
-from typing import Final, Generic, NamedTuple, Protocol, TypeVar
+from typing import Final, NamedTuple, Protocol
 
 from pykbroker.broker.metadata.image import QuotaEntity
 
@@ -24,10 +24,7 @@ class Meter(Protocol):
     def is_idle(self, limit: float, now: float) -> bool: ...
 
 
-M = TypeVar("M", bound=Meter)
-
-
-class Sensor(Generic[M]):
+class Sensor[M: Meter]:
     """The limit and the combined usage of the clients that share one quota."""
 
     __slots__ = ("limit", "meter")
@@ -37,7 +34,7 @@ class Sensor(Generic[M]):
         self.limit = 0.0
 
 
-class Sensors(Generic[M]):
+class Sensors[M: Meter]:
     """Holds a Sensor (a limit and its usage) for each group of clients that share the quota called `name`.
 
     `make_meter` creates the Rate or TokenBucket of a new sensor.

@@ -1,7 +1,7 @@
 """Writes large appends in a thread when the disk is slow, to keep the event loop responsive. (log/slow_disk.py)"""
 
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 import trio
 
@@ -9,11 +9,10 @@ from pykbroker.broker.log.unified_log import UnifiedLog
 from pykbroker.broker.log.validator import Checked
 from pykbroker.broker.replica.partition import Partition
 
-T = TypeVar("T")
 WRITERS: Final = 8  # writer threads per disk, as many as Kafka has I/O threads
 
 
-async def append_when_written(partition: Partition, checked: Checked, now_ms: int, append: Callable[[], T]) -> T:
+async def append_when_written[T](partition: Partition, checked: Checked, now_ms: int, append: Callable[[], T]) -> T:
     """Calls `append`, which adds the validated batch `checked` to the partition.
 
     On a slow disk, a thread first writes the batch's bytes. Only one such write per partition runs at a time. Raises
@@ -35,7 +34,7 @@ async def append_when_written(partition: Partition, checked: Checked, now_ms: in
             raise log.storage_error(error) from error
 
 
-async def _append(log: UnifiedLog, checked: Checked, leader_epoch: int, now_ms: int, append: Callable[[], T]) -> T:
+async def _append[T](log: UnifiedLog, checked: Checked, leader_epoch: int, now_ms: int, append: Callable[[], T]) -> T:
     ahead = log.write_ahead(checked, leader_epoch, now_ms)
     if ahead is None:
         return append()

@@ -21,7 +21,7 @@ import re
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from pykbroker import system
 from pykbroker.cli.serve.directories import default_directory, shown
@@ -30,7 +30,6 @@ from pykbroker.system.processes import create_private
 from pykbroker.text.advice import Target
 from pykbroker.workbench.project.location import FILE_NAME, find_checkout, folder_in, is_broker_folder
 
-T = TypeVar("T")
 POLL_INTERVAL = 0.01
 DECLARED, LAST_PROJECT, SNAPSHOTS = "declared.json", "last-project.json", "snapshots"
 _UNFINISHED_RESET = "last-reset-unfinished.json"
@@ -142,7 +141,7 @@ class Folder:
                 return dict(json.load(file))
         except FileNotFoundError:
             return {}
-        except (ValueError, TypeError, RecursionError):
+        except ValueError, TypeError, RecursionError:
             raise OSError(errno.EINVAL, "the file is damaged: delete it", self.file(name)) from None
 
     def write(self, name: str, fields: Mapping[str, object]) -> None:
@@ -284,7 +283,7 @@ def find_folder(choice: str | bool = True, notify: Callable[[str], object] = lam
     return Folder(*find_checkout(choice, notify), is_named=choice is not True)
 
 
-def _when_free(action: Callable[[], T]) -> T:
+def _when_free[T](action: Callable[[], T]) -> T:
     """Runs `action`, and repeats it while another process has the file open, which is an obstacle on Windows."""
     deadline = time.monotonic() + _HELD_TIMEOUT
     while True:
@@ -300,7 +299,7 @@ def is_locked(path: str) -> bool:
     """Returns whether another process holds an exclusive lock on the file. Raises OSError."""
     try:
         fd = system.open_file(path, os.O_RDONLY)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
     try:
         return not _try_lock(fd, is_shared=True)
@@ -312,7 +311,7 @@ def _try_lock(fd: int, *, is_shared: bool = False) -> bool:
     """Returns false if another process holds the lock. Raises OSError if the file system has no locks."""
     try:
         system.lock(fd, is_shared=is_shared)
-    except (BlockingIOError, PermissionError):
+    except BlockingIOError, PermissionError:
         return False
     return True
 

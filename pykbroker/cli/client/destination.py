@@ -5,7 +5,7 @@ from abc import ABC, abstractmethod
 from argparse import Namespace
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from pykbroker.cli.client import source, topic_facts
 from pykbroker.cli.client.connection import Kafka, check, describe
@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     from pykbroker.workbench.loading.target_keys import TargetKeys
     from pykbroker.workbench.registry.transfer.calls import Call
 
-T = TypeVar("T")
 _BROKER_DEFAULT = -1
 _AUTO_CREATION = "auto.create.topics.enable"
 _DEFAULTS = {"max.message.bytes": "message.max.bytes", "cleanup.policy": "log.cleanup.policy"}  # the broker's names
@@ -99,7 +98,7 @@ class RemoteTopic(ABC):
             start, end = (list_offsets(self._kafka, [key], at, "read_committed")[key] for at in (timestamp, END))
             polls = self._read(topic, {number: start}, {number: min(end, start + MAX_SEARCHED_RECORDS)})
             return start >= 0 and any((own.timestamp, own.key, own.value) == wanted for poll in polls for own in poll)
-        except (ClientError, Failure):  # the user may only write, and then nothing proves the record's origin
+        except ClientError, Failure:  # the user may only write, and then nothing proves the record's origin
             return False
 
     def _read(self, topic: str, starts: Mapping[int, int], ends: Mapping[int, int]) -> Iterator[Iterable[Record]]:
@@ -111,7 +110,7 @@ class RemoteTopic(ABC):
             while not reader.is_done:
                 yield reader.poll()
 
-    def with_registry(self, function: "Callable[[Call], T]") -> T:
+    def with_registry[T](self, function: "Callable[[Call], T]") -> T:
         from pykbroker.cli.schemas.saved import OptionalRegistry
 
         with closing(OptionalRegistry(self._kafka, self._options)) as registry:

@@ -4,7 +4,7 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from pykbroker.broker.metadata import topic_names
 from pykbroker.cli.client.connection import check
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from pykbroker.protocol.messages.metadata import MetadataResponseTopic
     from pykbroker.workbench.state.counting import Tally
 
-T = TypeVar("T")
 # The limits of counting records. They keep a listing quick on a large or remote cluster.
 _COUNT_BYTES, _COUNT_PARTITIONS, _COUNT_SECONDS = 16 * 2**20, 2_000, 3.0
 _FETCH_BYTES = 2**20  # from one partition in one request
@@ -58,7 +57,7 @@ def is_hidden(topic: Topic) -> bool:
     return topic.is_internal or topic_names.is_hidden(topic.name)
 
 
-def if_available(kafka: Client, attempt: Callable[[], T], subject: str) -> T | None:
+def if_available[T](kafka: Client, attempt: Callable[[], T], subject: str) -> T | None:
     """Returns the result of an optional request, or None if the broker does not support it or rejects it."""
     try:
         return kafka.retry_optional(attempt, subject)

@@ -2,7 +2,6 @@
 
 import os
 from argparse import Action, ArgumentParser, BooleanOptionalAction, Namespace, RawDescriptionHelpFormatter
-from functools import partial
 from typing import Any, NoReturn
 
 from pykbroker.cli.commands import COMPLETING
@@ -12,7 +11,6 @@ from pykbroker.text.escaping import escape_text
 
 _UNKNOWN = "unrecognized arguments: "
 # Marks an argument after "--". No command line can contain this character.
-_POSITIONAL = "\0"
 
 
 class ParserReached(BaseException):
@@ -63,13 +61,6 @@ class Parser(ArgumentParser):
         self._given = arguments
         if COMPLETING in os.environ:  # parse_intermixed_args() would hide the positional arguments from completion
             return self.parse_args(arguments)
-        if "--" in arguments:
-            # In Python 3.11 to 3.13.0, parse_intermixed_args() drops the "--" in the first of its two passes.
-            start = arguments.index("--") + 1
-            arguments = [*arguments[:start], *(_POSITIONAL + word for word in arguments[start:])]
-            for action in self._actions:
-                if not action.option_strings:
-                    action.type = partial(_convert_unmarked, action.type or str)
         return self.parse_intermixed_args(arguments)
 
     def print_help(self, file: Any = None) -> None:
@@ -85,14 +76,10 @@ class Parser(ArgumentParser):
         from pykbroker.broker.config.redaction import redact_text
         from pykbroker.cli.common.hints import about_arguments, about_script_options
 
-        message = escape_text(redact_text(message.replace(_POSITIONAL, "")))
+        message = escape_text(redact_text(message))
         # The value of an unknown option counts as a positional argument, so it can cause any other error.
         hint = about_script_options(self.prog, self._given, self.option_names)
         if hint is None and message.startswith(_UNKNOWN):
             hint = about_arguments(message.removeprefix(_UNKNOWN), self.option_names, self._hints)
         message = f"{message}; {hint}" if hint else message
         self.exit(MISUSED, f"{self.prog.removesuffix(' serve')}: {message} ({self.prog} --help lists all options)\n")
-
-
-def _convert_unmarked(convert: Any, word: str) -> Any:
-    return convert(word.removeprefix(_POSITIONAL))

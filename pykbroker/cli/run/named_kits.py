@@ -5,7 +5,6 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from time import monotonic
-from typing import Generic, TypeVar
 
 from pykbroker.broker.node.shared_server import BrokerFailure
 from pykbroker.cli.run.kits import Kits
@@ -14,12 +13,11 @@ from pykbroker.text.escaping import one_line
 from pykbroker.workbench.admin.local.options import Options
 from pykbroker.workbench.kit_server.fresh_kits import KitTestResult
 
-K = TypeVar("K", bound=Kits)
 _MAX_EVENTS = 1000  # of one name that count as progress, so that a test which creates kits for ever is ended
 
 
 @dataclass
-class Named(Generic[K]):
+class Named[K: Kits]:
     """The kits with one name. `kits` is None if they are not observed. `reports` are those of its failed tests."""
 
     kits: K | None
@@ -28,7 +26,7 @@ class Named(Generic[K]):
     events: int = 0
 
 
-class RunKits(Generic[K]):
+class RunKits[K: Kits]:
     """The observer of one run. `unnamed` observes the run's own broker and the kits without a name.
 
     `observer_for` returns the observer for the kits with a name. `rename` returns the name that they had before.

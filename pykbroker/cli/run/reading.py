@@ -2,17 +2,14 @@
 
 import threading
 from collections.abc import Awaitable, Callable
-from typing import Generic, TypeVar
 
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.workbench.admin.local.cluster import LocalCluster
 from pykbroker.workbench.admin.local.options import Options
 from pykbroker.workbench.kit_server.fresh_kits import KitTestResult
 
-T = TypeVar("T")
 
-
-class KitReader(Generic[T]):
+class KitReader[T]:
     """Calls `read` on the run's own broker, on the kits that are named after tests, and optionally on the others."""
 
     def __init__(self, read: Callable[[LocalCluster], Awaitable[T]], *, with_unnamed: bool) -> None:

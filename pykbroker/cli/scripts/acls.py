@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from enum import IntEnum
 from itertools import product
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.scripts.command import Script, connect, pair
@@ -23,8 +23,6 @@ from pykbroker.protocol.messages.describe_acls import DescribeAclsRequest
 from pykbroker.system import terminal
 from pykbroker.workbench.client import Client
 from pykbroker.workbench.client.errors import check_all
-
-E = TypeVar("E", bound=IntEnum)
 
 _NAMED_RESOURCES = {
     "--topic": ResourceType.TOPIC,
@@ -97,7 +95,7 @@ def main(script: Script) -> None:
                     check_all([result, *result.matching_acls])
 
 
-def _member_of(kind: type[E]) -> Callable[[str], E]:
+def _member_of[E: IntEnum](kind: type[E]) -> Callable[[str], E]:
     """Returns a converter that accepts DescribeConfigs as well as DESCRIBE_CONFIGS."""
     members = {member.name.replace("_", ""): member for member in kind if member.name != "UNKNOWN"}
 

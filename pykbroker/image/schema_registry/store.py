@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import trio
 
@@ -37,7 +37,6 @@ from pykbroker.workbench.registry.store import TailPosition, TopicView
 from pykbroker.workbench.serde.batches import batch_of
 from pykbroker.workbench.serde.record import NewRecord
 
-T = TypeVar("T")
 _MAX_MESSAGE_BYTES: Final = "max.message.bytes"
 _COMPACTED: Final = {CLEANUP_POLICY: "compact"}
 _NOOP: Final = NewRecord(None, b'{"keytype":"NOOP","magic":0}')  # all registries skip this record
@@ -90,7 +89,7 @@ class KafkaStore:
     async def report_hazards(self, hazards: Sequence[SchemaHazard]) -> None:
         log_hazards(hazards)
 
-    async def _run(self, function: Callable[[], T]) -> T:
+    async def _run[T](self, function: Callable[[], T]) -> T:
         if self.outage is not None:
             raise ConnectionError(self.outage)
         try:

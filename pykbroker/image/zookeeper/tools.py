@@ -7,7 +7,6 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
 
 from pykbroker.broker.config.errors import ConfigError
 from pykbroker.image.zookeeper import settings
@@ -22,7 +21,6 @@ from pykbroker.image.zookeeper.link import (
 )
 from pykbroker.system.terminal import standard_input
 
-T = TypeVar("T")
 _SHELL_TIMEOUT_SECONDS = 30.0
 _CONNECTED = "\nWATCHER::\n\nWatchedEvent state:SyncConnected type:None path:null"
 
@@ -63,7 +61,7 @@ def endpoints(connect: str) -> list[str]:
     return [f"{each['protocol']}://{each['host']}:{each['port']}" for listeners in known for each in listeners]
 
 
-def _retry(attempt: Callable[[], T], timeout_s: float) -> T:
+def _retry[T](attempt: Callable[[], T], timeout_s: float) -> T:
     deadline = time.monotonic() + timeout_s
     while True:
         try:

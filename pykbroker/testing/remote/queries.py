@@ -3,12 +3,10 @@
 import os
 from collections.abc import Callable
 from contextlib import closing
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from pykbroker.testing.remote.lease import lease_child
 from pykbroker.workbench.project.location import find_project
-
-T = TypeVar("T")
 
 
 def locate_project(choice: str | bool, *starts: str | None) -> tuple[str | None, list[str]]:
@@ -44,7 +42,7 @@ QUERIES: dict[str, Callable[..., Any]] = {
 }
 
 
-def run_query(query: Callable[..., T], *arguments: str | bool | None, in_child: bool) -> T:
+def run_query[T](query: Callable[..., T], *arguments: str | bool | None, in_child: bool) -> T:
     """Calls one of QUERIES. A child returns a tuple as a list, and logs as this process would."""
     if not in_child:
         return query(*arguments)

@@ -44,7 +44,7 @@ class HeldReports:
         self._log([key for key in list(self._copies) if key[0] is node])
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtestloop(self) -> Generator[None, Any, None]:
+    def pytest_runtestloop(self) -> Generator[None, Any]:
         yield
         self._log(list(self._copies))  # an interrupted controller reads no more reports
 

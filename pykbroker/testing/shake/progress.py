@@ -68,27 +68,27 @@ class WorkerProgress:
         self._running: dict[str, str] = {}  # the names of the tests, by node id
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtest_logstart(self, nodeid: str, location: tuple[str, int | None, str]) -> Generator[None, Any, None]:
+    def pytest_runtest_logstart(self, nodeid: str, location: tuple[str, int | None, str]) -> Generator[None, Any]:
         self._running[nodeid] = location[2]
         yield from self._redrawn()
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> Generator[None, Any, None]:
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> Generator[None, Any]:
         if report.when not in ("setup", "call"):  # the teardown, or the crash of a worker
             self._running.pop(report.nodeid, None)
         yield from self._redrawn()
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtest_logfinish(self) -> Generator[None, Any, None]:
+    def pytest_runtest_logfinish(self) -> Generator[None, Any]:
         yield from self._redrawn()
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtestloop(self) -> Generator[None, Any, None]:
+    def pytest_runtestloop(self) -> Generator[None, Any]:
         yield
         self._running.clear()
         self._line.show("")
 
-    def _redrawn(self) -> Generator[None, Any, None]:
+    def _redrawn(self) -> Generator[None, Any]:
         self._line.show("")
         yield
         if self._running:

@@ -5,7 +5,6 @@ character classes can nest and intersect. Each character class is therefore tran
 character. The library has one kind of case folding for a whole pattern, so the translation lists the other cases.
 """
 
-import inspect
 import math
 import re
 import string
@@ -13,16 +12,12 @@ import sys
 import unicodedata
 from array import array
 from functools import cache
-from typing import Any, Final
+from typing import Final
 
 import regex
 
 # Limits the characters of a translation with its repetitions written out, as the library does when it compiles them.
 _MAX_SIZE: Final = 200_000
-# A compiled pattern can take megabytes. Older releases of the library lack the option, and cache up to 500 patterns.
-_UNCACHED: Final[dict[str, Any]] = (
-    {"cache_pattern": False} if "cache_pattern" in inspect.signature(regex.compile).parameters else {}
-)
 _OVERFLOW: Final = "it is nested too deeply, or a number in it is too large"
 _TERMINATORS: Final = r"\n\r\x85\u2028\u2029"
 _POSIX: Final = {
@@ -112,10 +107,11 @@ def compile_java(pattern: str) -> "regex.Pattern[str]":
     try:
         text = _Translator(pattern).translate(_MAX_SIZE)
         encoding = regex.UNICODE if r"\p{" in text or "(?iu:" in text else regex.ASCII
-        return regex.compile(text, regex.VERSION0 | encoding, **_UNCACHED)
+        # A compiled pattern can take megabytes.
+        return regex.compile(text, regex.VERSION0 | encoding, cache_pattern=False)
     except regex.error as error:
         raise ValueError(error.msg) from None  # type: ignore[attr-defined]  # the stubs lack it
-    except (RecursionError, OverflowError):
+    except RecursionError, OverflowError:
         raise ValueError(_OVERFLOW) from None
 
 
@@ -126,7 +122,7 @@ def compile_large(pattern: str) -> re.Pattern[str]:
         return re.compile(re.sub(r"\\p\{[^}]*\}", lambda match: _ranges(match[0]), text), re.ASCII)
     except (re.error, regex.error) as error:
         raise ValueError(error.msg) from None  # type: ignore[union-attr]  # the stubs lack it
-    except (RecursionError, OverflowError):
+    except RecursionError, OverflowError:
         raise ValueError(_OVERFLOW) from None
 
 

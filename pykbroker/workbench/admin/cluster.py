@@ -50,7 +50,7 @@ class Brokers(ABC):
             raise ValueError(f"there is no broker {number!r}: the ids are {', '.join(map(str, self.ids))}")
         return self.ids if number is None else [number]
 
-    async def call(self, number: int, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def call[**P, T](self, number: int, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Runs the function on one broker. Raises BrokerUnavailable, or what the function raises."""
         if number not in self.ids:
             raise BrokerUnavailable(f"broker {number} runs in another process: use that broker's own HTTP port")
@@ -60,7 +60,7 @@ class Brokers(ABC):
         """Returns the ids of the brokers that are serving."""
         return [number for number, serves in (await self.call_all(is_serving)).items() if serves]
 
-    async def call_any(self, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def call_any[**P, T](self, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Runs the function on the first available broker. It may run twice if a broker stops during the call."""
         for number in self.ids:
             try:
@@ -69,7 +69,7 @@ class Brokers(ABC):
                 continue
         raise BrokerUnavailable(self.none_serving)
 
-    async def call_all(self, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> dict[int, T]:
+    async def call_all[**P, T](self, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> dict[int, T]:
         """Runs the function on all brokers concurrently. Returns the results by id, without unavailable brokers."""
         results: dict[int, T] = {}
         failures: list[Exception] = []
@@ -186,10 +186,10 @@ class Cluster(HasParts, ABC):
         """Returns when all serving brokers have applied the controller's latest metadata."""
 
     @abstractmethod
-    async def within(self, seconds: float, find: Find[T]) -> T | None:
+    async def within[T](self, seconds: float, find: Find[T]) -> T | None:
         """Calls `find` until its result is not None, and returns that result. Gives up after `seconds` real seconds."""
 
-    async def run(self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
+    async def run[T](self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
         """Runs a function for an HTTP client. Calls begin_test() if this is the first operation."""
         if not self.has_test and OPERATIONS.get(function.__name__) is function:
             await self.begin_test()
@@ -201,7 +201,7 @@ class Cluster(HasParts, ABC):
             raise ValueError(f"{purpose} needs a cluster: use KafkaBroker(brokers=3) or the fixture kafka_cluster")
         return controller
 
-    async def wait(
+    async def wait[T](
         self, find: Find[T], missing: Callable[[], NowOrLater[str]], timeout: float, *, waited: float = 0.0
     ) -> T:
         """Returns the first result of `find` that is not None.

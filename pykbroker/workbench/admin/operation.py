@@ -1,10 +1,9 @@
 """The two decorators: `operation` for operations on a cluster, `broker_call` for steps that run inside one broker."""
 
 from collections.abc import Awaitable, Callable
-from typing import Any, NamedTuple, TypeVar, overload
+from typing import Any, NamedTuple, overload
 
 AsyncFunction = Callable[..., Awaitable[Any]]
-F = TypeVar("F", bound=AsyncFunction)
 
 
 class CallOptions(NamedTuple):
@@ -24,9 +23,9 @@ BROKER_CALLS: dict[AsyncFunction, CallOptions] = {}
 
 
 @overload
-def operation(function: F, /) -> F: ...
+def operation[F: AsyncFunction](function: F, /) -> F: ...
 @overload
-def operation(*, public: bool = ...) -> Callable[[F], F]: ...
+def operation[F: AsyncFunction](*, public: bool = ...) -> Callable[[F], F]: ...
 def operation(function: AsyncFunction | None = None, /, *, public: bool = True) -> Any:
     """Publishes `async def name(cluster, ...)` as a method of KafkaBroker and .aio, and as POST /api/NAME.
 
@@ -34,7 +33,7 @@ def operation(function: AsyncFunction | None = None, /, *, public: bool = True) 
     and no route, but pykbroker's own code can call it in a kit's child process.
     """
 
-    def register(function: F) -> F:
+    def register[F: AsyncFunction](function: F) -> F:
         (OPERATIONS if public else INTERNAL_OPERATIONS)[function.__name__] = function
         return function
 
@@ -48,16 +47,16 @@ def is_in_process_only(function: AsyncFunction) -> bool:
 
 
 @overload
-def broker_call(function: F, /) -> F: ...
+def broker_call[F: AsyncFunction](function: F, /) -> F: ...
 @overload
-def broker_call(*, timeout: float = ..., when_stopped: bool = ...) -> Callable[[F], F]: ...
+def broker_call[F: AsyncFunction](*, timeout: float = ..., when_stopped: bool = ...) -> Callable[[F], F]: ...
 def broker_call(function: AsyncFunction | None = None, /, **options: Any) -> Any:
     """Lets `cluster.brokers` run `async def name(local, ...)` on the event loop of one broker.
 
     The arguments and the result must have a JSON form. For the options, see CallOptions.
     """
 
-    def register(function: F) -> F:
+    def register[F: AsyncFunction](function: F) -> F:
         BROKER_CALLS[function] = CallOptions(**options)
         return function
 

@@ -1,9 +1,7 @@
 """State that is created at its first use and lives as long as its owner."""
 
 from collections.abc import Callable
-from typing import Any, Self, TypeVar, cast
-
-T = TypeVar("T")
+from typing import Any, Self, cast
 
 
 class HasParts:
@@ -12,7 +10,7 @@ class HasParts:
     def __init__(self) -> None:
         self.parts: dict[object, Any] = {}
 
-    def part(self, kind: Callable[[Self], T]) -> T:
+    def part[T](self, kind: Callable[[Self], T]) -> T:
         """Returns the one instance of `kind`. The first call creates it as `kind(self)`."""
         if kind not in self.parts:
             self.parts[kind] = kind(self)

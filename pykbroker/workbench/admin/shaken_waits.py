@@ -4,7 +4,6 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from math import inf
-from typing import TypeVar
 
 import trio
 
@@ -14,7 +13,6 @@ from pykbroker.ids import TopicPartition
 from pykbroker.workbench.admin.cluster import Cluster, Find
 from pykbroker.workbench.admin.operation import operation
 
-T = TypeVar("T")
 ELECTION_SECONDS = 2.0
 _POLL_INTERVAL = 0.01
 RECOVERY_SECONDS = 5.0  # the time that clients get to recover after a mishap has ended
@@ -47,7 +45,7 @@ class ShakenWaits:
             self.interrupt_at, self.blocked_since = self._clean_up_until, min(self.blocked_since, began_at)
             raise TimeoutError(self.ending)
 
-    def until_ended(self, find: Find[T]) -> Find[T]:
+    def until_ended[T](self, find: Find[T]) -> Find[T]:
         """Makes a wait raise TimeoutError as soon as the run has ended."""
         began_at = MACHINE.monotonic()
 
@@ -87,7 +85,7 @@ async def extended(cluster: Cluster, timeout: float) -> float:
     return timeout + await extra_wait_seconds(cluster) if timeout > 0 else timeout
 
 
-async def after_election(cluster: Cluster, find: Find[T]) -> T | None:
+async def after_election[T](cluster: Cluster, find: Find[T]) -> T | None:
     """Repeats a read that needs a leader for as long as an election takes, or a mishap."""
     deadline = MACHINE.monotonic() + ELECTION_SECONDS + await extra_wait_seconds(cluster)
     # This polls, because a coordinator does not signal that it has loaded.

@@ -10,7 +10,7 @@ request costs one lookup in Session.untapped.
 
 from collections.abc import Iterable
 from functools import partial
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from pykbroker.broker.dispatch.dispatcher import Dispatcher
 from pykbroker.broker.dispatch.responses import Answer, Later
@@ -20,11 +20,10 @@ from pykbroker.errors import AuthenticationFailed, MalformedFrame
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.workbench.capture.exchange import Arrival, Exchange, read_arrival
 
-E = TypeVar("E", bound=Exchange)
 _EVERY_API = frozenset(map(int, API_TABLE))
 
 
-class Subscriber(Generic[E]):
+class Subscriber[E: Exchange]:
     def capture(self, arrival: Arrival) -> E | None:
         """Returns a copy of the request, or None to skip it. The request has not been handled yet."""
         raise NotImplementedError
@@ -39,7 +38,7 @@ class Subscriber(Generic[E]):
         """Is called when a client's connection has closed."""
 
 
-class Interceptor(Subscriber[E]):
+class Interceptor[E: Exchange](Subscriber[E]):
     """A subscriber that may handle requests in the broker's place. Its capture() must never return None."""
 
     def serve(self, exchange: E, serve: Serve) -> Answer | Later:

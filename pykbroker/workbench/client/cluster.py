@@ -4,7 +4,7 @@ import copy
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from pykbroker.ids import SCRIPTS_CLIENT_ID
 from pykbroker.protocol.apis import API_TABLE
@@ -25,8 +25,6 @@ from pykbroker.workbench.client.errors import (
 )
 from pykbroker.workbench.client.security import Security, choice
 from pykbroker.workbench.client.waits import Waits
-
-T = TypeVar("T")
 
 MAX_BACKOFF_SECONDS = 0.5
 _FIRST_BACKOFF_SECONDS = 0.01
@@ -144,7 +142,7 @@ class Client:
             del self.brokers[node_id]  # the next attempt looks the address up again
             raise
 
-    def retry(self, attempt: Callable[[], T], timeout: float | None = None, *, purpose: str | None = None) -> T:
+    def retry[T](self, attempt: Callable[[], T], timeout: float | None = None, *, purpose: str | None = None) -> T:
         """Calls `attempt` until it raises no retriable error. After `timeout` seconds, raises the last error.
 
         `purpose` says in `waits` what the attempts wait for.
@@ -169,7 +167,7 @@ class Client:
         finally:
             self.waits.end(key)
 
-    def retry_optional(self, attempt: Callable[[], T], subject: str, timeout: float | None = None) -> T:
+    def retry_optional[T](self, attempt: Callable[[], T], subject: str, timeout: float | None = None) -> T:
         """Works like retry(), for a request that a cluster need not support. `subject` names what is requested.
 
         Raises BrokerError if the cluster runs but does not provide it, and ConnectionFailed if a broker is down.

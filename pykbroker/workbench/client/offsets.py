@@ -1,7 +1,7 @@
 """Looks up leaders and offsets, and reads and commits the offsets of groups. All functions raise ClientError."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeAlias
 
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
@@ -9,7 +9,6 @@ from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.workbench.client.cluster import Client
 from pykbroker.workbench.client.errors import BrokerError, ClientError, check, check_all
 
-T = TypeVar("T")
 Offsets: TypeAlias = dict[TopicPartition, int]
 
 START, END = -2, -1  # the ListOffsets timestamps for the earliest and latest offset
@@ -19,7 +18,7 @@ _LAST_SINGLE_GROUP_FETCH = 7  # versions of OffsetFetch
 _LAST_VERSION_WITH_NAMES = 9  # of OffsetFetch and OffsetCommit
 
 
-def by_topic(values: Mapping[TopicPartition, T]) -> Iterable[tuple[str, list[tuple[int, T]]]]:
+def by_topic[T](values: Mapping[TopicPartition, T]) -> Iterable[tuple[str, list[tuple[int, T]]]]:
     """Groups the values as requests do: (topic, [(partition number, value), ...])."""
     topics: dict[str, list[tuple[int, T]]] = {}
     for (topic, number), value in values.items():
@@ -39,7 +38,7 @@ def leaders(client: Client, topics: Iterable[str]) -> dict[TopicPartition, int]:
     return node_ids
 
 
-def by_leader(client: Client, values: Mapping[TopicPartition, T]) -> dict[int, dict[TopicPartition, T]]:
+def by_leader[T](client: Client, values: Mapping[TopicPartition, T]) -> dict[int, dict[TopicPartition, T]]:
     """Groups the values by their partition's leader. Raises a retriable error if a partition has none."""
     known = leaders(client, (topic for topic, _ in values)) if values else {}
     grouped: dict[int, dict[TopicPartition, T]] = {}

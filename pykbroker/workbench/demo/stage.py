@@ -4,7 +4,6 @@ import json
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
-from typing import TypeVar
 from urllib.parse import quote
 
 from pykbroker.cli.client import topic_changes, topic_facts
@@ -18,7 +17,6 @@ from pykbroker.workbench.serde.record import Record
 from pykbroker.workbench.state.model import Partition
 
 ORDERS, PRODUCTS = "orders", "products"
-P = TypeVar("P", bound=Program)
 _LOOK_INTERVAL = 0.2  # seconds
 _SHUTDOWN_TIMEOUT = 3.0
 
@@ -55,7 +53,7 @@ class Stage:
             program.has_ended_by(deadline)
         self.admin.close()
 
-    def run(self, program: P) -> P:
+    def run[P: Program](self, program: P) -> P:
         self.programs[program.name] = program
         program.start()
         return program

@@ -2,14 +2,9 @@
 
 from collections import OrderedDict
 from collections.abc import Iterable, Mapping
-from typing import Generic, TypeVar
-
-C = TypeVar("C")
-K = TypeVar("K")
-V = TypeVar("V")
 
 
-class Recent(OrderedDict[K, V]):
+class Recent[K, V](OrderedDict[K, V]):
     """A dict that keeps only the `max_size` entries that were set most recently."""
 
     def __init__(self, max_size: int = 500) -> None:
@@ -23,7 +18,7 @@ class Recent(OrderedDict[K, V]):
             self.popitem(last=False)
 
 
-class RecentByClient(Generic[C, K, V]):
+class RecentByClient[C, K, V]:
     """A dict for each client. Beyond its limits, it drops the clients that were updated least recently.
 
     Unlike Recent, it needs no work for the entries that an update repeats.

@@ -15,13 +15,12 @@ import re
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from pykbroker import system
 from pykbroker.system.processes import create_private
 from pykbroker.system.runtime import lasting_folder, read_only_folder, runtime_folder
 
-T = TypeVar("T")
 _CARD = ".card"
 _own: "dict[str, Publication]" = {}  # by name. A process cannot test its own locks
 _changing = threading.RLock()  # each kit may publish a file, from its own thread
@@ -129,7 +128,7 @@ def publish_again() -> None:
             publication.write()
 
 
-def read_published(build: Callable[[str, dict[str, Any]], T], suffix: str) -> list[T]:
+def read_published[T](build: Callable[[str, dict[str, Any]], T], suffix: str) -> list[T]:
     """Calls `build` with the lock and fields of each file of this kind, and deletes stale files of any kind.
 
     Raises OSError.
@@ -147,7 +146,7 @@ def read_published(build: Callable[[str, dict[str, Any]], T], suffix: str) -> li
     return list(results.values())
 
 
-def _read_folder(folder: str, build: Callable[[str, dict[str, Any]], T], suffix: str, results: dict[str, T]) -> None:
+def _read_folder[T](folder: str, build: Callable[[str, dict[str, Any]], T], suffix: str, results: dict[str, T]) -> None:
     for file_name in os.listdir(folder):
         if not (match := re.fullmatch(r"([0-9a-f]{16})(?!\.lock|\.tmp)(\.[a-z]+)", file_name)):
             continue

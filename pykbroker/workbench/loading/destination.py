@@ -1,7 +1,7 @@
 """The interface of a load's target topic. cli/client/ implements it with requests, and admin/ inside the brokers."""
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from pykbroker.text import words
 from pykbroker.workbench.loading.limits import Limits
@@ -12,7 +12,6 @@ if TYPE_CHECKING:
     from pykbroker.workbench.loading.target_keys import TargetKeys
     from pykbroker.workbench.registry.transfer.calls import Call
 
-T = TypeVar("T")
 MAX_SEARCHED_RECORDS = 100_000  # by holds(), from the record's timestamp on; a late event comes well after that
 
 
@@ -50,7 +49,7 @@ class Lookups(Protocol):
     def read_keys(self, keys: "TargetKeys") -> None:
         """Gives `keys` the topic's newest records, if it exists. Sets `keys.problem` if they cannot be read."""
 
-    def with_registry(self, function: "Callable[[Call], T]") -> T:
+    def with_registry[T](self, function: "Callable[[Call], T]") -> T:
         """Runs a function that makes REST calls. They raise NoRegistry if there is no registry."""
 
     def holds(self, topic: str, record: NewRecord) -> bool:

@@ -3,7 +3,7 @@
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from pykbroker.events.schemas import SchemaHazard
 from pykbroker.workbench.registry import subjects
@@ -13,7 +13,6 @@ from pykbroker.workbench.registry.errors import Code, RegistryError
 from pykbroker.workbench.registry.records import RegistryRecord, Version
 from pykbroker.workbench.registry.state import State
 
-T = TypeVar("T")
 MAX_BODY_BYTES: Final = 8 * 2**20  # has room for the longest schema, even if every character is escaped
 
 
@@ -61,7 +60,7 @@ class Call(NamedTuple):
             raise RegistryError(Code.BAD_REQUEST, f"Invalid request: {name} must be a whole number")
         return number
 
-    def page(self, items: Iterable[T]) -> list[T]:
+    def page[T](self, items: Iterable[T]) -> list[T]:
         """Applies the parameters `offset` and `limit`."""
         offset, limit = max(self.number("offset", 0), 0), self.number("limit", -1)
         return list(islice(islice(items, offset, None), limit if limit > 0 else None))

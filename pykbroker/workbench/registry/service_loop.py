@@ -12,7 +12,7 @@ import re
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from functools import partial
 from itertools import count
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from urllib.parse import urlencode
 
 import trio
@@ -35,13 +35,11 @@ from pykbroker.workbench.registry.store import (
     StoreUnavailable,
     Tail,
     TailPosition,
-    TargetT,
+    Target,
     TopicView,
 )
 from pykbroker.workbench.serde.record import NewRecord
 
-T = TypeVar("T")
-BatchT = TypeVar("BatchT", bound=Batch)
 _Row = tuple[int, bytes | None, bytes | None, int]  # offset, key, value and timestamp
 LOG = get_logger("pykbroker.registry")
 STORE_TIMEOUT = 10.0  # real seconds that a call waits for a leader of the topic
@@ -72,7 +70,7 @@ class Registry:
     `clock` returns real seconds. `encode` turns records into batches; its iterator numbers the records without a key.
     """
 
-    def __init__(
+    def __init__[TargetT: Target, BatchT: Batch](
         self,
         store: Store[TargetT, BatchT],
         default_level: str = DEFAULT_LEVEL,
@@ -111,7 +109,7 @@ class Registry:
         """Returns the response to a call of the REST API. `body` is JSON data."""
         return await self._execute(method, path, urlencode(query), b"" if body is None else json.dumps(body).encode())
 
-    async def read(self, function: Callable[[State], T]) -> T:
+    async def read[T](self, function: Callable[[State], T]) -> T:
         """Runs `function` on the current state, in a thread. The state does not change meanwhile."""
         return (await self._read(function, self._other_threads))[0]
 
@@ -132,7 +130,7 @@ class Registry:
             except _STORE_ERRORS as error:
                 raise self._store_error("prepare", error) from error
 
-    async def _read(
+    async def _read[T](
         self,
         function: Callable[[State], T],
         threads: trio.CapacityLimiter,

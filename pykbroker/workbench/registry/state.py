@@ -6,7 +6,7 @@ Several threads may read a State concurrently, but none while replay() runs.
 from bisect import bisect_left, insort
 from collections.abc import Iterator, Sequence
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pykbroker.record.schemas_mark import LOSS_KEY
 from pykbroker.workbench.registry import records, subjects
@@ -18,7 +18,6 @@ from pykbroker.workbench.registry.records import Key, RegistryRecord, Version
 from pykbroker.workbench.registry.spellings import Form, SpellingIndex, spelled
 from pykbroker.workbench.schemas.base import Schema
 
-K = TypeVar("K")
 DEFAULT_LEVEL = "BACKWARD"
 Place = tuple[str, int]  # a subject and a version
 Places = dict[Place, None]  # an ordered set
@@ -320,11 +319,11 @@ class State:
         return Registered(version.id, version.content.guid(), version.subject, version.version, schema)
 
 
-def _copied(index: dict[K, Places]) -> dict[K, Places]:
+def _copied[K](index: dict[K, Places]) -> dict[K, Places]:
     return {key: dict(places) for key, places in index.items()}
 
 
-def _unindex(index: dict[K, Places], key: K, place: Place) -> None:
+def _unindex[K](index: dict[K, Places], key: K, place: Place) -> None:
     places = index.get(key, {})
     places.pop(place, None)
     if not places:

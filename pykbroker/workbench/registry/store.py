@@ -1,7 +1,7 @@
 """The interface Store, through which a running registry reads and writes its topic."""
 
 from collections.abc import Sequence
-from typing import NamedTuple, Protocol, Self, TypeVar
+from typing import NamedTuple, Protocol, Self
 
 from pykbroker.events.schemas import SchemaHazard
 
@@ -85,11 +85,7 @@ class Appended(Protocol):
     def log_append_time(self) -> int: ...
 
 
-TargetT = TypeVar("TargetT", bound=Target)
-BatchT_contra = TypeVar("BatchT_contra", bound=Batch, contravariant=True)
-
-
-class Store(Protocol[TargetT, BatchT_contra]):
+class Store[TargetT: Target, BatchT: Batch](Protocol):
     """The topic of a registry, which makes one call at a time. Raises KafkaError, StoreUnavailable or OSError."""
 
     topic: str
@@ -111,7 +107,7 @@ class Store(Protocol[TargetT, BatchT_contra]):
     async def reserved_ids(self) -> dict[str, int]:
         """Returns by context the highest id that the topic has dropped. Raises RegistryError if it must not change."""
 
-    async def send(self, target: TargetT, batch: BatchT_contra) -> Appended:
+    async def send(self, target: TargetT, batch: BatchT) -> Appended:
         """Writes a batch with acks=all."""
 
     async def report_hazards(self, hazards: Sequence[SchemaHazard]) -> None:

@@ -2,7 +2,6 @@
 
 from collections.abc import Collection, Generator, Hashable, Sequence
 from dataclasses import dataclass, field
-from typing import Generic
 
 from pykbroker.text.words import count
 from pykbroker.workbench.project.service import Service
@@ -15,7 +14,7 @@ from pykbroker.workbench.shake.runs.plan import ALL_LEFT_OUT, NO_CLIENT, MishapP
 from pykbroker.workbench.shake.runs.steps import Abandoned, Step
 from pykbroker.workbench.shake.runs.table import Fact, Row, Ruling, decide
 from pykbroker.workbench.shake.runs.target import name_of, with_broker
-from pykbroker.workbench.shake.runs.verdict import Level, Origin, R, ShakeFinding, Verdict, why_not_reached
+from pykbroker.workbench.shake.runs.verdict import Level, Origin, Result, ShakeFinding, Verdict, why_not_reached
 
 FAILURES_NEEDED = 3
 
@@ -33,7 +32,7 @@ class Judging:
         return wording.LOSS_CHECK if self.is_loss_check else wording.SHAKING
 
 
-def judge(
+def judge[R: Result](
     plans: Sequence[MishapPlan],
     clean: R,
     test: str,
@@ -52,7 +51,7 @@ def judge(
     return _Trial(clean, test, judging, verdict or Verdict(), own_clients).steps(plans)
 
 
-def judge_replay(text: str, run: R, service: Service | None, *, is_strict: bool) -> Verdict[R]:
+def judge_replay[R: Result](text: str, run: R, service: Service | None, *, is_strict: bool) -> Verdict[R]:
     """Judges the only run of a replay. A failed test is a failure, whatever the declaration allows."""
     if not ((state := run.state) and state.reached):
         return Verdict(not_shaken=why_not_reached(state))
@@ -66,14 +65,14 @@ def judge_replay(text: str, run: R, service: Service | None, *, is_strict: bool)
     return verdict
 
 
-def _list_if_excused(verdict: Verdict[R], row: Row, text: str, run: R, state: MishapState) -> None:
+def _list_if_excused[R: Result](verdict: Verdict[R], row: Row, text: str, run: R, state: MishapState) -> None:
     if row.ruling is Ruling.DOUBT:
         verdict.doubts.append(wording.doubted(text, run, state, row.reason))
     elif row.ruling is Ruling.ALLOWED:
         verdict.allowed.append(wording.allowed(text, run, state, row.reason))
 
 
-class _Trial(Generic[R]):
+class _Trial[R: Result]:
     def __init__(self, clean: R, test: str, judging: Judging, verdict: Verdict[R], own: Collection[str]) -> None:
         self._clean, self._test, self._judging, self._verdict = clean, test, judging, verdict
         self._warning: Level = "failure" if judging.is_strict else "warning"
@@ -128,7 +127,7 @@ class _Trial(Generic[R]):
         self._verdict.runs += 1
         return (yield Step(mishap, progress, broker))
 
-    def _try(self, broker: int, named: str, numbered: str, place: str) -> Generator[Step, R, None]:
+    def _try(self, broker: int, named: str, numbered: str, place: str) -> Generator[Step, R]:
         mishap = numbered if self._has_random_names else named
         result = yield from self._run(mishap, f"{place} {with_broker(mishap, broker)}", broker)
         if mishap != numbered and result.state and result.state.is_name_unused and not result.state.reached:
@@ -179,7 +178,7 @@ class _Trial(Generic[R]):
             new = [each for key, each in damage.items() if key not in self._warnings]
             self._warn(list(damage), text, wording.damaged(new, state), result)
 
-    def _confirm(self, mishap: str, broker: int, result: R, place: str) -> Generator[Step, R, None]:
+    def _confirm(self, mishap: str, broker: int, result: R, place: str) -> Generator[Step, R]:
         """Repeats a run that has failed, and adds a finding or says why the test is unstable."""
         verdict, text, failures, origin, first = self._verdict, with_broker(mishap, broker), 0, None, result
         while (state := result.state) and state.reached and self._needs_proof(result):
@@ -244,7 +243,7 @@ class _Trial(Generic[R]):
         return [each for each in result.damage if each.kind != NOT_CHECKED]
 
 
-def _cause_of(result: R) -> Hashable | None:
+def _cause_of[R: Result](result: R) -> Hashable | None:
     """Returns what two failures must share to be explained only once. One assertion can fail for many reasons."""
     if (state := result.state) is None:
         return None

@@ -1,7 +1,7 @@
 """The Cluster of `--brokers N`, where each broker is a separate process."""
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import trio
 
@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from pykbroker.broker.controller.controller import Controller
     from pykbroker.workbench.supervisor.supervisor_loop import SupervisorLoop
 
-T = TypeVar("T")
 # In seconds. A wait polls often at first, and then less often.
 FIRST_POLL_INTERVAL, MAX_POLL_INTERVAL = 0.005, 0.1
 SPREAD_TIMEOUT = 10.0
@@ -77,7 +76,7 @@ class SupervisedCluster(Cluster):
     def controller(self) -> "Controller":
         return self._supervisor.controller
 
-    async def run(self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
+    async def run[T](self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
         if is_in_process_only(function):
             raise NotImplementedError(
                 f"{function.__name__} does not work with --brokers, where each broker is a process: "
@@ -147,7 +146,7 @@ class SupervisedCluster(Cluster):
 
         await self.wait(is_spread, lambda: "a broker has not received the latest metadata", SPREAD_TIMEOUT)
 
-    async def within(self, seconds: float, find: Find[T]) -> T | None:
+    async def within[T](self, seconds: float, find: Find[T]) -> T | None:
         deadline, interval = trio.current_time() + seconds, FIRST_POLL_INTERVAL
         while (result := await find()) is None and trio.current_time() < deadline:
             await trio.sleep_until(min(trio.current_time() + interval, deadline))

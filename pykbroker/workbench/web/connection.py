@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
 from http import HTTPStatus
 from time import monotonic
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 import h11
 import trio
@@ -13,7 +13,6 @@ import trio
 from pykbroker.broker.pending import NowOrLater, eventually
 from pykbroker.workbench.web.messages import MAX_SAVED_TOPIC_BYTES, STREAM, STREAM_COMMENT, HttpError, Request, Response
 
-T = TypeVar("T")
 MAX_BODY_BYTES = 16 * 2**20
 TRANSFER_TIMEOUT = 60.0  # seconds to receive a whole request, or to send a response or one chunk of a stream
 _LINGER = 2.0
@@ -196,7 +195,7 @@ class Connection:
             left = left[await _before(deadline, self._socket.send, left) :]
 
 
-async def _before(deadline: float, step: Callable[[Any], Awaitable[T]], argument: object) -> T:
+async def _before[T](deadline: float, step: Callable[[Any], Awaitable[T]], argument: object) -> T:
     """Runs `step(argument)`, or raises TimeoutError at `deadline`.
 
     Uses real time, as tests can advance Trio's clock.

@@ -21,7 +21,7 @@ class Response(NamedTuple):
     """An HTTP response. If `body` is a generator, its chunks are streamed until it ends or the client disconnects."""
 
     status: int
-    body: bytes | AsyncGenerator[bytes, None]
+    body: bytes | AsyncGenerator[bytes]
     content_type: str = JSON
     headers: Headers = ()
 

@@ -3,15 +3,15 @@ import pytest
 from tools.publish import ReleaseError, files
 from tools.publish.__main__ import main
 
-LINUX = "pykbroker-1.2.3-cp311-abi3-manylinux1_x86_64.manylinux_2_34_x86_64.manylinux_2_5_x86_64.whl"
-MAC = "pykbroker-1.2.3-cp311-abi3-macosx_11_0_universal2.whl"
+LINUX = "pykbroker-1.2.3-cp314-abi3-manylinux1_x86_64.manylinux_2_34_x86_64.manylinux_2_5_x86_64.whl"
+MAC = "pykbroker-1.2.3-cp314-abi3-macosx_11_0_universal2.whl"
 NAMES = [
     "pykbroker-1.2.3.tar.gz",
     "pykbroker-1.2.3-py3-none-any.whl",
     LINUX,
-    "pykbroker-1.2.3-cp311-abi3-manylinux2014_aarch64.manylinux_2_17_aarch64.whl",
+    "pykbroker-1.2.3-cp314-abi3-manylinux2014_aarch64.manylinux_2_17_aarch64.whl",
     MAC,
-    "pykbroker-1.2.3-cp311-abi3-win_amd64.whl",
+    "pykbroker-1.2.3-cp314-abi3-win_amd64.whl",
 ]
 
 
@@ -36,11 +36,11 @@ def test_each_file_is_required(missing):
     [
         (None, "pykbroker-1.2.3-cp313-cp313-manylinux_2_17_x86_64.whl", "is not part of a release"),
         (None, "pykbroker-1.2.2.tar.gz", "is not part of a release"),
-        (None, "pykbroker-1.2.3-cp311-abi3-manylinux_2_17_x86_64.whl", "found 2"),
-        (MAC, "pykbroker-1.2.3-cp311-abi3-macosx_26_0_universal2.whl", "is not part of a release"),
-        (MAC, "pykbroker-1.2.3-cp311-abi3-macosx_11_0_arm64.whl", "is not part of a release"),
-        (LINUX, "pykbroker-1.2.3-cp311-abi3-linux_x86_64.whl", "is not part of a release"),
-        (LINUX, "pykbroker-1.2.3-cp311-abi3-manylinux_2_34_x86_64.whl", "needs a glibc newer than 2.28"),
+        (None, "pykbroker-1.2.3-cp314-abi3-manylinux_2_17_x86_64.whl", "found 2"),
+        (MAC, "pykbroker-1.2.3-cp314-abi3-macosx_26_0_universal2.whl", "is not part of a release"),
+        (MAC, "pykbroker-1.2.3-cp314-abi3-macosx_11_0_arm64.whl", "is not part of a release"),
+        (LINUX, "pykbroker-1.2.3-cp314-abi3-linux_x86_64.whl", "is not part of a release"),
+        (LINUX, "pykbroker-1.2.3-cp314-abi3-manylinux_2_34_x86_64.whl", "needs a glibc newer than 2.28"),
     ],
 )
 def test_any_other_file_is_rejected(replaced, added, problem):

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from pykbroker.broker.coordinator.context import Settings
 from pykbroker.broker.coordinator.errors import client_error, error_for_client
@@ -57,8 +57,6 @@ if TYPE_CHECKING:
     from pykbroker.protocol.messages.sync_group import SyncGroupRequest, SyncGroupResponse
     from pykbroker.protocol.messages.txn_offset_commit import TxnOffsetCommitRequest, TxnOffsetCommitResponse
 
-T = TypeVar("T")
-U = TypeVar("U")
 
 MANY_TOPICS: Final = 100
 MANY_SUBTOPOLOGIES: Final = 20
@@ -150,14 +148,14 @@ class GroupCoordinatorService:
             self._partitions = self._offsets_partitions()
         return partition_for_id(group_id, self._partitions or self._config.offsets_topic_num_partitions)
 
-    async def _write(self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]") -> T | None:
+    async def _write[T](self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]") -> T | None:
         """Runs an operation on the group's shard. Inlines runtime.write, to save a coroutine on this hot path."""
         outcome, waiter = self.runtime.begin(self.partition_for(group_id), operation)
         if waiter is not None:
             await waiter.wait()
         return outcome.response
 
-    def _run_and_respond(
+    def _run_and_respond[T](
         self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]", rejected: Callable[[int], T]
     ) -> "NowOrLater[T]":
         """Runs an operation on the group's shard, and returns the response synchronously if possible.
@@ -466,7 +464,7 @@ class GroupCoordinatorService:
 
         return await self.describe_each(group_ids, lambda shard: shard.describe_streams_group, DescribedGroup)
 
-    async def describe_each(
+    async def describe_each[T](
         self,
         group_ids: Iterable[str],
         method: "Callable[[GroupShard], Callable[[str], T]]",
@@ -563,13 +561,13 @@ def _deletion(group_ids: list[str]) -> "Callable[[GroupShard], Outcome[list[Dele
     return lambda shard: shard.delete_groups(group_ids)
 
 
-def _present(response: T | None) -> T:
+def _present[T](response: T | None) -> T:
     if response is None:
         raise RuntimeError("an operation of the group coordinator gave no response")
     return response
 
 
-async def _when_committed(waiter: Pending[None], response: T, rejected: Callable[[int], U]) -> T | U:
+async def _when_committed[T, U](waiter: Pending[None], response: T, rejected: Callable[[int], U]) -> T | U:
     try:
         await waiter.wait()
     except KafkaError as error:

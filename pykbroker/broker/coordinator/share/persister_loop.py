@@ -1,7 +1,7 @@
 """Retries share coordinator requests, and creates `__share_group_state` if needed (DefaultStatePersister)."""
 
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import trio
 
@@ -31,8 +31,6 @@ if TYPE_CHECKING:
         WriteShareGroupStateResponse,
     )
 
-Request = TypeVar("Request")
-Response = TypeVar("Response")
 
 _RETRIABLE_ERRORS: Final = frozenset(
     (ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.NOT_COORDINATOR)
@@ -76,7 +74,9 @@ class StatePersister:
     async def read_summary(self, request: "ReadShareGroupStateSummaryRequest") -> "ReadShareGroupStateSummaryResponse":
         return await self._call_with_retries(self._coordinator.read_summary, request)
 
-    async def _call_with_retries(self, method: Callable[[Request], Awaitable[Response]], request: Request) -> Response:
+    async def _call_with_retries[Request, Response](
+        self, method: Callable[[Request], Awaitable[Response]], request: Request
+    ) -> Response:
         backoff = FIRST_BACKOFF_SECONDS
         response = await self._call_once(method, request)
         for _ in range(ATTEMPTS - 1):
@@ -89,7 +89,9 @@ class StatePersister:
             _replace(response, again)
         return response
 
-    async def _call_once(self, method: Callable[[Request], Awaitable[Response]], request: Request) -> Response:
+    async def _call_once[Request, Response](
+        self, method: Callable[[Request], Awaitable[Response]], request: Request
+    ) -> Response:
         if not self._topic.exists:
             await self._topic.create()
         return await method(request)

@@ -5,7 +5,7 @@ Each share partition in a request is handled separately and has its own error co
 
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from pykbroker.broker.coordinator.context import Settings
 from pykbroker.broker.coordinator.errors import client_error
@@ -52,9 +52,6 @@ if TYPE_CHECKING:
 
 logger = get_logger(__name__)
 
-T = TypeVar("T")
-P = TypeVar("P", bound="PartitionEntry")
-R = TypeVar("R")
 
 _ELSEWHERE: Final = frozenset((ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.NOT_COORDINATOR))
 _MESSAGES: Final[dict[int, str]] = {
@@ -78,7 +75,7 @@ class PartitionEntry(Protocol):
     partition: int
 
 
-class TopicEntry(Protocol[P]):
+class TopicEntry[P: "PartitionEntry"](Protocol):
     """A topic and its partitions in any share state request."""
 
     topic_id: "Uuid"
@@ -277,7 +274,7 @@ class ShareCoordinatorService:
 
     # -- one request, many share partitions
 
-    async def _each(
+    async def _each[P: "PartitionEntry", T, R](
         self,
         action: str,
         group_id: str,
@@ -312,7 +309,7 @@ class ShareCoordinatorService:
             results.append((topic_id, outcomes))
         return results
 
-    def _begin(
+    def _begin[P: "PartitionEntry", T, R](
         self,
         action: str,
         key: SharePartitionKey,

@@ -1,7 +1,7 @@
 """Routes each partition of a share state request to its local or remote coordinator (PersisterStateManager)."""
 
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from pykbroker.broker.coordinator.share.persister import Persister
 from pykbroker.broker.coordinator.share.share_partition_key import SharePartitionKey
@@ -36,7 +36,6 @@ if TYPE_CHECKING:
 
 logger = get_logger(__name__)
 
-R = TypeVar("R")
 Method = Callable[[Any], Awaitable[Any]]
 
 
@@ -86,7 +85,7 @@ class ShareStateRouter:
     async def read_summary(self, request: "ReadShareGroupStateSummaryRequest") -> "ReadShareGroupStateSummaryResponse":
         return await self._route(self._local.read_summary, request)
 
-    async def _route(self, method: Callable[[Any], Awaitable[R]], request: Any) -> R:
+    async def _route[R](self, method: Callable[[Any], Awaitable[R]], request: Any) -> R:
         requested: list[tuple[Uuid, Any, Pending[Answer]]] = []
         local: dict[Uuid, list[Any]] = {}
         count = 0

@@ -1,7 +1,7 @@
 """Routes transaction requests to the shard of their transactional id, and handles errors common to all APIs."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from pykbroker.broker.coordinator.context import Settings
 from pykbroker.broker.coordinator.errors import error_for_client
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from pykbroker.clock import Clock
     from pykbroker.ids import Uuid
 
-T = TypeVar("T")
 
 NO_COMPRESSION: Final = 0
 COMMIT_TIMEOUT: Final = 5.0
@@ -287,7 +286,7 @@ class TransactionCoordinatorService:
         """Returns the metadata of every transactional id that this broker coordinates."""
         return [metadata for shard in self.runtime.shards() for metadata in shard.committed()]
 
-    async def _write(self, transactional_id: str, operation: "Callable[[TransactionShard], Outcome[T]]") -> T | None:
+    async def _write[T](self, transactional_id: str, operation: "Callable[[TransactionShard], Outcome[T]]") -> T | None:
         self._check_recovered()
         while True:
             try:

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TypeVar
 
 from pykbroker.broker.coordinator.group.assignor.java_order import grown_table, java_order, string_hash
 from pykbroker.broker.metadata.image import QuotaEntity
@@ -19,8 +18,6 @@ from pykbroker.protocol.messages.describe_client_quotas import (
     EntryData,
     ValueData,
 )
-
-T = TypeVar("T")
 
 CLUSTER_OPERATION = "DESCRIBE_CONFIGS"
 
@@ -49,7 +46,7 @@ def _response(
     return DescribeClientQuotasResponse(entries=entries)
 
 
-def _in_kafka_order(keys: list[T], hash_of: Callable[[T], int]) -> list[T]:
+def _in_kafka_order[T](keys: list[T], hash_of: Callable[[T], int]) -> list[T]:
     """Returns the order of a HashMap that was copied into the smallest table that holds it.
 
     Within a bucket, Kafka's order also depends on earlier changes, which is not emulated.

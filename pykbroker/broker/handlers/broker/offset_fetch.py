@@ -2,7 +2,6 @@
 
 from functools import partial
 from operator import attrgetter
-from typing import TypeVar
 
 from pykbroker.broker.coordinator.group.member_history import note_offset_fetch
 from pykbroker.broker.coordinator.group.offset.offset_and_metadata import INVALID_OFFSET
@@ -29,7 +28,6 @@ from pykbroker.protocol.messages.offset_fetch import (
 )
 
 NEEDS = ("coordinator.services_loop",)
-T = TypeVar("T", OffsetFetchRequestTopics, OffsetFetchResponseTopics)
 # Limits the response size: a partition takes 4 bytes in the request but about 20 times as much in the response.
 MAX_PARTITIONS = 200_000
 FIRST_VERSION_WITH_TOP_LEVEL_ERROR = 2
@@ -108,7 +106,9 @@ async def _fetch(
     return response
 
 
-async def _split(broker: Services, ctx: RequestContext, topics: list[T]) -> tuple[list[T], list[T]]:
+async def _split[T: (OffsetFetchRequestTopics, OffsetFetchResponseTopics)](
+    broker: Services, ctx: RequestContext, topics: list[T]
+) -> tuple[list[T], list[T]]:
     """Splits the topics into those that the client may describe and those that it may not."""
     return await split(broker, ctx, AclOperation.DESCRIBE, ResourceType.TOPIC, topics, attrgetter("name"))
 

@@ -31,7 +31,7 @@ MEGABYTE = 1024 * 1024
 MAX_OFFSET_MAP_BYTES = 2**31 - 1
 
 # A generator that yields jobs and is sent their results.
-Steps = Generator[Callable[[], Any], Any, None]
+Steps = Generator[Callable[[], Any], Any]
 
 
 class CleanerConfig(Protocol):

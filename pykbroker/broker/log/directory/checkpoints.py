@@ -1,7 +1,6 @@
 """Kafka's text checkpoints: a version, a count, and one entry a line. (CheckpointFile, OffsetCheckpointFile)"""
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import TypeVar
 
 from pykbroker.broker.log.files import Files
 from pykbroker.ids import TopicPartition
@@ -13,7 +12,6 @@ CLEANER_OFFSET = "cleaner-offset-checkpoint"
 LOST_LOGS = "lost-logs-checkpoint"  # Kafka ignores this file
 
 _VERSION = 0
-Entry = TypeVar("Entry")
 
 
 class CorruptCheckpoint(Exception):
@@ -31,7 +29,7 @@ def checkpoint_text(lines: Iterable[str]) -> bytes:
     return "".join(f"{line}\n" for line in [str(_VERSION), str(len(listed)), *listed]).encode()
 
 
-def read_entries(files: Files, path: str, parse: Callable[[str], Entry]) -> list[Entry]:
+def read_entries[Entry](files: Files, path: str, parse: Callable[[str], Entry]) -> list[Entry]:
     """Returns the parsed entries, or [] if the file is missing or empty. Raises CorruptCheckpoint."""
     try:
         text = files.read_bytes(path).decode("utf-8", "replace")

@@ -3,7 +3,7 @@
 import json
 import re
 from collections.abc import Callable
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from pykbroker.broker.log.directory.log_dir import (
     META_PROPERTIES,
@@ -14,7 +14,6 @@ from pykbroker.broker.log.directory.log_dir import (
 from pykbroker.broker.log.inspection.report import Flaw
 from pykbroker.ids import TopicPartition, Uuid
 
-Value = TypeVar("Value")
 _NUMBER = re.compile(rb"-?[0-9]{1,19}")
 _TOPIC = re.compile(rb"[a-zA-Z0-9._-]{1,249}")
 
@@ -55,7 +54,7 @@ def lines_of(data: bytes) -> list[Line]:
     return lines
 
 
-def read_checkpoint(data: bytes, parse: Callable[[Line], Value]) -> list[Value]:
+def read_checkpoint[Value](data: bytes, parse: Callable[[Line], Value]) -> list[Value]:
     """Parses a checkpoint file. As in Kafka, an empty file has no entries. Raises FlawedFile."""
     lines = lines_of(data)
     if not lines:

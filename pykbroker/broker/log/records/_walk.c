@@ -3,7 +3,7 @@
  * walk.py is the reference and the fallback. walk_step() must accept exactly the records that its _walk_step() accepts.
  * The bytes come from the network, so take() is the only function that may advance through them.
  */
-#define Py_LIMITED_API 0x030B0000
+#define Py_LIMITED_API 0x030E0000
 #include <Python.h>
 
 #include <stdbool.h>

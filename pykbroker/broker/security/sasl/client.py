@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from pykbroker.broker.security.sasl.jaas import LoginModule
 
 # A generator that yields each SASL message to send, and receives the server's response.
-Steps: TypeAlias = "Generator[bytes, bytes, None]"
+Steps: TypeAlias = "Generator[bytes, bytes]"
 _MAX_ITERATIONS: Final = 1_000_000  # limits the CPU time that a server's SCRAM iteration count can cost
 
 

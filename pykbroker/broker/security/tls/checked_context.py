@@ -2,7 +2,6 @@
 
 import datetime
 import ssl
-import sys
 from typing import cast
 
 from pykbroker.broker.security.tls.trust import PeerRules
@@ -37,17 +36,9 @@ def _check_peer(connection: ssl.SSLObject | ssl.SSLSocket) -> None:
     if own is None or context.verify_mode == ssl.CERT_NONE:
         return
     try:
-        context.rules.check(own, _verified_chain(connection), datetime.datetime.now(datetime.UTC))
+        context.rules.check(own, connection.get_verified_chain(), datetime.datetime.now(datetime.UTC))
     except ValueError as reason:
         error = ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, f"certificate verify failed: {reason}")
         error.library, error.reason, error.verify_message = "SSL", "CERTIFICATE_VERIFY_FAILED", str(reason)
         error.verify_code = 50  # X509_V_ERR_APPLICATION_VERIFICATION
         raise error from None
-
-
-def _verified_chain(connection: ssl.SSLObject | ssl.SSLSocket) -> list[bytes]:
-    if sys.version_info >= (3, 13):
-        return connection.get_verified_chain()
-    # Before Python 3.13, this method exists only on the private _sslobj.
-    chain = connection._sslobj.get_verified_chain()  # type: ignore[union-attr]
-    return [ssl.PEM_cert_to_DER_cert(certificate.public_bytes()) for certificate in chain or ()]

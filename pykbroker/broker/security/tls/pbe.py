@@ -4,14 +4,12 @@ import hashlib
 import hmac
 import secrets
 from collections.abc import Iterator
-from typing import Final, TypeVar
+from typing import Final
 
 from cryptography.hazmat.primitives.ciphers import BlockCipherAlgorithm, Cipher, algorithms, modes
 from cryptography.hazmat.primitives.padding import PKCS7
 
 from pykbroker.broker.security.tls import der, rc2
-
-_T = TypeVar("_T")
 
 MAX_ITERATIONS: Final = 5_000_000  # the same limit on key derivation iterations as in Java
 _PBKDF2: Final = "1.2.840.113549.1.5.12"
@@ -115,7 +113,7 @@ def _keys(identifier: der.Element, password: str) -> Iterator[tuple[str, bytes, 
         yield cipher, _derive(*inputs, _KEY, size), _derive(*inputs, _IV, 8)
 
 
-def _known(table: dict[str, _T], oid: str) -> _T:
+def _known[T](table: dict[str, T], oid: str) -> T:
     if oid not in table:
         raise Unsupported(f"it is protected with the unsupported algorithm {oid}")
     return table[oid]

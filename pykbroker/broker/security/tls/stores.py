@@ -9,7 +9,7 @@ import contextlib
 import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache, partial
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import (
@@ -36,7 +36,6 @@ if TYPE_CHECKING:
 LOG = get_logger(__name__)
 # Loading an RSA key tests its primes, which is slow, and each listener loads the same key.
 _load_pem, _load_der = lru_cache(8)(load_pem_private_key), lru_cache(8)(load_der_private_key)
-_T = TypeVar("_T")
 
 _CERTIFICATE = r"(?s)-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----(.*?)-----END [A-Z0-9 ]*CERTIFICATE-----"
 _PRIVATE_KEY = r"(?s)(-----BEGIN [A-Z ]*PRIVATE KEY-----)(.*?)(-----END [A-Z ]*PRIVATE KEY-----)"
@@ -98,7 +97,7 @@ def trusted_certificates(config: "ListenerConfig", *, for_clients: bool = False)
     return _unlock(partial(read_trust_store, setting, path, kind, for_clients=for_clients), password)
 
 
-def _unlock(read: Callable[..., _T], *passwords: str | None) -> _T:
+def _unlock[T](read: Callable[..., T], *passwords: str | None) -> T:
     """Returns read(*passwords). If that fails, tries the passwords with each backslash doubled. Raises ConfigError.
 
     Two backslashes in a KAFKA_* variable are read as one, as in Kafka's image, but they may be meant literally.

@@ -3,7 +3,6 @@
 import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import TypeVar
 
 from pykbroker.cli.client.clone.notes import Kind
 from pykbroker.cli.client.connection import is_denial
@@ -11,15 +10,12 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.workbench.client import Client, ClientError, topic_watch
 from pykbroker.workbench.client.errors import BrokerError
 
-K = TypeVar("K")
-V = TypeVar("V")
-
 
 class _Incomplete(ClientError):
     is_retriable = True
 
 
-def ask_each(
+def ask_each[K, V](
     kafka: Client, keys: Iterable[K], ask: Callable[[list[K]], Iterable[tuple[K, V | ClientError]]], timeout: float
 ) -> tuple[dict[K, V], dict[K, ClientError]]:
     """Returns the results, and the last error of each key that has none after `timeout` seconds.

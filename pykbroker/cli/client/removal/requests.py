@@ -4,7 +4,7 @@ A broker that is not ready serves only the APIs that node/client_gate.py lists f
 """
 
 from collections.abc import Collection, Iterator, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from pykbroker.broker.controller.election.longest_log.election import LogEnd
 from pykbroker.broker.controller.election.longest_log.survey import FETCH_VERSION, LIST_OFFSETS_VERSION, Survey
@@ -30,7 +30,6 @@ from pykbroker.workbench.client import Client, admin
 from pykbroker.workbench.client.errors import ConnectionFailed, NoResponse, check, check_all
 from pykbroker.workbench.client.offsets import by_topic, entries_of
 
-T = TypeVar("T")
 _MAX_PARTITIONS = 1000  # in one request, because the controller limits the records that it writes at a time
 _LISTS_FENCED_BROKERS = 2  # the version of DescribeCluster
 # The next plan shows whether the partition has a leader.
@@ -173,7 +172,7 @@ def elect_uncleanly(client: Client, partitions: Collection[TopicPartition]) -> N
             check_all(each for each in topic.partition_result if each.error_code not in _ELECTION_OUTCOMES)
 
 
-def _in_parts(values: Mapping[TopicPartition, T]) -> Iterator[dict[TopicPartition, T]]:
+def _in_parts[T](values: Mapping[TopicPartition, T]) -> Iterator[dict[TopicPartition, T]]:
     items = list(values.items())
     return (dict(items[start : start + _MAX_PARTITIONS]) for start in range(0, len(items), _MAX_PARTITIONS))
 

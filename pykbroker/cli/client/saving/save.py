@@ -64,7 +64,7 @@ def run(kafka: Kafka, options: Namespace) -> None:
     has_registry, uses = not options.no_schemas and _has_registry(kafka, options), Uses()
     schemas: list[SavedSchema] = []
 
-    def polls(uses: Uses | None) -> Generator[list[Record], None, None]:
+    def polls(uses: Uses | None) -> Generator[list[Record]]:
         with (
             closing(_WholeReader(kafka, ends)) as reader,
             Progress(total, sys.stderr, "records", is_wanted=path != "-" or goes_to_file()) as bar,

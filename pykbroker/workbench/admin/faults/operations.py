@@ -1,7 +1,7 @@
 """The operations that inject a fault into matching requests, such as `fail`, `delay` and `hold`."""
 
 import inspect
-from typing import Any, TypeVar, Unpack, get_type_hints
+from typing import Any, Unpack, get_type_hints
 
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.faults.answering import OwnAnswer, check_body
@@ -12,7 +12,6 @@ from pykbroker.workbench.admin.faults.registry import ClusterFault, FaultState
 from pykbroker.workbench.admin.faults.transport import CutOff, Delay, Disconnect, LoseAnswer, Throttle
 from pykbroker.workbench.admin.operation import AsyncFunction, operation
 
-F = TypeVar("F", bound=AsyncFunction)
 _MAX_SECONDS = 2**31 // 1000  # a throttle time has 32 bits of milliseconds
 
 
@@ -22,7 +21,7 @@ class RequestFault(ClusterFault):
     UNFIRED_CAUSE = "No request of a client matched it."
 
 
-def _rule_operation(function: F) -> F:
+def _rule_operation[F: AsyncFunction](function: F) -> F:
     """Publishes an operation whose signature lists each of the RuleOptions, because that is its HTTP interface."""
     signature, hints, defaults = inspect.signature(function), get_type_hints(RuleOptions), Match()
     *parameters, _ = signature.parameters.values()

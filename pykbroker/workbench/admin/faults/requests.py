@@ -8,7 +8,7 @@ import heapq
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable
 from operator import attrgetter
-from typing import NamedTuple, ParamSpec, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from pykbroker.broker.dispatch.responses import Answer, Later
 from pykbroker.broker.dispatch.session import Serve, Session
@@ -26,8 +26,6 @@ from pykbroker.workbench.admin.timing.timeouts import wait_for
 from pykbroker.workbench.capture.exchange import Arrival
 from pykbroker.workbench.capture.tap import Interceptor
 
-T = TypeVar("T")
-P = ParamSpec("P")
 MAX_REQUESTS = 10_000
 MAX_BYTES = 32 * 1024 * 1024
 _CLEAR_ADVICE = "call clear(), which also deletes all records and subjects, before the requests that you check"
@@ -162,7 +160,7 @@ class EndedProcesses:
         self.ids.clear()
 
 
-async def call_each_process(
+async def call_each_process[**P, T](
     cluster: Cluster, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs
 ) -> list[T]:
     """Runs a broker call once in each process that has brokers. The call must be declared `when_stopped`."""

@@ -3,7 +3,7 @@
 from bisect import bisect_right
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import trio
 
@@ -16,8 +16,6 @@ if TYPE_CHECKING:
     from pykbroker.broker.node.advanceable_clock import AdvanceableClock
     from pykbroker.broker.replica.partition import Partition
     from pykbroker.broker.replica.replica_manager import ReplicaManager
-
-T = TypeVar("T")
 
 
 class Changes:
@@ -33,7 +31,7 @@ class Changes:
             self._changed.set()
             self._changed = trio.Event()
 
-    async def until(self, find: "Callable[[], T | Coroutine[Any, Any, T | None] | None]") -> T:
+    async def until[T](self, find: "Callable[[], T | Coroutine[Any, Any, T | None] | None]") -> T:
         """Returns the first result of `find` that is not None. `find` may be a coroutine function."""
         while True:
             self._has_waiters = True

@@ -1,7 +1,7 @@
 """A cluster whose brokers run on this event loop: those of a KafkaBroker, or the one of `pykbroker serve`."""
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import trio
 
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from pykbroker.broker.controller.controller import Controller
     from pykbroker.broker.metadata.image import MetadataImage
 
-T = TypeVar("T")
 _POLL_INTERVAL = 0.1  # seconds; separate nodes do not report their changes
 
 
@@ -127,7 +126,7 @@ class LocalCluster(Cluster):
         self.nodes.check()
         return self.nodes.controller
 
-    async def run(self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
+    async def run[T](self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
         self._check_open()
         return await super().run(function, arguments)
 
@@ -165,7 +164,7 @@ class LocalCluster(Cluster):
     async def spread(self) -> None:
         await self.nodes.spread()
 
-    async def within(self, seconds: float, find: Find[T]) -> T | None:
+    async def within[T](self, seconds: float, find: Find[T]) -> T | None:
         """Calls `find` after each change. Advancing the clock does not end the wait."""
         ends = MACHINE.monotonic() + seconds
         while (left := ends - MACHINE.monotonic()) > 0:

@@ -2,7 +2,7 @@
 
 import shutil
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import trio
 
@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     from pykbroker.broker.node.advanceable_clock import AdvanceableClock
     from pykbroker.broker.node.broker import Broker
 
-T = TypeVar("T")
-
 
 class _CheckedChanges(Changes):
     """Ends every wait as soon as `check` raises."""
@@ -31,7 +29,7 @@ class _CheckedChanges(Changes):
         super().__init__()
         self._check = check
 
-    async def until(self, find: Callable[[], T | Coroutine[Any, Any, T | None] | None]) -> T:
+    async def until[T](self, find: Callable[[], T | Coroutine[Any, Any, T | None] | None]) -> T:
         def checked() -> T | Coroutine[Any, Any, T | None] | None:
             self._check()
             return find()
@@ -198,7 +196,7 @@ class Nodes:
         raise LookupError("no broker of this KafkaBroker is running")
 
 
-async def together(action: Callable[[T], Awaitable[object]], items: Sequence[T]) -> None:
+async def together[T](action: Callable[[T], Awaitable[object]], items: Sequence[T]) -> None:
     """Runs `action` on all items concurrently. Raises the first error unwrapped, so that callers can catch it."""
     try:
         async with trio.open_nursery() as nursery:

@@ -39,7 +39,7 @@ def chunks_of(
     skipped: Sequence[int],
     *,
     is_saved: bool,
-) -> Generator[Chunk, None, None]:
+) -> Generator[Chunk]:
     """Counts each partition's records in `totals`, and leaves out the first `skipped` of them.
 
     With `is_saved`, a record that is too large is compressed without the option, as `load` does.

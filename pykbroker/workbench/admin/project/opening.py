@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pykbroker.text import words
 from pykbroker.text.near_names import most_similar
@@ -26,8 +26,6 @@ from pykbroker.workbench.serde.record import NewRecord
 from pykbroker.workbench.serde.saved_topic import SavedTopic
 from pykbroker.workbench.serde.schema_records import Encoder
 from pykbroker.workbench.serde.type_codecs import codec_of
-
-T = TypeVar("T")
 
 
 class Destination(NamedTuple):
@@ -63,7 +61,7 @@ class _Project(NamedTuple):
     def read_keys(self, keys: TargetKeys) -> None:
         """Gives no keys, because the topic is empty."""
 
-    def with_registry(self, function: Callable[[Call], T]) -> T:
+    def with_registry[T](self, function: Callable[[Call], T]) -> T:
         return function(self.schemas.call)
 
     def holds(self, topic: str, record: NewRecord) -> bool:

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import trio
 
@@ -26,8 +26,6 @@ from pykbroker.workbench.serde.record import NewRecord
 
 if TYPE_CHECKING:
     from pykbroker.workbench.project.model import Project
-
-T = TypeVar("T")
 
 
 class Schemas(NamedTuple):
@@ -150,7 +148,7 @@ def _with_imports(entries: list[files.Entry], subject: str) -> set[str]:
     return needed
 
 
-async def with_schemas(cluster: Cluster, function: Callable[[Schemas], T]) -> T:
+async def with_schemas[T](cluster: Cluster, function: Callable[[Schemas], T]) -> T:
     """Runs a blocking function. Raises BrokerUnavailable if the registry fails while other nodes may be starting."""
     registry, has_peers = await registry_of(cluster), bool(cluster.other_brokers)
 

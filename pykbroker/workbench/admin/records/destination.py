@@ -3,7 +3,7 @@
 import math
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import trio
 
@@ -49,7 +49,6 @@ if TYPE_CHECKING:
     from pykbroker.workbench.registry.transfer.calls import Call
 
 LOG = get_logger("pykbroker.testing")
-T = TypeVar("T")
 
 
 def about_topic(topic: str, warning: str) -> str:
@@ -61,7 +60,7 @@ def log_warning(topic: str, warning: str) -> None:
     LOG.warning("%s", about_topic(topic, warning))
 
 
-async def in_waiting_thread(function: Callable[[], T]) -> T:
+async def in_waiting_thread[T](function: Callable[[], T]) -> T:
     """Runs a function that calls back into the event loop. It takes none of the threads that those calls may need."""
     with SHORT_TURNS:
         return await trio.to_thread.run_sync(function, limiter=trio.CapacityLimiter(math.inf))
@@ -117,7 +116,7 @@ class OwnTopic:
         self._target = await current_target(self._cluster, self.name)
         self._limits = self._target and await limits_of(self._cluster, self.name)
 
-    def _run(self, function: Callable[..., Awaitable[T]], *arguments: object) -> T:
+    def _run[T](self, function: Callable[..., Awaitable[T]], *arguments: object) -> T:
         return trio.from_thread.run(function, self._cluster, self.name, *arguments)
 
     def partitions(self) -> int | None:
@@ -146,7 +145,7 @@ class OwnTopic:
         except (KafkaError, LookupError, OSError) as error:
             keys.problem = str(error)
 
-    def with_registry(self, function: "Callable[[Call], T]") -> T:
+    def with_registry[T](self, function: "Callable[[Call], T]") -> T:
         return trio.from_thread.run(saved_schemas.with_registry, self._cluster, function)
 
     def holds(self, topic: str, record: NewRecord) -> bool:

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 from itertools import accumulate, chain
 from operator import attrgetter, gt
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pykbroker.broker.handlers.large_messages import GC_TUNING
 from pykbroker.broker.pending import compute, give_way, in_turns
@@ -27,7 +27,6 @@ from pykbroker.workbench.admin.timing.timeouts import or_default, wait_for
 from pykbroker.workbench.admin.topics import PartitionChoices, no_such_topic
 from pykbroker.workbench.serde.record import Record, name_bytes
 
-T = TypeVar("T")
 # Offset, key, value, headers and timestamp. Header names are bytes, because JSON strings cannot hold invalid UTF-8.
 _Row = tuple[int, bytes | None, bytes | None, list[tuple[bytes, bytes | None]], int]
 _PIECE_BYTES = 512 << 10  # enough for MAX_PIECE_WORK with usual records, because each piece costs a thread switch
@@ -69,7 +68,7 @@ async def read_led_partitions(
             rows = await _read_rows(
                 PartitionReader(log, scanner, _PIECE_BYTES), MAX_PIECE_WORK - work, committed=committed
             )
-        except (OSError, KafkaError):
+        except OSError, KafkaError:
             if local.is_serving and local.broker.replicas.find(topic, number) is partition and partition.is_leader:
                 raise
             continue  # the broker has lost the partition during the read
@@ -242,7 +241,7 @@ class TopicReader:
         return self._cluster.nodes.arrivals.numbers(Uuid.parse(self._topic_id), records[0].partition, offsets)
 
 
-def merge(lists: list[list[T]], ranks: list[list[int]]) -> list[T]:
+def merge[T](lists: list[list[T]], ranks: list[list[int]]) -> list[T]:
     """Works like heapq.merge() with each entry's rank as its key, but faster. Each list keeps its order."""
     joined, keys = list(chain.from_iterable(lists)), list[int]()
     for own in ranks:

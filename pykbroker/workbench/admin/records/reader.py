@@ -3,7 +3,7 @@
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable
 from itertools import chain
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pykbroker.broker.log.index.transaction_index import AbortedTransaction
 from pykbroker.broker.log.records.batch_headers import BatchAt
@@ -19,7 +19,6 @@ from pykbroker.record.damage import CorruptBatch
 from pykbroker.record.reader import Fields
 from pykbroker.workbench.admin.records.scanner import Hit, Query, Scanner
 
-T = TypeVar("T")
 COMMITTED, ABORTED, OPEN = "committed", "aborted", "open"
 _FIRST_PIECE_BYTES, _MAX_PIECE_BYTES = 16 << 10, 1 << 20
 _READ_WORK = 100_000  # the cost of one read, as the number of bytes that could be searched in that time
@@ -53,7 +52,7 @@ class PartitionReader:
             runs = [run for run in runs if transactions.get(run.records[0][0]) != ABORTED]
         return list(chain.from_iterable(run.records for run in runs))
 
-    async def _read(self, decode: Callable[[bytes], list[T]], *, may_be_slow: bool) -> list[T]:
+    async def _read[T](self, decode: Callable[[bytes], list[T]], *, may_be_slow: bool) -> list[T]:
         """Passes the next piece to a method of the scanner. With `may_be_slow`, a small piece needs a thread too."""
         log, scanner = self._log, self.scanner
         scanner.work += _READ_WORK

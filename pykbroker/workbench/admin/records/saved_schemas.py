@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import trio
 
@@ -16,14 +16,12 @@ if TYPE_CHECKING:
     from pykbroker.workbench.registry.transfer.calls import Call, Warn
     from pykbroker.workbench.registry.transfer.frames import Uses
 
-T = TypeVar("T")
-
 
 def _one_thread(_: Cluster) -> trio.CapacityLimiter:
     return trio.CapacityLimiter(1)
 
 
-async def with_registry(cluster: Cluster, function: "Callable[[Call], T]") -> T:
+async def with_registry[T](cluster: Cluster, function: "Callable[[Call], T]") -> T:
     """Runs a function that makes blocking REST calls. Such functions take turns, because they can change modes."""
     registry = await registry_of(cluster)
 

@@ -1,7 +1,6 @@
 """The timeout of a test's wait for its clients."""
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from pykbroker.broker.pending import NowOrLater
 from pykbroker.workbench.admin.cluster import Cluster, Find
@@ -10,7 +9,6 @@ from pykbroker.workbench.admin.local_broker import LocalBroker
 from pykbroker.workbench.admin.operation import broker_call, operation
 from pykbroker.workbench.admin.shaken_waits import ShakenWaits, extended, mishap_delay
 
-T = TypeVar("T")
 DEFAULT_TIMEOUT = 10.0
 REBALANCE_SECONDS = 10.0  # a partition moves in two heartbeats, and librdkafka sends one every 5 s
 
@@ -38,7 +36,9 @@ async def has_kafka_timing(local: LocalBroker) -> bool:
     return local.broker.config.has_kafka_timing
 
 
-async def wait_for(cluster: Cluster, find: Find[T], missing: Callable[[], NowOrLater[str]], timeout: float | None) -> T:
+async def wait_for[T](
+    cluster: Cluster, find: Find[T], missing: Callable[[], NowOrLater[str]], timeout: float | None
+) -> T:
     """Waits like Cluster.wait(). `timeout` is None if the test has given none."""
     seconds = await extended(cluster, or_default(timeout))
     find = cluster.part(ShakenWaits).until_ended(find)

@@ -5,14 +5,13 @@ result in a later sweep. No request is sent unless a rule makes a query. Times a
 """
 
 from dataclasses import dataclass
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from pykbroker.ids import TopicPartition
 from pykbroker.workbench.diagnostics.recent import Recent
 from pykbroker.workbench.diagnostics.remote.group_log import GroupLog
 from pykbroker.workbench.state.model import Member
 
-T = TypeVar("T")
 POLL_INTERVAL = 5.0  # seconds after which a rule repeats a query, while it watches a problem
 MAX_KEY_BYTES = 1024  # longer keys are ignored
 _MAX_QUERIES = 100  # queries after one sweep
@@ -25,7 +24,7 @@ class RemoteGroup(NamedTuple):
     members: list[Member]
 
 
-class Query(Generic[T]):
+class Query[T]:
     """The base class of queries. T is the type of the result's value."""
 
 
@@ -86,7 +85,7 @@ class Keys(Query[frozenset[bytes]]):
     since: float
 
 
-class Result(NamedTuple, Generic[T]):
+class Result[T](NamedTuple):
     """`at` is a time before the requests were sent. If the query has failed, `value` is None and `error` says why."""
 
     at: float
@@ -104,14 +103,14 @@ class Facts:
         self._results: Recent[Query[Any], Result[Any]] = Recent(_MAX_RESULTS)
         self._failures: Recent[Query[Any], Result[Any]] = Recent(_MAX_QUERIES)  # forget() keeps these
 
-    def get(self, query: Query[T], since: float) -> Result[T] | None:
+    def get[T](self, query: Query[T], since: float) -> Result[T] | None:
         """Returns a result that is not older than `since`. Otherwise requests one, and returns None."""
         if (result := self._results.get(query)) is not None and result.at >= since:
             return result
         self.queries[query] = None
         return None
 
-    def poll(self, query: Query[T], now: float) -> Result[T] | None:
+    def poll[T](self, query: Query[T], now: float) -> Result[T] | None:
         """Returns the latest result, and requests a new one if it is older than POLL_INTERVAL."""
         return self.get(query, now - POLL_INTERVAL) or self._results.get(query)
 
@@ -119,7 +118,7 @@ class Facts:
         """Drops a result that may be large and that no rule needs again."""
         self._results.pop(query, None)
 
-    def store(self, query: Query[T], result: Result[T]) -> None:
+    def store[T](self, query: Query[T], result: Result[T]) -> None:
         self._results[query] = result
         self.queries.pop(query, None)
         if result.error is None:

@@ -26,7 +26,7 @@ from pykbroker.workbench.registry.transfer.imports import (
     root_of,
 )
 from pykbroker.workbench.registry.transfer.imports import FileError as FileError
-from pykbroker.workbench.registry.transfer.proto_path import ProtoPath, is_in, real
+from pykbroker.workbench.registry.transfer.proto_path import ProtoPath, is_in
 from pykbroker.workbench.registry.transfer.references import in_order, parser_of
 from pykbroker.workbench.schemas.base import JSON, PROTOBUF, Schema
 from pykbroker.workbench.serde.data_types import DataType
@@ -94,7 +94,7 @@ def read(
             # A project reads a mapped file outside of its folder alone, which can give its imports other subjects.
             alone = [file for file in folder.paths.values() if search.subjects_of(file) and not root]
             found = [each for file in alone for each in _entries_of(root_of(file, folder_at), file, None, search)]
-            found += _all_entries(folder, path, search, {real(entry.path) for entry in found})
+            found += _all_entries(folder, path, search, {entry.path.resolve() for entry in found})
             for idl in sorted(each for each in folder.idl_files if is_in(each, path)):
                 warn(f"{idl} is skipped: {_IDL_PROBLEM}")
             for unread, reason, advice in _unread(folder, path, paths, search):
@@ -170,7 +170,7 @@ def _all_entries(folder: Folder, part: Path, search: ProtoPath, done: Collection
     Skips some files with a warning, unless a schema imports them. See _reason_to_skip().
     """
     indexed = _take_indexed(folder) if (folder.root / INDEX_NAME).exists() else []
-    names = [name for name, path in folder.paths.items() if is_in(path, part) and not (done and real(path) in done)]
+    names = [name for name, path in folder.paths.items() if is_in(path, part) and not (done and path.resolve() in done)]
     reasons = {name: _reason_to_skip(folder, name) for name in names}
     used = folder.with_imports(name for name, reason in reasons.items() if reason is None)
     for name, reason in reasons.items():
@@ -191,11 +191,14 @@ def _all_entries(folder: Folder, part: Path, search: ProtoPath, done: Collection
 def _unread(folder: Folder, part: Path, given: Iterable[Path], search: ProtoPath) -> Iterator[tuple[Path, str, str]]:
     """Yields each place in `part` that has schemas which are not read, with the reason and the advice."""
     # An include folder around `part`, such as the repository, does not show that a link has only imports.
-    named = [*map(real, given), *(top for top in map(real, search.folders) if not real(part).is_relative_to(top))]
+    named = [
+        *map(Path.resolve, given),
+        *(top for top in map(Path.resolve, search.folders) if not part.resolve().is_relative_to(top)),
+    ]
     for link in folder.skipped_links:
         if is_in(link, part) and any(not _is_reached(path, named) and _is_schema(path) for path in search.all_in(link)):
             advice = (
-                f"Replace it with a copy of {real(link)}, or give that folder to `pykbroker schemas` too. "
+                f"Replace it with a copy of {link.resolve()}, or give that folder to `pykbroker schemas` too. "
                 f"If it has only imports, {PROTO_PATH_ADVICE}"
             )
             yield link, "it is a link to a folder, whose schemas are not read", advice
@@ -216,7 +219,7 @@ def _is_schema(path: Path) -> bool:
 
 def _is_reached(path: Path, named: list[Path]) -> bool:
     """Returns whether one of the named paths leads to a file without a link or a hidden folder."""
-    target = real(path)
+    target = path.resolve()
     below = (target.relative_to(top) for top in named if target.is_relative_to(top))
     return any(not any(name.startswith(".") for name in each.parts) for each in below)
 

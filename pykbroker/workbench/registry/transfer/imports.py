@@ -32,7 +32,6 @@ from pykbroker.workbench.registry.transfer.proto_path import (
     ProtoPath,
     folders_above,
     is_below,
-    real,
     related_folders,
     tracked_sources,
 )
@@ -194,7 +193,7 @@ class Folder:
         namesakes = defaultdict(list)
         for path in sources:
             namesakes[path.name].append(path)
-        included = {real(path) for folder in self._search.folders for path in self._search.sources_in_named(folder)}
+        included = {path.resolve() for folder in self._search.folders for path in self._search.sources_in_named(folder)}
         output = {}
         for name, path in list(self.paths.items()):
             if path in sources:
@@ -202,7 +201,7 @@ class Folder:
             is_built = any(is_output_folder(self.root / parent) for parent in Path(name).parents[:-1])
             if any(is_built or filecmp.cmp(path, source, shallow=False) for source in namesakes[path.name]):
                 del self.paths[name]
-            elif real(path) not in included:
+            elif path.resolve() not in included:
                 output[name] = self.paths.pop(name)
         return output
 
@@ -371,14 +370,16 @@ class Folder:
         yield self._above(file, path, [file.path.parent])
         yield self._included(file, path)
         for folder in search.folders:
-            yield self._declaring(file, imported, self._declarations_below(real(folder), file, search.sources_in_named))
+            yield self._declaring(
+                file, imported, self._declarations_below(folder.resolve(), file, search.sources_in_named)
+            )
         yield self._above(file, path, related_folders(file.path))
         # A generated or downloaded schema may import others of its kind.
         related = related_folders(file.path)
         listing = search.all_in if search.is_build_output(file.path) else search.sources_in
         for folder in related:
             yield self._declaring(file, imported, self._declarations_below(folder, file, listing))
-        for folder in (*map(real, search.folders), *related):
+        for folder in (*map(Path.resolve, search.folders), *related):
             yield self._declaring(file, imported, self._declarations_below(folder, file, tracked_sources))
 
     def _declaring(self, file: SourceFile, imported: str, declarations: _Declarations) -> str | None:
@@ -451,12 +452,12 @@ class Folder:
         """Returns the name of the file at an imported path, or None if `folder` lacks it."""
         if type_of_name(imported) != file.type or not self._search.has(folder, imported):
             return None
-        name = self._name_of(Path(os.path.normpath(real(folder) / imported)))
+        name = self._name_of(Path(os.path.normpath(folder.resolve() / imported)))
         self.paths.setdefault(name, folder / imported)
         return name
 
     def _name_of(self, path: Path) -> str:
-        root = real(self.root)
+        root = self.root.resolve()
         return _composed((path.relative_to(root) if path.is_relative_to(root) else path).as_posix())
 
     def relative_paths(self, names: Collection[str]) -> dict[str, str]:
@@ -465,7 +466,7 @@ class Folder:
         It starts at the given folder, or else at an include folder, or else at the nearest folder that has the root
         and the remaining files.
         """
-        root = Path(_composed(str(real(self.root))))
+        root = Path(_composed(str(self.root.resolve())))
         outside = {name: self._search.include_folder_of(self.paths[name]) for name in names if os.path.isabs(name)}
         common = Path(os.path.commonpath([root, *(name for name, folder in outside.items() if folder is None)]))
         by_path: dict[str, str] = {}
@@ -516,7 +517,7 @@ class Folder:
             self.check_path(name)
             with path.open("rb") as stream:
                 text = decode_unchecked(stream.read(MAX_SCHEMA_LENGTH))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         if importer.type == JSON:
             key, short = r"\$?id", posixpath.splitext(re.split("[/:]", wanted)[-1])[0]

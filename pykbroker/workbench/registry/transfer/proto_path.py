@@ -31,7 +31,7 @@ class ProtoPath:
         self._rules: dict[Path, BuildOutput] = {}  # by folder
 
     def subjects_of(self, path: Path) -> list[str]:
-        return self.subjects.get(real(path), []) if self.subjects else []
+        return self.subjects.get(path.resolve(), []) if self.subjects else []
 
     def has(self, folder: Path, name: str) -> bool:
         """Returns whether the relative path `name` leads from `folder` to a file."""
@@ -48,8 +48,8 @@ class ProtoPath:
 
     def include_folder_of(self, path: Path) -> Path | None:
         """Returns the real path of the first include folder that contains the file."""
-        parent = real(path.parent)
-        return next((folder for folder in map(real, self.folders) if parent.is_relative_to(folder)), None)
+        parent = path.parent.resolve()
+        return next((folder for folder in map(Path.resolve, self.folders) if parent.is_relative_to(folder)), None)
 
     def all_in(self, folder: Path) -> Iterator[Path]:
         return self._walk(folder, None)
@@ -72,7 +72,7 @@ class ProtoPath:
         folders = related_folders(path)
         return any(
             self._rules_in(folder).has(entry, is_folder=entry in folders)
-            for folder, entry in zip(folders, [real(path.parent) / path.name, *folders], strict=False)
+            for folder, entry in zip(folders, [path.parent.resolve() / path.name, *folders], strict=False)
         )
 
     def _rules_in(self, folder: Path) -> BuildOutput:
@@ -133,11 +133,6 @@ def tracked_sources(folder: Path) -> list[Path]:
     ]
 
 
-def real(path: Path) -> Path:
-    """Resolves links. Unlike Path.resolve() before Python 3.13, it does not raise for a loop."""
-    return Path(os.path.realpath(path))
-
-
 def is_in(path: Path, folder: Path) -> bool:
     return Path(os.path.abspath(path)).is_relative_to(os.path.abspath(folder))
 
@@ -147,8 +142,8 @@ def related_folders(path: Path) -> list[Path]:
 
     They end with the repository or the project, because an unrelated file could define a type of the same name.
     """
-    home, folders = real(Path(os.path.expanduser("~"))), []
-    for folder in (real(path.parent) / path.name).parents[:-1]:
+    home, folders = Path(os.path.expanduser("~")).resolve(), []
+    for folder in (path.parent.resolve() / path.name).parents[:-1]:
         if home.is_relative_to(folder) or folder.stat().st_mode & stat.S_ISVTX:  # shared, as /tmp is
             break
         folders.append(folder)

@@ -1,7 +1,7 @@
 """Prints a file in the layout of Confluent's registry, which compares schemas by this text."""
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from pykbroker.workbench.schemas.base import MAX_SCHEMA_LENGTH, SchemaError
 from pykbroker.workbench.schemas.protobuf import options
@@ -26,8 +26,6 @@ from pykbroker.workbench.schemas.protobuf.tree import (
 )
 
 MAX_PRINTED_LENGTH: Final = 4 * MAX_SCHEMA_LENGTH  # indentation and full names make a text longer
-
-_Item = TypeVar("_Item")
 
 
 def print_file(file: File, *, is_normalized: bool = False, has_extensions: bool = True) -> str:
@@ -72,7 +70,7 @@ class _Printer:
         self._length -= len(self._lines[-1]) + 1
         self._line((self._lines.pop() + text)[len(self._indent) :])
 
-    def _section(self, items: Sequence[_Item], print_item: Callable[[_Item], None]) -> None:
+    def _section[Item](self, items: Sequence[Item], print_item: Callable[[Item], None]) -> None:
         """Prints `items` after an empty line, which is left out at the start of a block."""
         if items and not (self._lines and self._lines[-1].endswith("{")):
             # Confluent indents an empty line by one level less than the lines around it.
@@ -260,7 +258,7 @@ class _Printer:
         elif items:
             self._items(" [", items, self._option, "]")
 
-    def _items(self, opener: str, items: Sequence[_Item], print_item: Callable[[_Item], None], closer: str) -> None:
+    def _items[Item](self, opener: str, items: Sequence[Item], print_item: Callable[[Item], None], closer: str) -> None:
         """Prints each item on a line of its own, with commas between them."""
         self._append(opener)
         self._open()

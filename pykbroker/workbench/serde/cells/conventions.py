@@ -7,10 +7,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from itertools import islice
-from typing import TypeVar
 
-T = TypeVar("T")
-R = TypeVar("R")
 _MAX_ROWS_AHEAD = 200_000  # they are held in memory
 
 
@@ -38,7 +35,7 @@ class Evidence:
         self.is_collecting = False  # while it is true, cells are read only for what they show
         self.is_wanted = False  # a cell has failed that a later cell may settle
 
-    def collect(self, rows: list[R], read: Callable[[R], object]) -> None:
+    def collect[R](self, rows: list[R], read: Callable[[R], object]) -> None:
         """Reads `rows` in advance, so that a cell such as 31/03/2026 also settles the cells above it."""
         self.is_collecting = True
         for row in rows:
@@ -46,7 +43,7 @@ class Evidence:
                 read(row)
         self.is_collecting = self.is_wanted = False
 
-    def settled(self, rows: Iterator[R], read: Callable[[R], T], scan: Callable[[R], object]) -> Iterator[T]:
+    def settled[R, T](self, rows: Iterator[R], read: Callable[[R], T], scan: Callable[[R], object]) -> Iterator[T]:
         """Yields read(row) for each row. If later rows may settle a cell, scan() collects what they show."""
         for row in rows:
             try:
@@ -89,7 +86,7 @@ class Convention:
             return name == self._given
         return name in self._in_column and (not self._assumed or self._assumed[0] == name)
 
-    def choose(self, cell: str, readings: Mapping[str, T], default: str | None = None) -> T:
+    def choose[T](self, cell: str, readings: Mapping[str, T], default: str | None = None) -> T:
         """Returns one of `readings`, which has the value for each convention that fits. Raises ValueError.
 
         If the column does not decide, `default` does, or else the other columns."""

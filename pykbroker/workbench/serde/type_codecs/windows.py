@@ -7,7 +7,7 @@ import json
 import struct
 from collections.abc import Callable, Mapping
 from functools import cache, cached_property, lru_cache
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from pykbroker.text import json_text, words
 from pykbroker.workbench.schemas.base import AVRO, JSON, DataError, Schema
@@ -20,7 +20,6 @@ _TIME_SCHEMA: Final = '{"type": "long", "logicalType": "timestamp-millis"}'
 _MAX_TIME: Final = 253_402_300_799_999  # the end of the year 9999
 _RANGES: Final = {"start": range(_MAX_TIME + 1), "end": range(_MAX_TIME + 1), "sequence": range(2**31)}
 
-T = TypeVar("T")
 Window = dict[str, int]
 
 
@@ -88,7 +87,7 @@ def layout_of(data: bytes, read: Callable[[bytes], object]) -> Layout | None:
     return None
 
 
-def read_windowed(data: bytes, layout: Layout, inner_type: str, read: Callable[[bytes], T]) -> tuple[T, Window]:
+def read_windowed[T](data: bytes, layout: Layout, inner_type: str, read: Callable[[bytes], T]) -> tuple[T, Window]:
     """Returns the result of `read` for the inner key, and the window. Raises DataError, naming a type that fits."""
     try:
         inner, window = layout.split(data)
@@ -111,7 +110,7 @@ def shown_key(layout: Layout, text: bytes) -> bytes:
     """Returns the JSON of a key that a user searches for, with its window spelt as it is decoded. Raises DataError."""
     try:
         value = json_text.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         value = None
     try:
         window = layout.window_of(value)
@@ -192,7 +191,7 @@ class WindowCodec(Codec):
                 return Reading(text)
             if "\0" not in text:  # the parser would take it for UTF-16
                 return Reading(json_text.loads(data) if as_json else json.loads(data))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise DataError(f"the inner key is not {'UTF-8' if self._inner == STRING else 'JSON'}") from None
         raise DataError("the inner key is not JSON")
 

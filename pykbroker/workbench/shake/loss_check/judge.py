@@ -10,12 +10,14 @@ from pykbroker.workbench.shake.runs.plan import MishapPlan, why_not_shaken
 from pykbroker.workbench.shake.runs.steps import Abandoned, Step
 from pykbroker.workbench.shake.runs.table import Fact
 from pykbroker.workbench.shake.runs.target import with_broker
-from pykbroker.workbench.shake.runs.verdict import R, Result, ShakeFinding, Verdict, why_not_reached
+from pykbroker.workbench.shake.runs.verdict import Result, ShakeFinding, Verdict, why_not_reached
 
 _MAX_SLOWER_RUNS = 2
 
 
-def judge_loss(plans: Sequence[MishapPlan], verdict: Verdict[R] | None = None) -> Generator[Step, R, Verdict[R]]:
+def judge_loss[R: Result](
+    plans: Sequence[MishapPlan], verdict: Verdict[R] | None = None
+) -> Generator[Step, R, Verdict[R]]:
     """Yields the runs like judge() of shaking, but ignores whether they pass.
 
     A loss is a failure of the verdict, and so is a suspect service. `allowed` has the topics that held, `doubts` those
@@ -42,7 +44,7 @@ def judge_loss(plans: Sequence[MishapPlan], verdict: Verdict[R] | None = None) -
     return verdict
 
 
-def _check(
+def _check[R: Result](
     verdict: Verdict[R], broker: int, named: str, numbered: str, *, is_declared: bool
 ) -> Generator[Step, R, list[str]]:
     """Checks one topic, and returns the facts of the run that counts."""
@@ -104,7 +106,7 @@ def _facts(result: Result) -> list[str]:
     return (result.state and result.state.facts) or []
 
 
-def note_result(verdict: Verdict[R], text: str, result: R) -> Verdict[R]:
+def note_result[R: Result](verdict: Verdict[R], text: str, result: R) -> Verdict[R]:
     """Adds one run to the verdict. A replay has no other."""
     state, facts = result.state, _facts(result)
     verdict.used_names += [fact for fact in facts if "=" in fact]

@@ -1,13 +1,11 @@
 """The results of a clean run, as a plain value that later runs of the same test are compared with."""
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from zlib import crc32
 
 from pykbroker.workbench.project.service import Service
 from pykbroker.workbench.serde.record import Record
-
-T = TypeVar("T")
 
 
 class Stay(NamedTuple):
@@ -44,7 +42,7 @@ def checksum(record: Record) -> int:
     return crc32(repr((record.key, record.value)).encode())
 
 
-def by_current_name(values: Mapping[str, T], used: Sequence[str]) -> dict[str, T]:
+def by_current_name[T](values: Mapping[str, T], used: Sequence[str]) -> dict[str, T]:
     """Returns the clean run's values under the names of this run. Names that differ are paired in order of use."""
     renamed = [name for name in used if name not in values]
     unused = [name for name in values if name not in used]

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Generator
 from typing import NamedTuple
 
-from pykbroker.workbench.shake.runs.verdict import R, Verdict
+from pykbroker.workbench.shake.runs.verdict import Result, Verdict
 
 # A run hangs if it exceeds MIN_TIME_LIMIT plus this multiple of the clean run's time.
 MIN_TIME_LIMIT, TIME_LIMIT_FACTOR = 30.0, 5
@@ -24,7 +24,7 @@ class Abandoned(Exception):
     """Is thrown into a judge if the test cannot be run any more. The message says why."""
 
 
-def drive(steps: Generator[Step, R, Verdict[R]], run: Callable[[Step], R]) -> Verdict[R]:
+def drive[R: Result](steps: Generator[Step, R, Verdict[R]], run: Callable[[Step], R]) -> Verdict[R]:
     """Calls `run` for each step of a judge. It may raise Abandoned."""
     try:
         step = next(steps)

@@ -1,7 +1,7 @@
 """The verdicts of all tests as plain values, and the parts that the summaries of shaking and the loss check share."""
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from pykbroker.text.escaping import escape_json
 from pykbroker.workbench.project.service import NAME_KEYS
@@ -9,7 +9,6 @@ from pykbroker.workbench.shake.runs.verdict import Verdict
 
 _INFERRED = "The service was inferred. Remove the tests' own groups and topics, and paste this into pykbroker.toml:"
 _MAX_NAMED_TESTS = 3
-T = TypeVar("T")
 
 
 class Tally(NamedTuple):
@@ -79,7 +78,7 @@ def is_excused(tallies: Mapping[str, Tally]) -> bool:
     return bool(services) and all(each["outbox"] for each in services) and all(tally.is_exempt for tally in others)
 
 
-def tests_by(entries_of: Callable[[Tally], Iterable[T]], tallies: Mapping[str, Tally]) -> dict[T, list[str]]:
+def tests_by[T](entries_of: Callable[[Tally], Iterable[T]], tallies: Mapping[str, Tally]) -> dict[T, list[str]]:
     tests: dict[T, list[str]] = {}
     for test, tally in tallies.items():
         for entry in entries_of(tally):

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Generic, Literal, NamedTuple, Protocol, TypeVar
+from typing import Literal, NamedTuple, Protocol
 
 from pykbroker.workbench.project.service import Service
 from pykbroker.workbench.shake import loss_check
@@ -36,9 +36,6 @@ class Result(Protocol):
         """One line that shows the user what failed, such as the assertion."""
 
 
-R = TypeVar("R", bound=Result)
-
-
 class Origin(NamedTuple):
     """The test and the mishap that showed a cause first."""
 
@@ -46,7 +43,7 @@ class Origin(NamedTuple):
     mishap: str
 
 
-class ShakeFinding(NamedTuple, Generic[R]):
+class ShakeFinding[R: Result](NamedTuple):
     """`mishap` is the text that replays it, or None for the clean run. `run` has passed if only damage was seen.
 
     `lines` are a headline and its explanation. If `same_as` is set, the cause is explained there, and not again.
@@ -74,7 +71,7 @@ class ShakeFinding(NamedTuple, Generic[R]):
 
 
 @dataclass
-class Verdict(Generic[R]):
+class Verdict[R: Result]:
     """`runs` includes the clean run. `unstable`, `doubts`, `allowed` and `not_reached` have a line for each mishap.
 
     `reached` counts the mishaps that were reached and judged. `is_exempt` is true if there was nothing to shake,

@@ -7,15 +7,13 @@ from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from pkgutil import walk_packages
-from typing import Any, NamedTuple, TypeVar, get_type_hints
+from typing import Any, NamedTuple, get_type_hints
 from urllib.parse import parse_qsl
 
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.json_values import Schema, Shape, parameters_of, shape_of, to_json
 from pykbroker.workbench.web.messages import Request, Response, Route, json_response
 from pykbroker.workbench.web.statuses import with_status
-
-F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
 
 
 class Endpoint(NamedTuple):
@@ -40,7 +38,9 @@ class Endpoint(NamedTuple):
 _ENDPOINTS: list[Endpoint] = []
 
 
-def endpoint(method: str, path: str, body: object = None, *, public: bool = False) -> Callable[[F], F]:
+def endpoint[F: Callable[..., Awaitable[Any]]](
+    method: str, path: str, body: object = None, *, public: bool = False
+) -> Callable[[F], F]:
     """Registers a function. If it returns a Response with JSON, `body` is the type of that JSON.
 
     Only a `public` endpoint is promised to users, and appears in the OpenAPI description. The others serve the page.

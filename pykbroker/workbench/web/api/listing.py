@@ -1,13 +1,12 @@
 """The parameters `match`, `skip` and `limit` of a list."""
 
 from collections.abc import Callable, Iterable
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from pykbroker.broker.metadata.topic_names import SCHEMAS_TOPIC, is_hidden
 from pykbroker.broker.pending import compute, in_turns
 from pykbroker.text.globs import matches_glob, split_globs
 
-R = TypeVar("R", bound=tuple[Any, ...])
 MAX_ROWS = 1000
 
 
@@ -36,10 +35,12 @@ class Listing(NamedTuple):
         text = " ".join(str(field) for field in fields if field is not None).casefold()
         return all(word in text for word in self.match.casefold().split())
 
-    def cut(self, rows: list[R]) -> list[R]:
+    def cut[R: tuple[Any, ...]](self, rows: list[R]) -> list[R]:
         return rows[page_of(self.skip, self.limit)]
 
-    async def page(self, rows: Iterable[R], fields: Callable[[R], Iterable[object]] = tuple) -> tuple[int, list[R]]:
+    async def page[R: tuple[Any, ...]](
+        self, rows: Iterable[R], fields: Callable[[R], Iterable[object]] = tuple
+    ) -> tuple[int, list[R]]:
         """Returns the number of matching rows and the sorted page. `rows` must not change while this awaits."""
         found = list(filter(None, await in_turns(row if self.fits(*fields(row)) else None for row in rows)))
         await compute(found.sort, len(found))

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from itertools import groupby
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pykbroker.broker.pending import in_thread
 from pykbroker.workbench.admin.cluster import Cluster
@@ -21,7 +21,6 @@ if TYPE_CHECKING:  # the registry is loaded on first use, because the other view
     from pykbroker.workbench.registry.service_loop import Registry
     from pykbroker.workbench.registry.state import State
 
-T = TypeVar("T")
 _LATEST = -1
 
 
@@ -244,7 +243,7 @@ def _hazard_check(state: "State", before: "Version", after: "Version") -> Callab
     return lambda: schema.hazards(previous)
 
 
-async def _read(cluster: Cluster, function: Callable[["State"], T]) -> T:
+async def _read[T](cluster: Cluster, function: Callable[["State"], T]) -> T:
     return await (await registry_of(cluster)).read(function)
 
 

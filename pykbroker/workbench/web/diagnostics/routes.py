@@ -103,7 +103,7 @@ async def _stream(pace: _Pace, run: _Run, request: Request) -> Response:
     return Response(200, _follow(pace, run, watcher, await run(_poll, {"sweep": True, "watcher": watcher})), STREAM)
 
 
-async def _follow(pace: _Pace, run: _Run, watcher: str | None, poll: _Poll) -> AsyncGenerator[bytes, None]:
+async def _follow(pace: _Pace, run: _Run, watcher: str | None, poll: _Poll) -> AsyncGenerator[bytes]:
     news_of(merger := Merger(), poll.events)
     news = [event for event in merger.events() if not event["ended"]]
     yield _message("ready", {})

@@ -1,7 +1,7 @@
 """A share coordinator on an in-memory log, with shortcuts for its requests."""
 
 from collections.abc import Awaitable
-from typing import Any, TypeVar
+from typing import Any
 
 import trio
 import trio.testing
@@ -37,8 +37,6 @@ GROUP = "g"
 TOPIC, OTHER = Uuid(b"a topic of theirs"[:16]), Uuid(b"another topic of them"[:16])
 KEY = SharePartitionKey(GROUP, TOPIC, 0)
 STATE = TopicPartition("__share_group_state", 0)
-
-T = TypeVar("T")
 
 
 class Topics:
@@ -84,7 +82,7 @@ class SharePlay:
         assert state is not None
         return state
 
-    def ask(self, awaitable: Awaitable[T]) -> T:
+    def ask[T](self, awaitable: Awaitable[T]) -> T:
         async def answer() -> T:
             with trio.fail_after(1):
                 return await awaitable

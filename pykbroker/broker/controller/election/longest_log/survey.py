@@ -7,7 +7,7 @@ gets a diverging epoch if the log has reached the request's last fetched epoch, 
 
 from collections.abc import Iterable, Mapping
 from itertools import groupby
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pykbroker.broker.controller.election.longest_log.election import LogEnd
 from pykbroker.ids import TopicIdPartition, TopicPartition
@@ -22,7 +22,6 @@ from pykbroker.protocol.messages.list_offsets import (
 )
 from pykbroker.protocol.sentinels import LATEST, NO_LEADER_EPOCH
 
-Key = TypeVar("Key", TopicPartition, TopicIdPartition)
 DEBUGGING_REPLICA = -2
 LIST_OFFSETS_VERSION = 4  # the first with the current leader epoch
 FETCH_VERSION = 12  # the first with the last fetched epoch
@@ -40,7 +39,7 @@ class _Range(NamedTuple):
         return (self.low + self.high + 1) // 2
 
 
-class Survey(Generic[Key]):
+class Survey[Key: (TopicPartition, TopicIdPartition)]:
     """The caller sends the request of begin(), and then each request that the response's method returns.
 
     `epochs` has the current leader epoch of each partition, or NO_LEADER_EPOCH to accept any. In `ends`, a partition
@@ -117,5 +116,5 @@ class Survey(Generic[Key]):
         return request if request.topics else None
 
 
-def _by_topic(keys: Iterable[Key]) -> "Iterable[tuple[str, Iterable[Key]]]":
+def _by_topic[Key: (TopicPartition, TopicIdPartition)](keys: Iterable[Key]) -> "Iterable[tuple[str, Iterable[Key]]]":
     return groupby(sorted(keys, key=lambda key: key.topic), lambda key: key.topic)

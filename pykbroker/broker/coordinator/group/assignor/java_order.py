@@ -4,11 +4,9 @@ Kafka's assignments depend on this order. Buckets that Java converts to trees ar
 """
 
 from collections.abc import Callable, Iterable
-from typing import Final, TypeVar
+from typing import Final
 
 from pykbroker.ids import Uuid
-
-T = TypeVar("T")
 
 _MASK: Final = 0xFFFFFFFF
 _MIN_CAPACITY: Final = 16
@@ -39,7 +37,7 @@ def int_hash(value: int) -> int:
     return value & _MASK
 
 
-def java_order(keys: Iterable[T], hash_of: Callable[[T], int], table: int) -> list[T]:
+def java_order[T](keys: Iterable[T], hash_of: Callable[[T], int], table: int) -> list[T]:
     """Returns `keys` in the iteration order of a Java HashMap with `table` buckets.
 
     `keys` must be distinct and in insertion order.

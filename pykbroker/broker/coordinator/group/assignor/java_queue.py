@@ -1,12 +1,9 @@
 """Emulates Java's PriorityQueue, whose heap layout decides the order of elements with equal priority."""
 
 from collections.abc import Callable, Iterable
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
-class JavaQueue(Generic[T]):
+class JavaQueue[T]:
     """A min-heap ordered by `weight`. An element's weight must not change while it is queued."""
 
     __slots__ = ("_heap", "_weight")

@@ -8,7 +8,7 @@ Then the old name must also be back at another address, as happens when several 
 from collections.abc import Awaitable, Callable
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary, WeakSet
 
 import trio
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from pykbroker.broker.services import Services
 
 logger = get_logger(__name__)
-_T = TypeVar("_T")
 
 # In seconds. Docker drops a name soon after the container's connections have closed, and a restart brings it back.
 SHORT_INTERVAL: Final = 0.025
@@ -102,7 +101,7 @@ class Containers(Evidence):
             await trio.sleep(SHORT_INTERVAL)
         self._watched.remove(address)
 
-    async def _query(self, query: Callable[[], _T]) -> _T | None:
+    async def _query[T](self, query: Callable[[], T]) -> T | None:
         try:
             return await trio.to_thread.run_sync(query, abandon_on_cancel=True, limiter=self._threads)
         except docker_names.NoReply as error:

@@ -1,14 +1,12 @@
 """What consumer groups and share groups have in common (ModernGroup)."""
 
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from pykbroker.broker.coordinator.group.modern.member import Partitions
 from pykbroker.broker.coordinator.timeline import Timeline, TimelineDict
 from pykbroker.broker.metadata.topics import TopicsImage
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
-
-M = TypeVar("M")
 
 EMPTY: Final = "Empty"
 STABLE: Final = "Stable"
@@ -26,7 +24,7 @@ class Epochs(NamedTuple):
     assigned_at: int = 0
 
 
-class ModernGroup(Generic[M]):
+class ModernGroup[M]:
     """A group with members of type M. Reads include uncommitted changes, except through `committed_*`."""
 
     __slots__ = ("_epochs", "group_id", "members", "refreshed_for", "targets")

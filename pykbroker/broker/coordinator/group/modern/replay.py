@@ -4,7 +4,7 @@ Records are not validated, because compaction can leave a sequence of records th
 """
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from pykbroker.broker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.broker.coordinator.shard import CoordinatorRecord
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
 
 logger = get_logger(__name__)
 
-G = TypeVar("G", bound="ConsumerGroup | ShareGroup | StreamsGroup")
 
 # Applies a record to a group. Arguments: the group, the record's key, its value (None for a tombstone).
 Step = Callable[[Any, Any, Any], None]
@@ -27,7 +26,7 @@ Step = Callable[[Any, Any, Any], None]
 NO_EPOCH = -1
 
 
-class GroupReplay(Generic[G]):
+class GroupReplay[G: "ConsumerGroup | ShareGroup | StreamsGroup"]:
     """Replays the records of one group type.
 
     The names of the record classes start with `prefix`, and the rest of the name selects the replay step. If

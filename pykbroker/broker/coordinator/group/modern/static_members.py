@@ -1,6 +1,6 @@
 """Static members, known by their instance ids, in consumer groups and streams groups (throwIf…InstanceId…)."""
 
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from pykbroker.broker.coordinator.group.modern.member import LEAVE_STATIC
 from pykbroker.errors import KafkaError
@@ -16,16 +16,13 @@ class StaticMember(Protocol):
     def epoch(self) -> int: ...
 
 
-M_co = TypeVar("M_co", bound=StaticMember, covariant=True)
-
-
-class HasStaticMembers(Protocol[M_co]):
+class HasStaticMembers[M: StaticMember](Protocol):
     @property
     def group_id(self) -> str: ...
-    def static_member(self, instance_id: str | None) -> M_co | None: ...
+    def static_member(self, instance_id: str | None) -> M | None: ...
 
 
-def known_static_member(group: HasStaticMembers[M_co], instance_id: str, member_id: str) -> M_co:
+def known_static_member[M: StaticMember](group: HasStaticMembers[M], instance_id: str, member_id: str) -> M:
     """Returns the static member with these ids. Raises KafkaError UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID."""
     member = group.static_member(instance_id)
     if member is None:

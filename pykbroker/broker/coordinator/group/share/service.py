@@ -5,7 +5,7 @@ Kafka: the share parts of GroupCoordinatorService.
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 from pykbroker.broker.coordinator.errors import client_error, error_for_client
 from pykbroker.broker.coordinator.group.share.checks import check_share_heartbeat
@@ -48,7 +48,6 @@ if TYPE_CHECKING:
         ShareGroupHeartbeatResponse,
     )
 
-T = TypeVar("T")
 
 logger = get_logger(__name__)
 
@@ -82,11 +81,11 @@ class ShareGroupService:
         self._end_offset = end_offset
         self._soon = soon
 
-    async def _write(self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]") -> T:
+    async def _write[T](self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]") -> T:
         """Runs an operation on the group's shard. Raises KafkaError, mapped for clients."""
         return await _await_write(self._groups.runtime.write(self._groups.partition_for(group_id), operation))
 
-    async def _change(
+    async def _change[T](
         self, group_ids: Sequence[str], operation: "Callable[[GroupShard], Outcome[T]]", entry_count: int
     ) -> T | None:
         """Runs an operation that rewrites the groups' partition state, in a thread if that state is large.
@@ -373,7 +372,7 @@ class ShareGroupService:
         return errors
 
 
-async def _await_write(writing: Awaitable[T | None]) -> T:
+async def _await_write[T](writing: Awaitable[T | None]) -> T:
     """Awaits a write and returns its response. Raises KafkaError, mapped for clients."""
     try:
         response = await writing

@@ -1,20 +1,18 @@
 """Evaluates the assignment of each stable group once per generation, and only a few groups at a time."""
 
 from collections.abc import Callable, Iterator
-from typing import Generic, TypeVar
 
 from pykbroker.broker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.broker.coordinator.group.consumer.group import ConsumerGroup
 from pykbroker.workbench.diagnostics.view import View
 from pykbroker.workbench.state.groups import GroupView
 
-T = TypeVar("T")
 _MAX_BYTES = 32 * 1024  # subscription and assignment bytes read per sweep; a larger group is skipped
 _BYTES_PER_GROUP = 300
 _BYTES_PER_ENTRY = 16
 
 
-class StableGroups(Generic[T]):
+class StableGroups[T]:
     def __init__(self, evaluate: Callable[[GroupView, View], T | None]) -> None:
         self._evaluate = evaluate
         self._verdicts: dict[tuple[str, int, str], T | None] = {}

@@ -3,7 +3,6 @@
 from collections import defaultdict, deque
 from collections.abc import Iterable
 from math import inf
-from typing import Generic, TypeVar
 
 from pykbroker.workbench.diagnostics.clients.identity import groups_by_client_id
 from pykbroker.workbench.state import model
@@ -13,7 +12,6 @@ from pykbroker.workbench.web.api.flow.series import Series
 from pykbroker.workbench.web.api.flow.steps import Steps
 from pykbroker.workbench.web.api.flow.topic import Topic
 
-T = TypeVar("T")
 Rates = dict[str, dict[str, float]]  # records per second by topic, and then by client id or group
 
 _RATE_OVER = 10.0  # seconds over which rates are averaged
@@ -24,7 +22,7 @@ _MAX_POINTS = 250_000  # data points in the lag histories of all groups, 16 byte
 _MAX_LINKS = 20_000
 
 
-class _Reports(Generic[T]):
+class _Reports[T]:
     """The latest report of each broker about each topic or group."""
 
     def __init__(self) -> None:

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from math import inf
 from secrets import token_hex
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 import trio
 
@@ -17,7 +17,6 @@ from pykbroker.workbench.state.model import Group, Offsets
 from pykbroker.workbench.state.topics import RecordCounter, led_logs, offsets_of, with_count
 from pykbroker.workbench.web.api.flow.steps import Steps, run
 
-T = TypeVar("T")
 # The topic's id, its number of partitions, the offsets of those that the broker leads, and their running counts of
 # transaction markers, if they have any.
 TopicState = tuple[str, int, dict[int, Offsets], dict[int, int]]
@@ -57,7 +56,7 @@ class Changes(NamedTuple):
     rejected: tuple[tuple[str, str, int], ...] = ()
 
 
-class _Table(Generic[T]):
+class _Table[T]:
     def __init__(self, rows_of: Callable[[T], int]) -> None:
         self.known: dict[str, T] = {}
         self.unsent: dict[str, T | None] = {}

@@ -21,7 +21,7 @@ class Exposition:
             known.update((_labels(names, (broker, *row[:count])), row[count:]) for row in piece)
             await give_way()
 
-    async def chunks(self) -> AsyncGenerator[bytes, None]:
+    async def chunks(self) -> AsyncGenerator[bytes]:
         for table in list(self._rows):
             rows = self._rows.pop(table)
             for at, (name, text) in enumerate(table.helps.items()):

@@ -2,7 +2,6 @@
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TypeVar
 
 import trio
 
@@ -17,7 +16,6 @@ from pykbroker.workbench.web.api.metrics.exposition import CONTENT_TYPE, Exposit
 from pykbroker.workbench.web.api.metrics.table import Table, unpack
 from pykbroker.workbench.web.messages import HttpError, Response
 
-T = TypeVar("T")
 NO_BROKER = "none"
 UP = Table[bool]("pykbroker_", (), ("broker_up", "1 if the broker has answered this scrape.", int))
 
@@ -73,7 +71,7 @@ async def _add_cluster(cluster: Cluster, out: Exposition, living: list[int]) -> 
     await of_groups.add_groups(out, groups.values(), offsets.values(), remote)
 
 
-async def _of_each(numbers: list[int], ask: Callable[[int], Awaitable[T]]) -> dict[int, T]:
+async def _of_each[T](numbers: list[int], ask: Callable[[int], Awaitable[T]]) -> dict[int, T]:
     """Calls `ask` for all brokers concurrently. Returns the results by id, without unavailable brokers."""
     results: dict[int, T] = {}
 

@@ -3,16 +3,15 @@
 import json
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from pykbroker.broker.pending import SLICE, give_way
 
-T = TypeVar("T")
 Row = tuple[Any, ...]  # the labels' values, then the metrics' values; None leaves a label or a sample out
 Packed = list[str]
 
 
-class Table(Generic[T]):
+class Table[T]:
     """Metrics that share labels. Each is given as (name after `prefix`, help text, function that reads it from a T)."""
 
     def __init__(
@@ -27,7 +26,7 @@ class Table(Generic[T]):
         return *labels, *[read(subject) for read in self._readers]
 
 
-def slices(rows: Iterable[T], size: int = SLICE) -> Iterator[list[T]]:
+def slices[T](rows: Iterable[T], size: int = SLICE) -> Iterator[list[T]]:
     left = iter(rows)
     while piece := list(islice(left, size)):
         yield piece

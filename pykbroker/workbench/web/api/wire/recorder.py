@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterator
 from time import monotonic, process_time
-from typing import TypeVar
 
 import trio
 
@@ -17,7 +16,6 @@ from pykbroker.workbench.web.api.endpoint import endpoint
 from pykbroker.workbench.web.api.wire.recording import Entry, Lane, Recording
 from pykbroker.workbench.web.api.wire.summary import Summary, decoding, error_code, summarize
 
-T = TypeVar("T")
 _MAX_SECONDS = 3600
 _UNLIMITED_FOR = 10  # seconds for which all requests of the client `every_request_of` are recorded
 _MAX_SHOWN_BYTES = 4 * 2**20
@@ -107,7 +105,9 @@ class Recorder:
                 await turn.pass_on()
         return sum(len(lane.unread) for lane in lanes)
 
-    async def _decode(self, read: Callable[[Exchange, MetadataImage], T], entry: Entry, budget: CpuBudget | None) -> T:
+    async def _decode[T](
+        self, read: Callable[[Exchange, MetadataImage], T], entry: Entry, budget: CpuBudget | None
+    ) -> T:
         if not schemas.cache_info().currsize:
             await in_thread(schemas)  # runs in a thread, because the first call reads a large file
         began = process_time()

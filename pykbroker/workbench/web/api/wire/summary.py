@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pykbroker.broker.pending import in_thread
 from pykbroker.protocol.error_codes import ErrorCode
@@ -15,7 +15,6 @@ from pykbroker.workbench.web.api.wire import answers
 if TYPE_CHECKING:
     from pykbroker.broker.metadata.image import MetadataImage
 
-T = TypeVar("T")
 _MAX_BYTES_ON_LOOP = 4096  # decoding this many takes a few milliseconds
 # With these error codes the protocol tells a healthy client its next step.
 _NORMAL_STEPS = {
@@ -35,7 +34,7 @@ class Summary(NamedTuple):
     is_routine: bool
 
 
-async def decoding(read: Callable[[Exchange, "MetadataImage"], T], exchange: Exchange, image: "MetadataImage") -> T:
+async def decoding[T](read: Callable[[Exchange, "MetadataImage"], T], exchange: Exchange, image: "MetadataImage") -> T:
     """Calls `read` on the exchange. Uses a worker thread if the exchange is large."""
     work = partial(read, exchange, image)
     return await in_thread(work) if exchange.held > _MAX_BYTES_ON_LOOP else work()

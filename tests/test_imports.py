@@ -107,7 +107,7 @@ FIRST_GROUP = "import sys, pykbroker.broker.coordinator.group.group_shard; print
 # Standard modules allowed in addition to Trio's: argparse and gettext for the command line, json for the quorum-state
 # file, importlib.util for crc32c, and resource for the open file limit.
 STANDARD_LIBRARY = {"argparse", "gettext", "json", "_json", "importlib", "resource"}
-STANDARD_LIBRARY |= {"ipaddress"}  # for the HTTP port. Before Python 3.13, Trio's own imports include it
+STANDARD_LIBRARY |= {"ipaddress"}  # for the HTTP port
 STANDARD_LIBRARY |= {"array"}  # for the log. Before Python 3.15, Trio's own imports include it
 LIBRARIES = {"dns", "javaproperties", "psutil"}
 NEVER = {"asyncio", "concurrent", "dataclasses", "http", "multiprocessing", "pytest", "sqlite3", "unittest", "xml"}

@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       - run: python tools/dev.py docs
       - uses: actions/upload-pages-artifact@v5
         with:

@@ -37,7 +37,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       - run: python tools/dev.py check
       - run: .venv/bin/python -m tools.dist --no-compiled
       - name: Run the tour on the sdist and on the wheel
@@ -70,7 +70,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       - run: python tools/dev.py dist
       - uses: actions/upload-artifact@v7
         with:
@@ -88,7 +88,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, ubuntu-24.04-arm, macos-26, macos-26-intel, windows-2025]
-        python: ["3.11", "3.14"]
+        python: ["3.14", "3.15"]
         include:
           - os: macos-26-intel
             built-on: macos-26
@@ -136,7 +136,7 @@ jobs:
           --file tools/image/Dockerfile .
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       - name: Install the tour's clients and browser
         run: |
           python -m pip install --constraint tools/requirements.txt confluent-kafka playwright trio docker pyyaml

@@ -29,18 +29,25 @@ jobs:
       - name: Install the programs that .ci/run expects
         run: |
           apt-get update
-          apt-get install --yes bzip2 ca-certificates curl gcc git libc6-dev maven openjdk-17-jdk-headless python3-venv
+          apt-get install --yes bzip2 ca-certificates curl gcc git libc6-dev python3-venv
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
           fetch-depth: 0 # some tests read the last release from the history
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: "3.10.3"
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - uses: actions/setup-node@v6
         with:
-          node-version: "20"
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -69,7 +76,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest]
-        python: ["3.11", "3.14"]
+        python: ["3.14", "3.15"]
     steps:
       - uses: actions/checkout@v7
         with:
@@ -77,10 +84,10 @@ jobs:
       - uses: actions/setup-python@v7
         with:
           python-version: ${{ matrix.python }}
-      # With CI set, a skipped test fails the run. macOS has to skip the tests that need Linux.
+      # With CI set, a skipped test fails the run. macOS has to skip the tests that need Linux, and 3.15 those of lz4.
       - run: python tools/dev.py test
         env:
-          CI: ${{ runner.os == 'Linux' }}
+          CI: ${{ runner.os == 'Linux' && matrix.python == '3.14' }}
 
   windows:
     name: Windows subset
@@ -96,7 +103,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - run: python tools/dev.py windows
         env:
           CI: "false"
@@ -113,7 +120,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - name: Build the image and start it
         run: docker compose up --build --wait kafka
       - name: Create a topic from another container

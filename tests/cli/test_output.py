@@ -48,7 +48,6 @@ def test_unbuffered_python_collects_records_until_a_remark_but_not_text() -> Non
 
 
 def test_a_broken_pipe_exits_1_without_a_traceback() -> None:
-    # Not LC_ALL=C, with which Python 3.11 cannot read an editable install whose path has non-ASCII letters.
     variables = os.environ | {"PYTHONIOENCODING": "ascii"}
     with subprocess.Popen(
         [sys.executable, "-c", WRITE], stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=variables

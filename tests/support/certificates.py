@@ -55,7 +55,7 @@ def sign(subject: x509.Name, issuer: Signed | None = None, *, is_rsa: bool = Fal
         .not_valid_after(NOW + datetime.timedelta(days=days))
         .add_extension(x509.BasicConstraints(ca=issuer is None, path_length=None), critical=True)
     )
-    # From 3.13 on, Python's default context requires the key identifiers, and the key usage of a CA.
+    # Python's default context requires the key identifiers, and the key usage of a CA.
     builder = builder.add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
     if issuer is None:
         builder = builder.add_extension(SIGNS_CERTIFICATES, critical=True)

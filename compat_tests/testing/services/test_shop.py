@@ -8,8 +8,6 @@ from pathlib import Path
 import pytest
 
 pytestmark = pytest.mark.own_broker
-# Other traceback styles parse the source, which crashes Python 3.11.7 if asyncio logs an unretrieved exception at that
-# moment.
 PYTEST = ("pytest", "-q", "--tb=native", "-p", "no:cacheprovider")
 
 

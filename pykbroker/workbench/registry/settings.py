@@ -1,4 +1,14 @@
-"""The calls /config and /mode. A setting belongs to a scope: a subject, a context, or None for the default context."""
+"""The calls /config and /mode. A setting belongs to a scope: a subject, a context, or None for the default context.
+
+These configs have an effect, besides the compatibility level and policy:
+
+compatibilityGroup  compares only the versions whose metadata has the same value for this property
+normalize           normalizes every schema, except in the mode IMPORT
+validateNewSchemas  if false, accepts faults such as a wrong default; if true, also rejects an invalid Avro namespace
+validateFields      rejects reserved names and missing imports; see format_rules
+
+The configs in CONTRACTS are merged into each new version.
+"""
 
 from typing import Any, Final
 

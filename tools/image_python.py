@@ -8,12 +8,12 @@ from pathlib import Path
 
 from tools.environment import CACHE, ROOT, VENV, run
 
-# Installed from conda-forge if the machine has no Python of the image's version.
-PINNED_RELEASE = "3.13.16"
+# Installed from conda-forge in the stand-in for the base image, and on a machine without Python of the image's version.
+PINNED_RELEASE = "3.15.1"
 
 
 def version() -> str:
-    """Returns the version in the Dockerfile, such as `3.13`."""
+    """Returns the version in the Dockerfile, such as `3.15`."""
     dockerfile = (ROOT / "tools" / "image" / "Dockerfile").read_text(encoding="utf-8")
     (found,) = set(re.findall(r"^FROM python:(\d+\.\d+)", dockerfile, re.MULTILINE))
     return str(found)

@@ -27,7 +27,7 @@ pytestmark = [pytest.mark.own_broker, pytest.mark.full, pytest.mark.timeout(3600
 BASE = """\
 FROM {image}
 USER root
-RUN ln -sf dash /bin/sh && rm -r /opt/pykbroker /opt/kafka && /usr/bin/python3 -m venv /opt/python
+RUN ln -sf dash /bin/sh && rm -r /opt/pykbroker /opt/kafka && /usr/local/bin/python3 -m venv /opt/python
 ENV PATH=/opt/python/bin:/usr/bin:/bin BASH_ENV= PIP_NO_INDEX=1 PIP_FIND_LINKS=/wheels
 COPY . /wheels
 """

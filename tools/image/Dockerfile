@@ -1,11 +1,9 @@
 # A stand-in for the Kafka images of Apache, Confluent, Bitnami and wurstmeister. From the repository's root:
 #   docker build -t pykbroker -f tools/image/Dockerfile .
-FROM python:3.13-slim AS build
+FROM python:3.15-slim AS build
 
-# A base image with Debian's own Python lacks Python's headers.
-RUN headers=$(python3 -c "import sysconfig; print(sysconfig.get_path('include'))") \
- && apt-get update \
- && apt-get install -y --no-install-recommends gcc libc6-dev $(test -f "$headers/Python.h" || echo libpython3-dev)
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends gcc libc6-dev
 
 # requirements.txt pins the dependencies and the build tools. No later step of this stage downloads anything.
 COPY pyproject.toml tools/requirements.txt /src/
@@ -24,9 +22,9 @@ COPY pykbroker /src/pykbroker
 RUN PYKBROKER_COMPILE=records /opt/pykbroker/bin/pip install --no-cache-dir --no-index --find-links /src/wheels '/src[gzip]'
 
 COPY tools/image/tmp-link.c /src/
-RUN gcc -O2 -Wall -Wextra -o /src/tmp-link /src/tmp-link.c
+RUN gcc -std=gnu23 -O2 -Wall -Wextra -o /src/tmp-link /src/tmp-link.c
 
-FROM python:3.13-slim
+FROM python:3.15-slim
 
 # Health checks that were written for those images call these programs.
 RUN apt-get update \

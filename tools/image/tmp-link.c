@@ -9,13 +9,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static int add(const char *path) {
-    return (rmdir(path) && errno != ENOENT) || symlink("/var/lib/kafka/data", path);
+static constexpr char VOLUME[] = "/var/lib/kafka/data";
+
+[[nodiscard]] static bool add_link(const char *path) {
+    return (rmdir(path) == 0 || errno == ENOENT) && symlink(VOLUME, path) == 0;
 }
 
-static int remove_link(const char *path) {
+[[nodiscard]] static bool remove_link(const char *path) {
     struct stat status;
-    return lstat(path, &status) || (S_ISLNK(status.st_mode) && unlink(path));
+    return lstat(path, &status) == 0 && (!S_ISLNK(status.st_mode) || unlink(path) == 0);
 }
 
 int main(int count, char **words) {
@@ -24,7 +26,8 @@ int main(int count, char **words) {
         fputs("usage: tmp-link add|remove /tmp/kafka-logs|/tmp/kraft-combined-logs\n", stderr);
         return 2;
     }
-    if (strcmp(words[1], "add") ? remove_link(words[2]) : add(words[2])) {
+    bool is_done = strcmp(words[1], "add") == 0 ? add_link(words[2]) : remove_link(words[2]);
+    if (!is_done) {
         perror("tmp-link");
         return 1;
     }

@@ -1,4 +1,4 @@
-"""Builds the Dockerfile with buildah, on a base image that debootstrap makes. No container registry is needed."""
+"""Builds the Dockerfile with buildah, on a base image made from Debian and conda-forge. No image is pulled."""
 
 import fcntl
 import fnmatch
@@ -15,13 +15,15 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
+from tools import image_python
 from tools.environment import ROOT
 from tools.image.trial.programs import CACHE
 
 DOCKERFILE = ROOT / "tools" / "image" / "Dockerfile"
-# The Debian release that has the same Python as each base image.
-_RELEASES = {"python:3.13-slim": "trixie"}
-_BASE_PACKAGES = "python3,python3-venv,ca-certificates,netbase,tzdata"
+_DEBIAN_RELEASE = "trixie"  # as in the real base image
+_BASE_PACKAGES = "ca-certificates,netbase,tzdata"
+# Not /usr/local itself, where conda-forge's libraries would take precedence over Debian's for every program.
+_PYTHON_PREFIX = Path("/usr/local/python")
 _BASE_PATH = "/usr/local/bin:/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin"
 _PIP_SETTINGS = ("index-url", "extra-index-url", "proxy", "trusted-host", "cert")
 _NAME = "localhost/pykbroker"
@@ -79,23 +81,29 @@ def _build(source: Path) -> None:
 
 def _make_base(name: str) -> None:
     """Commits a minimal Debian with Python under the name of the Dockerfile's base image."""
-    if name not in _RELEASES:
-        sys.exit(f"No Debian release is known for the base image {name}: add one to {__file__}")
-    print(f"Creating a replacement for {name} with debootstrap. This is done only once.", flush=True)
+    print(f"Creating a replacement for {name} with debootstrap and micromamba. This is done only once.", flush=True)
     mirrors = _output("apt-get", "indextargets", "--format=$(REPO_URI)", "Label: Debian").split()
     container = _output(*_BUILDAH, "from", "scratch")
     try:
         root = Path(_output(*_BUILDAH, "mount", container))
         options = ["--variant=minbase", f"--include={_BASE_PACKAGES}"]
-        subprocess.run(["debootstrap", *options, _RELEASES[name], root, *mirrors[:1]], check=True)
+        subprocess.run(["debootstrap", *options, _DEBIAN_RELEASE, root, *mirrors[:1]], check=True)
         for package in root.glob("var/cache/apt/archives/*.deb"):
             package.unlink()
-        for program in ("python", "python3"):
-            (root / "usr/local/bin" / program).symlink_to("/usr/bin/python3")
+        _install_python(root)
         _output(*_BUILDAH, "config", f"--env=PATH={_BASE_PATH}", container)
         _output(*_BUILDAH, "commit", "--quiet", container, name)
     finally:
         _output(*_BUILDAH, "rm", container)
+
+
+def _install_python(root: Path) -> None:
+    """Installs conda-forge's Python under /usr/local of `root`, where the real base image has its own."""
+    create = ("micromamba", "create", "--quiet", "--yes", "--always-copy", "-c", "conda-forge")
+    place = (f"--prefix={root / _PYTHON_PREFIX.relative_to('/')}", f"--relocate-prefix={_PYTHON_PREFIX}")
+    subprocess.run([*create, *place, f"python={image_python.PINNED_RELEASE}"], check=True)
+    for program in ("python", "python3"):
+        (root / "usr/local/bin" / program).symlink_to(_PYTHON_PREFIX / "bin" / program)
 
 
 def _download_settings(folder: Path) -> dict[str, Path]:

@@ -23,8 +23,7 @@ def lack() -> str | None:
     """Returns why this machine cannot have a private engine, or None."""
     if sys.platform != "linux" or os.geteuid() != 0:
         return "a private Docker engine needs root on Debian 12"
-    needed = [*DEBIAN_PACKAGES, *([] if COMPOSE.exists() else ["micromamba"])]
-    absent = [program for program in needed if not shutil.which(program)]
+    absent = [program for program in (*DEBIAN_PACKAGES, "micromamba") if not shutil.which(program)]
     return f"a private Docker engine needs {', '.join(absent)} on PATH" if absent else None
 
 

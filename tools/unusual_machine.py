@@ -1,7 +1,7 @@
 """Runs the README's test command as on a machine that differs from a developer's in every respect.
 
-The run has another user, Debian's own Python, folders with a space and a non-ASCII letter in their names, a locale
-without UTF-8, and a time zone that is not a whole hour from UTC. It needs root and Debian.
+The run has another user, folders with a space and a non-ASCII letter in their names, a locale without UTF-8, and a
+time zone that is not a whole hour from UTC. It needs root, Debian and micromamba.
 """
 
 import os
@@ -12,9 +12,8 @@ import tempfile
 from pathlib import Path
 
 from tools import debian
-from tools.environment import ROOT
+from tools.environment import OLDEST_PYTHON, ROOT
 
-PYTHON = Path("/usr/bin/python3")
 USER_ID = 65534  # nobody
 # Turkish has a decimal comma, and the upper case of its "i" is not "I".
 LANGUAGE, CHARSET = "tr_TR", "ISO-8859-9"
@@ -25,33 +24,36 @@ KEPT_VARIABLES = ("CI", "REQUESTS_CA_BUNDLE", "HTTP_PROXY", "HTTPS_PROXY", "NO_P
 
 
 def is_possible() -> bool:
-    return sys.platform == "linux" and os.geteuid() == 0 and shutil.which("apt-get") is not None
+    return sys.platform == "linux" and os.geteuid() == 0 and all(map(shutil.which, ("apt-get", "micromamba")))
 
 
 def run_tests(options: list[str]) -> int:
     """Runs `tools/dev.py test` in a temporary copy of the checkout, and returns its exit code."""
     if not is_possible():
-        sys.exit("This run needs root on Debian, because it changes the user and installs Debian's Python.")
-    if not (_has_packages() or debian.install("python3-venv", "locales")):
-        print("Installing Debian's python3-venv and locales failed.", flush=True)
+        sys.exit("This run needs root and micromamba on Debian, because it changes the user and installs a Python.")
+    if not (Path("/usr/share/i18n/locales", LANGUAGE).exists() or debian.install("locales")):
+        print("Installing Debian's package locales failed.", flush=True)
         return 1
     with tempfile.TemporaryDirectory(prefix="pykbroker-") as folder:
         home = Path(folder, "Zoë's home")
         checkout = home / "my projects" / "pykbroker"
         _copy_checkout(checkout)
-        variables = _prepare_home(home)
+        python = _install_python(Path(folder, "python"))
+        variables = _prepare_home(home) | {"PATH": f"{python.parent}:{os.defpath}"}
         subprocess.run(["chown", "--recursive", f"{USER_ID}:{USER_ID}", folder], check=True)
-        command = [str(PYTHON), "tools/dev.py", "test", *options]
+        command = [str(python), "tools/dev.py", "test", *options]
         print(f"+ {' '.join(command)} (as user {USER_ID}, in {checkout}, with LANG={variables['LANG']})", flush=True)
         return subprocess.call(
             command, cwd=checkout, env=variables, user=USER_ID, group=USER_ID, extra_groups=[], umask=0o077
         )
 
 
-def _has_packages() -> bool:
-    if not (PYTHON.exists() and Path("/usr/share/i18n/locales", LANGUAGE).exists()):
-        return False
-    return subprocess.run([PYTHON, "-c", "import ensurepip"], capture_output=True).returncode == 0
+def _install_python(prefix: Path) -> Path:
+    """Returns a new Python from conda-forge, because the other user cannot read one in root's home."""
+    # Hard links would make the other user the owner of the files in micromamba's cache.
+    options = ("--quiet", "--yes", "--always-copy", "-c", "conda-forge")
+    subprocess.run(["micromamba", "create", *options, "-p", prefix, f"python={OLDEST_PYTHON}"], check=True)
+    return prefix / "bin" / "python3"
 
 
 def _copy_checkout(target: Path) -> None:
@@ -78,7 +80,6 @@ def _prepare_home(home: Path) -> dict[str, str]:
         "HOME": str(home),
         "LANG": locale,
         "LOCPATH": str(locales),
-        "PATH": os.defpath,
         "SHELL": "/bin/false",
         "TMPDIR": str(temporary),
         "TZ": TIME_ZONE,

@@ -2,12 +2,10 @@
 
 import argparse
 import hashlib
-import re
 import shutil
 import subprocess
 import sys
 import tempfile
-import zipfile
 from pathlib import Path
 
 from packaging.requirements import Requirement
@@ -16,8 +14,8 @@ from tools import debian, environment
 from tools.windows import wine
 from tools.windows.wine import PYTHON, WineError
 
-VERSION = "3.13"
-CPYTHON = f"org.bytedeco:cpython:{VERSION}.5-1.5.12:jar:windows-x86_64"
+RELEASE = "3.14.6"
+VERSION = RELEASE.rpartition(".")[0]
 LINKER = "x86_64-w64-mingw32-ld"
 DEBIAN = ("wine", "wine64", "binutils-mingw-w64-x86-64")
 FOR_TESTS = ("pytest", "pytest-trio", "pytest-timeout", "pytest-mock", "hypothesis")
@@ -28,7 +26,7 @@ MARKERS = {
     "os_name": "nt",
     "platform_machine": "AMD64",
     "python_version": VERSION,
-    "python_full_version": f"{VERSION}.5",
+    "python_full_version": RELEASE,
 }
 PACKAGES = PYTHON / "Lib" / "site-packages"
 
@@ -43,7 +41,7 @@ def make() -> None:
         wine.STAMP.unlink(missing_ok=True)
         if PYTHON.exists():
             shutil.rmtree(PYTHON)
-        install_python(Path(scratch))
+        install_python()
         install_wheels(Path(scratch))
         fill_gaps_of_wine(Path(scratch))
         with wine.server():
@@ -52,8 +50,8 @@ def make() -> None:
         wine.STAMP.write_text(wanted, encoding="ascii")
 
 
-def run(*command: str | Path, folder: Path | None = None) -> None:
-    subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, check=True)
+def run(*command: str | Path) -> None:
+    subprocess.run(command, stdin=subprocess.DEVNULL, check=True)
 
 
 def require_wine(*, may_install: bool) -> None:
@@ -64,23 +62,11 @@ def require_wine(*, may_install: bool) -> None:
         raise WineError(f"Wine or MinGW's linker is missing; on Debian, as root: {command}")
 
 
-def install_python(scratch: Path) -> None:
-    """Rearranges the jar's files into the folders in which python.exe looks for them."""
-    if not shutil.which("mvn"):
-        raise WineError("Maven (mvn) is not installed: it fetches Python for Windows")
-    run("mvn", "-q", "-B", "dependency:copy", f"-Dartifact={CPYTHON}", f"-DoutputDirectory={scratch}", folder=scratch)
-    (jar,) = scratch.glob("*.jar")
-    with zipfile.ZipFile(jar) as archive:
-        archive.extractall(scratch)
-    (scratch / "org/bytedeco/cpython/windows-x86_64").rename(PYTHON)
-    library = (PYTHON / "lib").rename(PYTHON / "Lib")
-    (PYTHON / "DLLs").mkdir(exist_ok=True)
-    for pattern, folder in (("vcruntime*", PYTHON), ("*.dll", PYTHON / "DLLs"), ("*.pyd", PYTHON / "DLLs")):
-        for file in list(library.glob(pattern)):
-            file.rename(folder / file.name)
-    # Wheels for the stable ABI (cryptography) load python3.dll. The jar lacks it, so build it from its import library.
-    names = re.findall(r"__imp_(\w+)\0", (PYTHON / "libs" / "python3.lib").read_text(encoding="latin-1"))
-    forward("python3.dll", {name: f"python{VERSION.replace('.', '')}.{name}" for name in names}, scratch)
+def install_python() -> None:
+    if not shutil.which("micromamba"):
+        raise WineError("micromamba is not installed: it fetches Python for Windows")
+    options = ("--quiet", "--yes", "--always-copy", "--platform=win-64", "-c", "conda-forge")
+    run("micromamba", "create", *options, "-p", PYTHON, f"python={RELEASE}")
 
 
 def windows_pins() -> list[str]:

@@ -16,7 +16,10 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { MAX_CONNECTIONS = 1024, MAX_RESPONSE_BYTES = 512, MAX_ERRORS = 8, TIMEOUT_MS = 60000 };
+constexpr int MAX_CONNECTIONS = 1024;
+constexpr size_t MAX_RESPONSE_BYTES = 512;
+constexpr int MAX_ERRORS = 8;
+constexpr int TIMEOUT_MS = 60'000;
 enum { LENGTH_AT = 8, CRC_AT = 17, ATTRIBUTES_AT = 21, SEQUENCE_AT = 53 }; /* positions in a batch */
 
 struct connection {
@@ -32,7 +35,7 @@ static size_t errors_at[MAX_ERRORS];
 static int error_count;
 static uint32_t crc_table[256];
 
-static void require(int holds, const char *problem) {
+static void require(bool holds, const char *problem) {
     if (!holds) {
         fprintf(stderr, "%s\n", problem);
         exit(1);
@@ -60,7 +63,7 @@ static size_t frame_size(const unsigned char *frame) {
     return 4 + (size_t)read_uint32(frame);
 }
 
-static void fill_crc_table(void) {
+static void fill_crc_table() {
     for (uint32_t byte = 0; byte < 256; byte++) {
         uint32_t crc = byte;
         for (int bit = 0; bit < 8; bit++)
@@ -83,18 +86,18 @@ static void send_request(const struct connection *connection) {
 }
 
 /* Returns whether the response is complete. */
-static int receive(struct connection *connection) {
+[[nodiscard]] static bool receive(struct connection *connection) {
     unsigned char *response = connection->response;
     ssize_t count = recv(connection->fd, response + connection->received, MAX_RESPONSE_BYTES - connection->received, 0);
     require(count > 0, "the broker closed a connection, or its response is too large");
     connection->received += count;
     if (connection->received < 4 || connection->received < frame_size(response))
-        return 0;
+        return false;
     for (int i = 0; i < error_count; i++)
         require(errors_at[i] + 2 <= connection->received && !response[errors_at[i]] && !response[errors_at[i] + 1],
                 "the broker rejected a request");
     connection->received = 0;
-    return 1;
+    return true;
 }
 
 int main(int argc, char **argv) {
@@ -131,7 +134,7 @@ int main(int argc, char **argv) {
         struct epoll_event events[MAX_CONNECTIONS];
         int ready = epoll_wait(poller, events, count, TIMEOUT_MS);
         require(ready != 0, "the broker does not respond");
-        int is_over = seconds_of(CLOCK_MONOTONIC) >= end;
+        bool is_over = seconds_of(CLOCK_MONOTONIC) >= end;
         for (int i = 0; i < ready; i++) {
             struct connection *connection = events[i].data.ptr;
             if (!receive(connection))

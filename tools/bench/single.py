@@ -85,7 +85,7 @@ def compiled_client(suite: str) -> Iterator[Path | None]:
 
 def build_client(compiler: str, folder: Path) -> Path:
     client = folder / "raw_client"
-    subprocess.run([compiler, "-O2", "-o", client, Path(__file__).with_name("raw_client.c")], check=True)
+    subprocess.run([compiler, "-std=gnu23", "-O2", "-o", client, Path(__file__).with_name("raw_client.c")], check=True)
     return client
 
 

@@ -2,12 +2,21 @@
  *
  * walk.py is the reference and the fallback. walk_step() must accept exactly the records that its _walk_step() accepts.
  * The bytes come from the network, so take() is the only function that may advance through them.
+ *
+ * The user's compiler builds this file in its default mode, which is not C23 for Microsoft's and Apple's. A failed
+ * build falls back to Python, so use a feature of C23 only under a test of __STDC_VERSION__.
  */
 #define Py_LIMITED_API 0x030E0000
 #include <Python.h>
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#if defined(__STDC_VERSION__) && __STDC_VERSION__ >= 202311L
+#define NODISCARD [[nodiscard]]
+#else
+#define NODISCARD
+#endif
 
 #define MAX_RECORD_HEADERS 5000 /* STEP_HEADERS in walk.py */
 /* Taking the GIL back can mean a wait for another thread, which would cost a small batch more than its parsing. */
@@ -29,7 +38,7 @@ typedef struct {
 } Walk;
 
 /* Moves the next `size` bytes of the input to `part`. This is the bounds check. */
-static inline bool take(Input *input, size_t size, Input *part)
+NODISCARD static inline bool take(Input *input, size_t size, Input *part)
 {
     if (size > input->left)
         return false;
@@ -40,7 +49,7 @@ static inline bool take(Input *input, size_t size, Input *part)
     return true;
 }
 
-static inline bool read_byte(Input *input, uint8_t *byte)
+NODISCARD static inline bool read_byte(Input *input, uint8_t *byte)
 {
     Input part;
     if (!take(input, 1, &part))
@@ -50,7 +59,7 @@ static inline bool read_byte(Input *input, uint8_t *byte)
 }
 
 /* Reads a varint in zigzag form that has at most `bits` bits. */
-static inline bool read_varint(Input *input, int bits, uint64_t *value)
+NODISCARD static inline bool read_varint(Input *input, int bits, uint64_t *value)
 {
     uint8_t byte;
     if (!read_byte(input, &byte))
@@ -65,7 +74,7 @@ static inline bool read_varint(Input *input, int bits, uint64_t *value)
 }
 
 /* Reads a varint that must be an int32 >= 0. */
-static inline bool read_length(Input *input, size_t *length)
+NODISCARD static inline bool read_length(Input *input, size_t *length)
 {
     uint64_t zigzag;
     if (!read_varint(input, 32, &zigzag) || zigzag & 1)
@@ -75,14 +84,14 @@ static inline bool read_length(Input *input, size_t *length)
 }
 
 /* Moves a length and that many bytes to `field`. */
-static inline bool read_field(Input *input, Input *field)
+NODISCARD static inline bool read_field(Input *input, Input *field)
 {
     size_t length;
     return read_length(input, &length) && take(input, length, field);
 }
 
 /* Skips a key or value that may be null. */
-static inline bool skip_nullable(Input *input, bool *is_null)
+NODISCARD static inline bool skip_nullable(Input *input, bool *is_null)
 {
     Input ahead = *input, field;
     uint8_t byte;
@@ -94,7 +103,7 @@ static inline bool skip_nullable(Input *input, bool *is_null)
 }
 
 /* As in Kafka, a header's key must not be null, and its bytes are not decoded. */
-static inline bool skip_headers(Input *record, Walk *walk)
+NODISCARD static inline bool skip_headers(Input *record, Walk *walk)
 {
     size_t count;
     Input key;
@@ -109,7 +118,7 @@ static inline bool skip_headers(Input *record, Walk *walk)
     return true;
 }
 
-static inline bool walk_record(Input *input, Walk *walk)
+NODISCARD static inline bool walk_record(Input *input, Walk *walk)
 {
     Input record;
     uint8_t attributes;

@@ -123,7 +123,7 @@ def _explain(fault: ResolutionFault, place: _Place) -> tuple[str, str]:
             )
         return (
             f"The {subject} has no default in {{reader}} and is missing from {{writer}}.",
-            "Give the field a default in {reader}, or keep it in both schemas. "
+            "Give the field a default in {reader}. Without one, both schemas need the field. "
             'If it was renamed, {reader} needs the other name in the field\'s "aliases".',
         )
     subject = place.subject()

@@ -31,7 +31,7 @@ PAST_FAULTS = {
     ],
     "overdue-flush-is-skipped": [
         Edit("broker.node.broker:Broker._load_logs", "await flush_overdue(", "("),
-        Edit("broker.log.recovery:load_log", "broker.log.flush()", "pass"),
+        Edit("broker.log.recovery:load_log", "log.flush()", "pass"),
     ],
     "directories-are-reported-late": [
         Edit(

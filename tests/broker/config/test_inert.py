@@ -56,11 +56,12 @@ def used_names() -> frozenset[str]:
 def can_use_configs(path: Path) -> bool:
     if path.name in CLIENT_MODULES | KIT_MODULES:
         return False
-    folders = path.relative_to(PACKAGE).parts[:-1]
-    if folders == ("config", "sources"):
+    folder = path.parent.relative_to(PACKAGE).as_posix()
+    if folder == "broker/config/sources":
         return path.name == "providers.py"
-    is_engine = folders[:1] not in (("protocol",), ("client",), ("image",)) and folders != ("cli", "scripts")
-    return is_engine and (folders not in (("config",), ("config", "validation")) or path.name not in DEFINING_MODULES)
+    if folder in ("broker/config", "broker/config/validation"):
+        return path.name not in DEFINING_MODULES
+    return not f"{folder}/".startswith(("protocol/", "workbench/client/", "image/", "cli/scripts/"))
 
 
 def _read(path: Path) -> Iterator[str]:

@@ -372,7 +372,8 @@ async def test_compact_delete_policy_applies_retention_soon_after_startup(
     store.clock.advance(100)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(cleaner.run)
-        await wait_all_tasks_blocked()
+        # The cleaner writes its checkpoint in a thread before it backs off.
+        await run_tasks_until(lambda: trio.lowlevel.current_statistics().seconds_to_next_deadline == 15)
         assert log.log_start_offset == 0
         mock_clock.jump(15)
         await wait_all_tasks_blocked()

@@ -17,7 +17,7 @@ HEAP = "-Xmx2g"  # the heap decides which damaged batches cause an OutOfMemoryEr
 def write(target: Path, version: str) -> None:
     """Writes uncompressed files into the folders of `target`. Raises OracleError."""
     if not shutil.which("javac"):
-        raise OracleError("javac is missing. Install a JDK of version 17 or newer")
+        raise OracleError("javac is missing. Install a JDK of version 25 or newer")
     libraries = jars(version)
     with tempfile.TemporaryDirectory(prefix="golden-classes-") as classes:
         path = f"{classes}{os.pathsep}{libraries}/*"

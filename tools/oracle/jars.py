@@ -21,12 +21,15 @@ CLIENT_SUITES = POM.with_name("client_suites.xml")
 BEFORE_4 = POM.with_name("before_4.xml")
 HOME = Path(os.environ.get("KAFKA_ORACLE") or Path.home() / ".cache" / "kafka-oracle")
 ATTEMPTS = 2  # a download may fail once
-# JVM options that save a third of the CPU time of a short-lived process.
+# JVM options for a short-lived process. The first four save a third of its CPU time. The last two turn off the
+# warnings about Kafka's libraries, which would mix with a tool's output.
 SMALL = (
     "-XX:TieredStopAtLevel=1",
     "-XX:+UseSerialGC",
     "-XX:+UnlockDiagnosticVMOptions",
     "-XX:-BytecodeVerificationRemote",
+    "--enable-native-access=ALL-UNNAMED",
+    "--sun-misc-unsafe-memory-access=allow",
 )
 
 

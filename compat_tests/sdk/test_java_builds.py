@@ -40,7 +40,7 @@ def test_maven_passes_with_the_printed_lines_and_has_the_same_coverage(checked: 
     for purpose, place, goal, error in (
         ("for Spotless", "</java>", "spotless:check", "had format violations"),
         ("for Checkstyle", "<configLocation>", "checkstyle:check", "Checkstyle violations"),
-        ("for a project on Java 8 or 11", "</properties>", "test-compile", "not supported in -source 11"),
+        ("for a target below Java 25", "</properties>", "test-compile", "not supported in -source 21"),
     ):
         assert error in checked.run("mvn", "-B", goal, expect=1)
         insert_before(checked, "pom.xml", place, printed_line(output, purpose))
@@ -68,7 +68,7 @@ def test_gradle_passes_with_the_printed_lines_and_shows_the_report(checked: Proj
     output = checked.run("pykbroker", "sdk", "java")
     insert_before(checked, PRICE_TEST, "class PriceTest", "@pykbroker.junit.Pykbroker")
     insert_before(checked, PRICE_TEST, "        Price.of", "        assert false;")
-    add("for a project on Java 8 or 11")
+    add("for a target below Java 25")
     console = checked.run(*gradle, expect=1)
     assert failed_tasks(console) == {":test", ":spotlessJavaCheck", ":checkstyleTest"}
     assert "pykbroker's report" not in console

@@ -44,24 +44,21 @@ _EPILOG = "More: pykbroker help java, pykbroker help go, pykbroker help javascri
 
 _JAVA_STEP = """\
 No test of this module compiles unless the module has:
-- JUnit 5.8 or later, which can run alongside JUnit 4
-- Java 17 or later for its tests
+- JUnit 5.12 or later, which can run alongside JUnit 4
+- Java 25 or later for its tests
 - `requires java.net.http;` in its module-info.java, if it has that file
 The test sources must include src/test/java, which a build for Kotlin may leave out.
 Add this line to a test:
   import pykbroker.junit.*;"""
 _MAVEN_LINES = """\
-Maven silently skips JUnit 5's tests unless maven-surefire-plugin is 2.22 or later.
 In pom.xml, add the lines that apply:
-  for a project on Java 8 or 11, in <properties>:  <maven.compiler.testRelease>17</maven.compiler.testRelease>
-  for maven-compiler-plugin before 3.6, there too: <maven.compiler.testSource>17</maven.compiler.testSource>
-                                                   <maven.compiler.testTarget>17</maven.compiler.testTarget>
-  for Spotless, in <java>:                         <excludes><exclude>**/pykbroker/junit/**</exclude></excludes>
-  for Checkstyle on tests, in <configuration>:     <excludes>**/pykbroker/junit/**</excludes>"""
+  for a target below Java 25, in <properties>:  <maven.compiler.testRelease>25</maven.compiler.testRelease>
+  for Spotless, in <java>:                      <excludes><exclude>**/pykbroker/junit/**</exclude></excludes>
+  for Checkstyle on tests, in <configuration>:  <excludes>**/pykbroker/junit/**</excludes>"""
 _GRADLE_LINES = """\
 In Gradle's build file, add the lines that apply:
   to see the report of a failed test:  tasks.test { testLogging.showStandardStreams = true }
-  for a project on Java 8 or 11:       tasks.compileTestJava { options.release = 17 }
+  for a target below Java 25:          tasks.compileTestJava { options.release = 25 }
   for Spotless without targetExclude:  spotless { java { targetExclude("**/pykbroker/junit/**") } }
   or first in your targetExclude():    "**/pykbroker/junit/**",
     (a second call of targetExclude would replace your own exclusions)

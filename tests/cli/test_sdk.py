@@ -137,7 +137,7 @@ def test_only_go_takes_a_folder(run: Run, capsys: pytest.CaptureFixture[str]) ->
 def test_java_gets_its_requirements_and_the_lines_for_its_build_tools(run: Run) -> None:
     def named_tools() -> list[str]:
         output = run("java")
-        assert all(need in output for need in ("JUnit 5.8", "Java 17", "requires java.net.http", "Kotlin"))
+        assert all(need in output for need in ("JUnit 5.12", "Java 25", "requires java.net.http", "Kotlin"))
         return re.findall(r"^In (pom.xml|Gradle)", output, re.MULTILINE)
 
     assert named_tools() == ["Gradle"]

@@ -1,5 +1,5 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- JUnit 5 and Spring Kafka 3.0, in which EmbeddedKafkaBroker is a class. -->
+  <!-- The oldest libraries that the package supports: JUnit 5.12 and Spring Kafka 3.3. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>example</groupId>
   <artifactId>shop</artifactId>
@@ -7,9 +7,12 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>3.0.5</version>
+    <version>3.5.16</version>
     <relativePath/>
   </parent>
+  <properties>
+    <java.version>25</java.version>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>

@@ -1,5 +1,5 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- JUnit 6 and Spring Kafka 4, in which EmbeddedKafkaBroker is an interface. -->
+  <!-- The newest Spring Boot, with JUnit 6 and Spring Kafka 4. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>example</groupId>
   <artifactId>shop</artifactId>
@@ -7,9 +7,12 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>4.0.0</version>
+    <version>4.2.0</version>
     <relativePath/>
   </parent>
+  <properties>
+    <java.version>25</java.version>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>

@@ -8,12 +8,12 @@
     <dependency>
       <groupId>com.diffplug.spotless</groupId>
       <artifactId>spotless-plugin-gradle</artifactId>
-      <version>7.0.4</version>
+      <version>8.12.0</version>
     </dependency>
     <dependency>
       <groupId>com.puppycrawl.tools</groupId>
       <artifactId>checkstyle</artifactId>
-      <version>10.21.4</version>
+      <version>14.4.0</version>
     </dependency>
   </dependencies>
 </project>

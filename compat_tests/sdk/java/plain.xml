@@ -1,21 +1,21 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- A Maven project without Spring. The default plugins of Maven 3.8 are too old for JUnit 5. -->
+  <!-- A Maven project without Spring. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>example</groupId>
   <artifactId>plain</artifactId>
   <version>1</version>
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
   </properties>
   <build>
     <plugins>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.10.1</version>
+        <version>3.16.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.2.5</version>
+        <version>3.6.1</version>
       </plugin>
     </plugins>
   </build>
@@ -23,12 +23,12 @@
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
-      <version>5.8.2</version>
+      <version>6.1.3</version>
     </dependency>
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka-clients</artifactId>
-      <version>4.1.0</version>
+      <version>4.4.0</version>
     </dependency>
   </dependencies>
 </project>

@@ -1,26 +1,26 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- A project on Java 11, with Spotless, Checkstyle and JaCoCo. build.gradle is its counterpart. -->
+  <!-- A project that compiles for Java 21, with Spotless, Checkstyle and JaCoCo. build.gradle is its counterpart. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>example</groupId>
   <artifactId>checked</artifactId>
   <version>1</version>
   <properties>
-    <maven.compiler.release>11</maven.compiler.release>
+    <maven.compiler.release>21</maven.compiler.release>
   </properties>
   <build>
     <plugins>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.10.1</version>
+        <version>3.16.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.2.5</version>
+        <version>3.6.1</version>
       </plugin>
       <plugin>
         <groupId>com.diffplug.spotless</groupId>
         <artifactId>spotless-maven-plugin</artifactId>
-        <version>2.44.5</version>
+        <version>3.11.0</version>
         <configuration>
           <java>
             <licenseHeader><content>// The shop's licence</content></licenseHeader>
@@ -38,7 +38,7 @@
       <plugin>
         <groupId>org.jacoco</groupId>
         <artifactId>jacoco-maven-plugin</artifactId>
-        <version>0.8.13</version>
+        <version>0.8.16</version>
       </plugin>
     </plugins>
   </build>
@@ -46,7 +46,7 @@
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
-      <version>5.8.2</version>
+      <version>6.1.3</version>
     </dependency>
   </dependencies>
 </project>

@@ -30,8 +30,8 @@ import org.springframework.util.ReflectionUtils;
 /**
  * The methods of Spring's EmbeddedKafkaBroker, for a kit.
  *
- * <p>That type is a class before Spring Kafka 3.1, and an interface since. So a proxy of the type calls the method
- * here that has the same signature.
+ * <p>A project may lack that interface, because spring-kafka-test is optional. So a proxy of the interface calls the
+ * method here that has the same signature.
  */
 final class EmbeddedBroker {
     private static final Duration ASSIGNMENT_TIMEOUT = Duration.ofSeconds(60);
@@ -49,8 +49,7 @@ final class EmbeddedBroker {
 
     static Object create(Class<?> type, Kit kit, KitOptions options) {
         var factory = new ProxyFactory();
-        factory.setTargetClass(type);
-        factory.setProxyTargetClass(true);
+        factory.addInterface(type);
         factory.setOpaque(true);
         factory.addAdvice((MethodInterceptor) new EmbeddedBroker(kit, options)::invoke);
         return factory.getProxy(type.getClassLoader());

@@ -24,25 +24,20 @@ final class Json {
 
     /** Returns the JSON text. Bytes become {@code {"base64": ...}}, and a duration becomes seconds. */
     static String write(Object value) {
-        if (value == null || value instanceof Boolean || value instanceof Number) {
-            return String.valueOf(value);
-        } else if (value instanceof CharSequence) {
-            return quote(value.toString());
-        } else if (value instanceof byte[] bytes) {
-            return write(Map.of("base64", Base64.getEncoder().encodeToString(bytes)));
-        } else if (value instanceof Duration duration) {
-            return write(duration.getSeconds() + duration.getNano() / 1e9);
-        } else if (value instanceof Object[] items) {
-            return write(Arrays.asList(items));
-        } else if (value instanceof Collection<?> items) {
-            return items.stream().map(Json::write).collect(joining(",", "[", "]"));
-        } else if (value instanceof Map<?, ?> fields) {
-            return fields.entrySet().stream()
+        return switch (value) {
+            case null -> "null";
+            case Boolean _, Number _ -> value.toString();
+            case CharSequence characters -> quote(characters.toString());
+            case byte[] bytes -> write(Map.of("base64", Base64.getEncoder().encodeToString(bytes)));
+            case Duration duration -> write(duration.getSeconds() + duration.getNano() / 1e9);
+            case Object[] items -> write(Arrays.asList(items));
+            case Collection<?> items -> items.stream().map(Json::write).collect(joining(",", "[", "]"));
+            case Map<?, ?> fields -> fields.entrySet().stream()
                 .map(field -> quote(field.getKey().toString()) + ":" + write(field.getValue()))
                 .collect(joining(",", "{", "}"));
-        }
-        throw new IllegalArgumentException("Cannot send a " + value.getClass().getName()
-            + " to pykbroker: pass a String, byte[], number, boolean, List or Map");
+            default -> throw new IllegalArgumentException("Cannot send a " + value.getClass().getName()
+                + " to pykbroker: pass a String, byte[], number, boolean, List or Map");
+        };
     }
 
     private static String quote(String value) {

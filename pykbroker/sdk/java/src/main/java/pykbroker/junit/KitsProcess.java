@@ -74,10 +74,6 @@ final class KitsProcess {
     }
 
     private static <T> CompletableFuture<T> inThread(Supplier<T> work) {
-        return CompletableFuture.supplyAsync(work, task -> {
-            var thread = new Thread(task, "pykbroker-output");
-            thread.setDaemon(true);
-            thread.start();
-        });
+        return CompletableFuture.supplyAsync(work, Thread.ofPlatform().name("pykbroker-output").daemon()::start);
     }
 }

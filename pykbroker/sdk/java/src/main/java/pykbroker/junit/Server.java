@@ -38,7 +38,7 @@ final class Server {
         try {
             new Socket(address.getHost(), address.getPort()).close();
             return url;
-        } catch (IOException error) {
+        } catch (IOException _) {
             return null;
         }
     }

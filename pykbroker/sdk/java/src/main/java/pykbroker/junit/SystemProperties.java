@@ -32,7 +32,7 @@ final class SystemProperties {
     }
 
     static synchronized void set(String owner, Map<String, Object> properties) {
-        BY_OWNER.computeIfAbsent(owner, key -> new HashMap<>()).putAll(properties);
+        BY_OWNER.computeIfAbsent(owner, _ -> new HashMap<>()).putAll(properties);
         properties.keySet().forEach(SystemProperties::update);
     }
 
@@ -51,7 +51,7 @@ final class SystemProperties {
         List<Object> values = owners.stream()
             .filter(outer -> owners.stream().noneMatch(inner -> !inner.equals(outer) && inner.startsWith(outer)))
             .map(owner -> BY_OWNER.get(owner).get(name)).distinct().toList();
-        Object value = values.isEmpty() ? ORIGINALS.remove(name) : values.size() == 1 ? values.get(0) : AMBIGUOUS;
-        System.getProperties().compute(name, (key, current) -> value);
+        Object value = values.isEmpty() ? ORIGINALS.remove(name) : values.size() == 1 ? values.getFirst() : AMBIGUOUS;
+        System.getProperties().compute(name, (_, _) -> value);
     }
 }

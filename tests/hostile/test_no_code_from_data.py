@@ -14,15 +14,15 @@ MODULES = {"pickle", "marshal", "shelve", "yaml", "dill", "urllib", "http", "req
 CALLS = {"eval", "exec", "compile", "__import__"}
 FORBIDDEN = MODULES | CALLS
 # Fetches an identity provider's keys. The URL comes from the node's own settings and must be allowed by KAFKA_OPTS.
-ALLOWED = {"security/sasl/key_set.py": {"urllib", "http"}}
+ALLOWED = {"broker/security/sasl/key_set.py": {"urllib", "http"}}
 # The commands' HTTP client, which connects to an address that the user gives or to the user's own broker.
-ALLOWED |= {"discovery/http_client.py": {"http"}}
+ALLOWED |= {"workbench/discovery/http_client.py": {"http"}}
 # The image's readiness checks, which request the address on their command line.
 ALLOWED |= {"image/scripts/readiness.py": {"urllib", "http"}}
 # Serves ZooKeeper's health checks in the image, and requests nothing.
 ALLOWED |= {"image/zookeeper/health.py": {"http"}}
 # A spool reads back only what this process has written to an anonymous file. A record's data stays bytes.
-ALLOWED |= {"serde/dumps/ordering.py": {"marshal"}, "serde/temporary/spool.py": {"marshal"}}
+ALLOWED |= {"workbench/serde/dumps/ordering.py": {"marshal"}, "workbench/serde/temporary/spool.py": {"marshal"}}
 # These names only parse and format text.
 HARMLESS = ("urllib.parse.", "urllib.request.url2pathname", "http.HTTPStatus", "http.client.responses")
 

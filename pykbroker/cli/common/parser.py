@@ -10,7 +10,6 @@ from pykbroker.system.exit_codes import MISUSED
 from pykbroker.text.escaping import escape_text
 
 _UNKNOWN = "unrecognized arguments: "
-# Marks an argument after "--". No command line can contain this character.
 
 
 class ParserReached(BaseException):

@@ -2,13 +2,7 @@
 // JSON that keeps bytes and 64-bit integers, which JSON.stringify() and JSON.parse() would reject or change.
 
 const { Buffer } = require("node:buffer");
-const { randomUUID } = require("node:crypto");
 const { types } = require("node:util");
-
-// Node 20 has no access to a number's text, so a large integer passes through JSON as a string with this prefix.
-const BIGINT = `bigint-${randomUUID()}:`;
-const MARKED_BIGINT = new RegExp(`"${BIGINT}(-?\\d+)"`, "g");
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
 const isBytes = (value) => ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value);
 
@@ -19,7 +13,7 @@ function reject(name, problem) {
 /** Returns the value in a form of which JSON.stringify() loses nothing, or throws. Does not look at its members. */
 function toPlain(name, value) {
   if (types.isBoxedPrimitive(value)) return toPlain(name, value.valueOf());
-  if (typeof value === "bigint") return BIGINT + value;
+  if (typeof value === "bigint") return JSON.rawJSON(String(value));
   if (typeof value === "function" || typeof value === "symbol") reject(name, `a ${typeof value}`);
   if (typeof value === "number" && !Number.isFinite(value)) reject(name, value);
   if (typeof value !== "object" || value === null) return value;
@@ -48,15 +42,12 @@ function replace(name, value) {
 }
 
 function stringify(value) {
-  return JSON.stringify(value, replace).replace(MARKED_BIGINT, "$1");
+  return JSON.stringify(value, replace);
 }
 
 function parse(text) {
-  const isLarge = (token) => /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token));
-  if (!/\d{16}/.test(text)) return JSON.parse(text);
-  const marked = text.replace(STRING_OR_NUMBER, (token) => (isLarge(token) ? `"${BIGINT}${token}"` : token));
-  return JSON.parse(marked, (_, value) =>
-    typeof value === "string" && value.startsWith(BIGINT) ? BigInt(value.slice(BIGINT.length)) : value,
+  return JSON.parse(text, (_, value, { source }) =>
+    typeof value === "number" && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value,
   );
 }
 

@@ -171,7 +171,7 @@ func TestArgumentsThatWouldBeMisreadAreRejected(t *testing.T) {
 }
 
 func TestParallelTestsHaveSeparateKits(t *testing.T) {
-	for i := 0; i < 40; i++ {
+	for i := range 40 {
 		topic := fmt.Sprint("topic-", i)
 		t.Run(topic, func(t *testing.T) {
 			kafka := pykbroker.Start(t, pykbroker.Topics(topic))
@@ -186,14 +186,12 @@ func TestGoroutinesShareAKit(t *testing.T) {
 	kafka := pykbroker.Start(t, pykbroker.Topics("a"))
 	var writers sync.WaitGroup
 	defer writers.Wait()
-	for i := 0; i < 8; i++ {
-		writers.Add(1)
-		go func(i int) {
-			defer writers.Done()
+	for i := range 8 {
+		writers.Go(func() {
 			if err := kafka.TryCall("produce", args{"topic": "a", "value": i}, nil); err != nil {
 				t.Error(err)
 			}
-		}(i)
+		})
 	}
 	assertEqual(t, len(kafka.WaitForRecords(t, "a", 8, args{"timeout": time.Minute})), 8)
 }

@@ -15,10 +15,6 @@ def actionlint() -> Path:
     return _install("actionlint", "1.7.12")
 
 
-def golangci_lint() -> Path:
-    return _install("golangci-lint", "2.12.2")
-
-
 def _install(name: str, version: str) -> Path:
     """Returns the program's path. The first call installs its package, without the dependencies."""
     prefix = CACHE / f"pykbroker-{name}-{version}"

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"strings"
 	"time"
@@ -16,9 +17,7 @@ type Args map[string]any
 
 func (a Args) with(more []Args) Args {
 	for _, args := range more {
-		for name, value := range args {
-			a[name] = value
-		}
+		maps.Copy(a, args)
 	}
 	return a
 }

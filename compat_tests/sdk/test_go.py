@@ -76,7 +76,7 @@ def test_the_package_has_our_version_and_no_dependency(project: Project, package
 def test_a_replaced_module_works_and_the_copy_takes_its_place(project: Project, package: Path) -> None:
     """Earlier manuals installed the package with `cp -R` and a `replace`."""
     test = 'package shop\nimport ("testing"; "%s")\nfunc TestStarts(t *testing.T) { pykbroker.Start(t) }\n'
-    project.write("go.mod", "module example.com/shop\n\ngo 1.16\n")  # older than the package's language version
+    project.write("go.mod", "module example.com/shop\n\ngo 1.27\n")
     old_copy = shutil.copytree(package, project.folder / "third_party" / "pykbroker")
     project.run("go", "mod", "edit", "-require", "pykbroker@v0.0.0", "-replace", "pykbroker=./third_party/pykbroker")
     project.write("shop_test.go", test % "pykbroker")
@@ -85,6 +85,7 @@ def test_a_replaced_module_works_and_the_copy_takes_its_place(project: Project, 
 
     project.write("shop_test.go", test % path)
     project.run("go", "mod", "edit", "-droprequire", "pykbroker", "-dropreplace", "pykbroker")
+    project.run("go", "mod", "edit", "-go=1.16")  # the copy must not depend on the module's language version
     shutil.rmtree(old_copy)
     assert "--- PASS: TestStarts" in project.run("go", "test", "-v", "./...")
     project.run("go", "mod", "verify")

@@ -34,7 +34,9 @@ class Application {
     }
 }
 
-@SpringBootTest(classes = Application.class, properties = "topic=orders")
+/** With `classes` in @SpringBootTest, Spring Boot 4.2 would give the nested class its own context. */
+@SpringBootTest(properties = "topic=orders")
+@ContextConfiguration(classes = Application.class)
 @Pykbroker(topics = "${topic}", controlledShutdown = true, kraft = false)
 class SpringTest {
     static Kit first;
@@ -90,7 +92,8 @@ class SpringTest {
     }
 }
 
-@SpringBootTest(classes = Application.class, properties = "topic=orders")
+@SpringBootTest(properties = "topic=orders")
+@ContextConfiguration(classes = Application.class)
 @Pykbroker(topics = "${topic}", controlledShutdown = true, kraft = false)
 class CachedTest {
     @Test
@@ -177,17 +180,12 @@ class HierarchyTest {
     static final SpringExtension SPRING = new SpringExtension();
 
     @Test
-    void hasOneKitThatCanBeRestarted(Kit kafka, @Autowired ApplicationContext context, EmbeddedKafkaBroker broker)
-            throws Exception {
+    void hasOneKitThatCanBeRestarted(Kit kafka, @Autowired ApplicationContext context, EmbeddedKafkaBroker broker) {
         assertSame(kafka, context.getParent().getBean(Kit.class));
         broker.destroy();
         assertThrows(PykbrokerException.class, () -> kafka.produce("orders", "tea"));
         broker.afterPropertiesSet();
         kafka.produce("orders", "tea");
-        if (!EmbeddedKafkaBroker.class.isInterface()) {
-            var addresses = (Object[]) EmbeddedKafkaBroker.class.getMethod("getBrokerAddresses").invoke(broker);
-            assertEquals(kafka.bootstrapServers(), addresses[0].toString());
-        }
     }
 }
 

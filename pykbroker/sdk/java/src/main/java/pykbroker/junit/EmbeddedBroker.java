@@ -1,6 +1,5 @@
 package pykbroker.junit;
 
-import java.lang.reflect.Array;
 import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.Collection;
@@ -13,7 +12,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.function.Function;
 import java.util.stream.Stream;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
@@ -57,15 +55,6 @@ final class EmbeddedBroker {
 
     private Object invoke(MethodInvocation call) throws Throwable {
         Method called = call.getMethod();
-        if (called.getName().equals("getBrokerAddresses")) { // its return type is not available at compile time
-            Class<?> type = called.getReturnType().getComponentType();
-            String[] servers = kit.bootstrapServers().split(",");
-            Object addresses = Array.newInstance(type, servers.length);
-            for (int index = 0; index < servers.length; index++) {
-                Array.set(addresses, index, type.getMethod("fromAddress", String.class).invoke(null, servers[index]));
-            }
-            return addresses;
-        }
         Method own = ReflectionUtils.findMethod(getClass(), called.getName(), called.getParameterTypes());
         if (own == null) {
             throw new UnsupportedOperationException("@Pykbroker does not support EmbeddedKafkaBroker."
@@ -92,18 +81,6 @@ final class EmbeddedBroker {
 
     void afterPropertiesSet() {
         kit.call("start");
-    }
-
-    void doWithAdmin(java.util.function.Consumer<AdminClient> action) {
-        try (AdminClient admin = admin()) {
-            action.accept(admin);
-        }
-    }
-
-    <T> T doWithAdminFunction(Function<AdminClient, T> action) {
-        try (AdminClient admin = admin()) {
-            return action.apply(admin);
-        }
     }
 
     private AdminClient admin() {
@@ -147,18 +124,20 @@ final class EmbeddedBroker {
     /** Returns the error of each topic, or null for a topic that was created. */
     Map<String, Exception> addTopicsWithResults(NewTopic... added) {
         Map<String, Exception> errors = new HashMap<>();
-        doWithAdmin(admin -> admin.createTopics(List.of(added)).values().forEach((name, creation) -> {
-            topics.add(name); // also if it exists already, so that the consumeFrom methods accept it
-            try {
-                creation.get(options.adminTimeout, TimeUnit.SECONDS);
-                errors.put(name, null);
-            } catch (ExecutionException | TimeoutException error) {
-                errors.put(name, error);
-            } catch (InterruptedException error) {
-                Thread.currentThread().interrupt();
-                errors.put(name, error);
-            }
-        }));
+        try (AdminClient admin = admin()) {
+            admin.createTopics(List.of(added)).values().forEach((name, creation) -> {
+                topics.add(name); // also if it exists already, so that the consumeFrom methods accept it
+                try {
+                    creation.get(options.adminTimeout, TimeUnit.SECONDS);
+                    errors.put(name, null);
+                } catch (ExecutionException | TimeoutException error) {
+                    errors.put(name, error);
+                } catch (InterruptedException error) {
+                    Thread.currentThread().interrupt();
+                    errors.put(name, error);
+                }
+            });
+        }
         return errors;
     }
 

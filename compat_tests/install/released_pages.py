@@ -10,6 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from compat_tests.manual import page, person
+from pykbroker.broker.config import definitions
 
 CHECKOUT, INSTALLED, SKIPPED = json.loads(os.environ["RELEASED_PAGES"])
 ALL_BLOCKS, FOLLOW = page.blocks, person.Person.follow
@@ -35,6 +36,7 @@ SKIPPED_BLOCKS = [block for path in (*page.PAGES, page.MOVING) for block in ALL_
 
 # The release's checks compare its pages with its source, and import private modules.
 sys.modules["compat_tests.manual.checks"] = SimpleNamespace(CHECKS={}, contributing=None)
+sys.modules["pykbroker.config.definitions"] = definitions  # the release's test_moving.py imports it by this name
 from compat_tests.manual import test_pages  # noqa: E402
 
 # This is computed before any block is skipped, so a page without a remaining block fails.

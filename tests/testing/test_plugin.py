@@ -73,7 +73,7 @@ def test_fixtures_have_their_scopes_and_markers_add_settings(run) -> None:
             assert not kafka.records("topic")
             with pytest.raises(KafkaError):
                 kafka.produce("topic", b"x" * 100, partition=2)
-            cached = sys.modules["pykbroker.broker.node.broker"].__cached__
+            cached = sys.modules["pykbroker.broker.node.broker"].__spec__.cached
             assert cached.endswith(f"{sys.implementation.cache_tag}.pyc")
 
         def test_gone():

@@ -30,6 +30,7 @@ class Parser(ArgumentParser):
             epilog=epilog,
             formatter_class=RawDescriptionHelpFormatter,
             allow_abbrev=is_kafkas,
+            color=not is_kafkas,  # a script prints its usage to stderr, but argparse checks only stdout for a terminal
         )
         self._given: list[str] = []
         self._hints: dict[str, str] = {}

@@ -47,7 +47,8 @@ def test_the_folder_and_the_extension_do_not_matter(capsys):
 
 
 @pytest.mark.parametrize("name", REPLACED)
-def test_a_script_without_arguments_prints_its_usage(name, fails):
+def test_a_script_without_arguments_prints_its_usage(name, fails, monkeypatch):
+    monkeypatch.setenv("PYTHON_COLORS", "1")  # as if stdout were a terminal
     assert fails(name).startswith(f"usage: pykbroker {name} ")
 
 

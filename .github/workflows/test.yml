@@ -52,6 +52,10 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - name: Install a compiler for C23, which Debian 12 lacks
+        run: |
+          micromamba create --quiet --yes -p /opt/gcc -c conda-forge gcc=16
+          echo /opt/gcc/bin >>"$GITHUB_PATH"
       - name: Run the tests
         run: |
           git config --global safe.directory '*'

@@ -106,7 +106,7 @@ def java_go_node(text: str, person: Person) -> None:
 def platforms(text: str, person: Person) -> None:
     """The oldest supported Python is the one that the package requires, and the files that the page names exist."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
-    assert project["requires-python"] == ">=" + _find(r"CPython ([0-9.]+) to", text)
+    assert project["requires-python"] == ">=" + _find(r"CPython ([0-9.]+) and", text)
     files = re.findall(r"`(tools/.+?)`", text)
     assert files
     assert [name for name in files if not (ROOT / name).is_file()] == []

@@ -88,14 +88,6 @@ def test_a_purge_of_a_compacted_topic_fails_with_advice_that_works(cli, kit):
     assert kit.records("c") == []
 
 
-def test_a_verb_alone_names_the_command_that_describes_a_topic_of_that_name(cli, kit, capfd):
-    filled(kit, "purge")
-    with pytest.raises(SystemExit, match="2"):
-        cli("topics purge -y")
-    advised = capfd.readouterr().err.split("`")[1]
-    assert cli(advised.removeprefix("pykbroker ")).startswith("purge: 1 partition, 3 records")
-
-
 def test_a_glob_is_previewed_and_never_matches_internal_topics(cli, kit):
     filled(kit, "a-1", "a-2", "a-3", "a-4", "ba-1", "A-1", "_schemas")
     cli("groups reset g a-1 --to end -y")

@@ -7,6 +7,7 @@ from types import ModuleType
 import pytest
 
 from pykbroker.testing import KafkaBroker
+from pykbroker.testing.remote import pool
 from pykbroker.workbench.admin.catalog import catalog, entry_of
 from pykbroker.workbench.admin.operation import BROKER_CALLS, OPERATIONS, is_in_process_only
 from pykbroker.workbench.discovery.http_client import Client, RequestFailed
@@ -41,7 +42,9 @@ def new_operation(tmp_path, monkeypatch):
     module = ModuleType("new_operation")
     monkeypatch.setitem(sys.modules, module.__name__, module)
     exec(NEW_OPERATION, vars(module))
+    pool.end_idle()  # a child that an earlier kit has left lacks the operation
     yield
+    pool.end_idle()
     del BROKER_CALLS[module.greeting], OPERATIONS["greet"]
 
 

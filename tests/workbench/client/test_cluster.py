@@ -52,7 +52,8 @@ def test_an_invalid_setting_is_named(bootstrap, settings, problem):
 @pytest.mark.measures_imports
 def test_the_small_commands_import_no_large_library():
     script = (
-        "import sys; from pykbroker.cli.main import main;"
+        "import sys, _colorize; sys.modules.pop('dataclasses', None);"  # on Python 3.14, argparse imports these two
+        "from pykbroker.cli.main import main;"
         "[main([command, '-b', sys.argv[1]]) for command in ('topics', 'groups')]; print(*sys.modules)"
     )
     with KafkaBroker(topics=["t"]) as kit:

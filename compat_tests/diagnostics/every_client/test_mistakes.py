@@ -49,6 +49,8 @@ KNOWN_MISSES = {
     # These bootstrap once and leave, like a client that continues on another broker.
     ("wrong_address", "kafka-python", 3),
     ("wrong_address", "aiokafka", 3),
+    # It looks up the coordinator only every 12 to 20 s, like a monitor.
+    ("wrong_address", "franz-go", 3),
     # Its producer repeats the lookup on one connection, like a health check, and its consumer does not repeat it.
     ("wrong_address", "kafkajs", 1),
     ("wrong_address", "kafkajs", 3),

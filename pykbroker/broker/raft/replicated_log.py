@@ -215,7 +215,8 @@ class SnapshotDownload:
         self.position = 0
         self._log = log
         self._path = log.snapshot_path(snapshot_id)
-        self._partial = self._path.removesuffix(snapshot.SUFFIX) + snapshot.PARTIAL_SUFFIX
+        # This node may write its own snapshot with the same id meanwhile, so the two need different temporary files.
+        self._partial = f"{self._path.removesuffix(snapshot.SUFFIX)}-download{snapshot.PARTIAL_SUFFIX}"
         self._fd = log.files.open(self._partial, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
 
     def add(self, data: bytes | bytearray | memoryview) -> None:
@@ -228,7 +229,7 @@ class SnapshotDownload:
         files = self._log.files
         try:
             snapshot.read(self._partial)
-        except (MalformedFrame, KafkaError):
+        except MalformedFrame, KafkaError:
             self.drop()
             raise
         system.make_read_only(self._fd)

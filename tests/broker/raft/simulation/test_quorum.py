@@ -38,6 +38,10 @@ def test_invariants_hold() -> None:
     assert run_seeds(seeds(100))["records committed"]
 
 
+def test_a_node_writes_the_snapshot_that_it_is_downloading() -> None:
+    assert run_seeds(range(118306673, 118306674))["snapshots sent"]
+
+
 @pytest.mark.slow
 def test_runs_have_every_kind_of_fault_and_event() -> None:
     assert EXPECTED - run_seeds(range(1000, 1100)).keys() == set()

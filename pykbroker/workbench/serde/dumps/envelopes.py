@@ -23,7 +23,7 @@ REPLACED = "the data has U+FFFD, with which jq and most tools replace binary byt
 REPLACEMENT = "\ufffd".encode()
 # Many words are valid base64, so this needs padding, or the start of a schema id or of a JSON object.
 _BASE64 = re.compile(r"(?=AAAA|eyJ|.*=$)(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{3}=|[A-Za-z0-9+/]{2}==)?")
-_BINARY = re.compile(r"[\x00-\x08\x0e-\x1f\ufffd]")
+_BINARY = re.compile(rb"[^\t\n\r -~]")  # random bytes can be valid UTF-8
 # The serdes of kafka-ui whose text gives the bytes back.
 _SERDES: dict[str, Callable[[str], bytes]] = {
     "String": str.encode,
@@ -94,7 +94,7 @@ def base64_doubt(form: Format, fields: Fields) -> str | None:
     """Returns the problem if a key or value may be base64 that the tool has not marked."""
     if form is formats.KAFKACTL:  # it prints binary data as base64
         for name in ("Key", "Value"):
-            if _is_base64(text := fields.get(name)) and _BINARY.search(b64decode(text).decode(errors="replace")):
+            if _is_base64(text := fields.get(name)) and _BINARY.search(b64decode(text)):
                 return _base64_or_text(name.lower(), text)
     elif form is formats.CONFLUENT and "exceededFields" not in fields and "__confluent_index" not in fields:
         for name in ("key", "value"):  # the events of AWS Lambda have the same fields, with base64
@@ -214,7 +214,7 @@ def _serialized(fields: Fields, name: str, text: Any) -> _Part:
             raise _decoded(name, remedy)
         try:
             data = _SERDES[serde](text)
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             raise ValueError(f"the {name} is not valid {serde}: {remedy}") from None
     if isinstance(size, int) and max(size, 0) != len(data or b""):
         problem = f"the size of the {name} is {len(data or b'')}, but {name}Size is {size}"
@@ -229,7 +229,7 @@ def _ui_headers(headers: Any) -> _Headers:
 def _milliseconds(text: Any) -> int:
     try:
         return (datetime.fromisoformat(text) - _EPOCH) // timedelta(milliseconds=1)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise ValueError(f"the timestamp must be like 2024-05-01T12:00:00Z, with a zone, not {text!r:.40}") from None
 
 

@@ -134,9 +134,7 @@ class Comparison:
             return True
         shown = value.shown if isinstance(value, Scalar) else value
         if isinstance(shown, dict):
-            self.doubt = (
-                f"{self._field} is an object, so `contains` looks for a field named {self._written}. None has it."
-            )
+            self.doubt = f"{self._field} is an object, so `contains` looks for a field named {self._written}."
         if isinstance(shown, str | dict):
             self.has_same_kind |= bool(shown)
             return text in shown
@@ -159,7 +157,7 @@ class Comparison:
                 )
                 return _EQUAL
             if value == "":  # an unset field of proto3, or an empty cell
-                self.doubt = f'{self._field} is never null in these records, but it can be empty. Compare it with "".'
+                self.doubt = f'{self._field} can be empty, which is not null. To match that, compare it with "".'
             return _EQUAL if value is None else _UNEQUAL
         match value:
             case None:

@@ -16,7 +16,10 @@ _NUMBER_SIZES: Final = (4, 8)  # Java's Integer and Long
 _UUID_BYTES: Final = 16
 _TRACE_ID: Final = slice(3, 35)  # of the header traceparent
 _STARTS_LIKE_JSON: Final = re.compile(r'\s*[{\["]')
-_NO_SCHEMA: Final = "The bytes are binary, and have no schema id. Declare the topic's key_type or value_type."
+_NO_SCHEMA: Final = (
+    "The bytes are not UTF-8 text, and have no schema id. "
+    "If they are Avro, Protobuf or a number, declare the topic's key_type or value_type."
+)
 _NESTED: Final = "A field or a header has binary data with the bytes of the id."
 
 Decode = Callable[[Record, bool, bool], Decoded]  # gets `is_key` and `as_json`
@@ -125,7 +128,7 @@ class IdMatcher:
             elif isinstance(value, str) and _STARTS_LIKE_JSON.match(value):  # an outbox or a dead letter wraps JSON
                 try:
                     stack.append((path, json.loads(value)))
-                except (ValueError, RecursionError):
+                except ValueError, RecursionError:
                     if value.lstrip().startswith("{") and self._word.search(value):
                         paths.append(path)
         return paths, problem

@@ -120,6 +120,8 @@ def _dump(family: int) -> Iterator[bytes]:
                         return
                     yield data[at + _HEADER.size : at + length]
                     at += _aligned(length)
+    else:
+        yield from ()
 
 
 def _aligned(length: int) -> int:

@@ -178,6 +178,24 @@ def test_only_the_first_records_and_those_with_the_text_are_decoded(kit, ids, co
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("seed", range(2))
+def test_a_condition_with_a_common_text_does_not_decode_every_record(kit, consume, monkeypatch, seed):
+    random = Random(seed)
+    rows = [{"a": f"n{random.randrange(300)}-", "b": random.choice(["new", "paid"]), "c": 2} for _ in range(2000)]
+    topic, examined = topic_with(kit, [{"value": json.dumps(row)} for row in rows]), []
+    holds_in = field_filter._Test.holds_in
+    monkeypatch.setattr(field_filter._Test, "holds_in", lambda *given: examined.append(1) or holds_in(*given))
+    wanted = rows[-1]
+    rare, other = f"a = {wanted['a']}", {"new": "paid", "paid": "new"}[wanted["b"]]
+    offsets = [offset for offset, row in enumerate(rows) if row == wanted]
+    for where in (f"{rare} and b = {wanted['b']}", f"b != {other} and c = 2 and {rare}"):
+        examined.clear()
+        assert consume(topic, where) == (0, b"".join(b"%d\n" % offset for offset in offsets), b"")
+        assert len(examined) < 1000
+        assert search(kit, topic, where, oldest_first=True) == (offsets, 2000, set())
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("has_schema", [False, True])
 def test_a_late_record_still_disproves_or_causes_a_notice(kit, ids, consume, has_schema):
     prefix = framed(ids["json schema"], b"") * has_schema

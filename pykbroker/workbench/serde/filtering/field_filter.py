@@ -70,8 +70,9 @@ class FieldFilter:
         def is_ready() -> bool:
             return bool(prefixes) or (self.examined >= FIRST_RECORDS and not self.has_doubt)
 
-        conditions = [test.condition for test in self._tests]
-        return Prefilter(conditions, is_ready, prefixes) if any(map(needs_text, conditions)) else None
+        if not any(needs_text(test.condition) for test in self._tests):
+            return None
+        return Prefilter([(test.condition, test.comparison) for test in self._tests], is_ready, prefixes)
 
     def reads_any(self, key_type: object, value_type: object) -> bool:
         """Returns whether a condition reads a part for which the caller has a declared type or a given schema."""
@@ -158,13 +159,13 @@ class _Test:
         self.decoding_problems: list[str] = []
         self.decoding_doubt: str | None = None
         self._path = Path(condition.path)
-        self._comparison = Comparison(condition)
+        self.comparison = Comparison(condition)
         self._has_seen_fields = False
 
     @property
     def has_doubt(self) -> bool:
         """Returns whether a record can still disprove a notice, even if it fails another condition."""
-        comparison = self._comparison
+        comparison = self.comparison
         return not (self._path.is_found and comparison.has_same_kind) or bool(
             comparison.doubt and not comparison.has_hit
         )
@@ -185,12 +186,12 @@ class _Test:
                 self.decoding_problems.append(decoded.problem)
             return False
         if decoded.problem and decoded.key:
-            self._comparison.doubt = f"{self.condition.field} is read as a 64-bit integer. {decoded.problem}"
+            self.comparison.doubt = f"{self.condition.field} is read as a 64-bit integer. {decoded.problem}"
         if not self.condition.path:
             return self.holds_in(decoded.value if data is None or decoded.has_schema else Raw(data, decoded.value))
         if isinstance(decoded.value, _WITH_FIELDS):
             return self.holds_in(decoded.value)
-        problems = self._comparison.problems
+        problems = self.comparison.problems
         if data and not decoded.has_schema and _NOT_JSON not in problems and (fault := json_fault(data)):
             problems[_NOT_JSON] = f"Records that are not valid JSON have no fields, so they do not match. One {fault}."
         return False
@@ -198,7 +199,7 @@ class _Test:
     def holds_in(self, root: Any) -> bool:
         self._has_seen_fields = True
         values = self._path.values(root)
-        return self._comparison.holds(values[0]) if len(values) == 1 else any(map(self._comparison.holds, values))
+        return self.comparison.holds(values[0]) if len(values) == 1 else any(map(self.comparison.holds, values))
 
     def holds_for_headers(self, headers: Headers) -> bool:
         """Tests each header with the name, because a name may be repeated."""
@@ -207,10 +208,10 @@ class _Test:
         self._has_seen_fields = True
         roots: list[Any] = wanted or [dict(pairs)]
         values = [value for root in roots for value in self._path.values(root)]
-        return any(map(self._comparison.holds, values))
+        return any(map(self.comparison.holds, values))
 
     def notices(self, at: int) -> Iterator[Notice]:
-        condition, comparison = self.condition, self._comparison
+        condition, comparison = self.condition, self.comparison
         if not self._path.is_found:
             if condition.path:
                 advice = self._path.advice() if self._has_seen_fields else " No record was decoded to fields."
@@ -225,13 +226,13 @@ class _Test:
     def resolved(self, at: int) -> Iterator[str]:
         if self._path.is_found:
             yield f"field-{at}"
-        if self._comparison.has_same_kind:
+        if self.comparison.has_same_kind:
             yield f"kind-{at}"
-        if self._comparison.has_hit:
+        if self.comparison.has_hit:
             yield f"literal-{at}"
 
     def findings(self) -> Findings:
-        path, comparison = self._path, self._comparison
+        path, comparison = self._path, self.comparison
         of_path = path.is_found, path.deepest, [] if path.is_found else sorted(path.names)
         doubts = comparison.has_hit, comparison.doubt, comparison.has_same_kind, comparison.mismatch
         return Findings(self._has_seen_fields, *(of_path + doubts), comparison.problems)
@@ -239,7 +240,7 @@ class _Test:
     def merge(self, other: Findings) -> None:
         self._has_seen_fields |= other.has_seen_fields
         self._path.merge(other)
-        self._comparison.merge(other)
+        self.comparison.merge(other)
 
 
 def _header(name: str, data: bytes | None) -> Raw | None:

@@ -17,6 +17,7 @@ from pykbroker.record.runs import PartPattern, iterate_run, record_starts, split
 from pykbroker.workbench.schemas.base import AVRO, JSON, Schema
 from pykbroker.workbench.serde.decoding import Lookup
 from pykbroker.workbench.serde.filtering.byte_search import ByteSearch
+from pykbroker.workbench.serde.filtering.comparison import Comparison
 from pykbroker.workbench.serde.filtering.syntax import HEADERS, KEY, Condition
 from pykbroker.workbench.serde.framing import (
     KEY_HEADER,
@@ -61,17 +62,24 @@ class Prefilter:
     """
 
     def __init__(
-        self, conditions: list[Condition], is_ready: Callable[[], bool], prefixes: Collection[Prefix] = ()
+        self,
+        conditions: list[tuple[Condition, Comparison]],
+        is_ready: Callable[[], bool],
+        prefixes: Collection[Prefix] = (),
     ) -> None:
-        self._texts = {condition.literal.text for condition in conditions if needs_text(condition)}
-        self._searches = [
-            search for each in conditions if each.operator in ("=", "!=") for search in _searches_of(each)
+        self._texts = {condition.literal.text for condition, _ in conditions if needs_text(condition)}
+        self._needed = [(comparison, _searches_of(each)) for each, comparison in conditions if needs_text(each)]
+        self._for_hints = [
+            (comparison, search)
+            for condition, comparison in conditions
+            if condition.operator in ("=", "!=")
+            for search in _searches_of(condition)
         ]
         self._is_ready = is_ready
         # These are by whether it is the key, for the parts that the filter reads.
         self._prefixes: dict[bool, tuple[bytes, ...]] = {}
         self._patterns: dict[bool, PartPattern] = {}
-        for is_key in {condition.part == KEY for condition in conditions if condition.part != HEADERS}:
+        for is_key in {condition.part == KEY for condition, _ in conditions if condition.part != HEADERS}:
             self._set_prefixes(is_key, *(prefix for is_for_keys, prefix in prefixes if is_for_keys == is_key))
         self._headers = [(KEY_HEADER if is_key else VALUE_HEADER).encode() for is_key in self._prefixes]
         self._pause = 0  # the number of records that are still to be parsed without a test
@@ -102,15 +110,23 @@ class Prefilter:
             self._set_prefixes(is_key)
 
     def may_be_in(self, data: bytes) -> bool:
-        """Returns False if `data` lacks all the texts, and names no schema in a header.
+        """Returns False if `data` lacks a text that a match needs, and names no schema in a header.
 
-        Each condition must see its own text, also in another case, because its hint depends on that.
+        Until a value has equalled its text, each condition must see that text in any case, because its hint depends
+        on that.
         """
         lower = data.lower()
-        for search in self._searches:
-            if search.may_be_in(lower):
+        for comparison, search in self._for_hints:
+            if not comparison.has_hit and search.may_be_in(lower):
                 return True
-        return any(map(data.__contains__, self._headers))
+        return self._may_match(lower) or any(map(data.__contains__, self._headers))
+
+    def _may_match(self, lower: bytes) -> bool:
+        # The loop above has already searched for the text of a condition without a hit.
+        return all(
+            comparison.has_hit and any(search.may_be_in(lower) for search in searches)
+            for comparison, searches in self._needed
+        )
 
     def pauses_for(self, count: int) -> bool:
         """Returns whether the caller should parse all of the next `count` records, because that is faster."""
@@ -124,7 +140,7 @@ class Prefilter:
         """Yields the records of a decompressed batch that are not ruled out. Raises InvalidRecord."""
         try:
             starts = record_starts(payload)
-        except (IndexError, MalformedFrame):
+        except IndexError, MalformedFrame:
             starts = [0]
         if (len(starts) - 1, starts[-1]) != (header.record_count, len(payload)):
             return iterate_payload(header, payload)  # which reports the damage
@@ -149,7 +165,7 @@ class Prefilter:
     def _kept(self, payload: bytes, starts: list[int], run: range) -> Collection[int]:
         try:
             kept = {index for pattern in self._patterns.values() for index in pattern.mismatches(payload, starts, run)}
-        except (IndexError, MalformedFrame):
+        except IndexError, MalformedFrame:
             return run  # the parser reports the damage
         if self.may_be_in(payload[starts[run.start] : starts[run.stop]]):
             kept.update(index for index in run if self.may_be_in(payload[starts[index] : starts[index + 1]]))

@@ -68,12 +68,10 @@ class Prefilter:
         prefixes: Collection[Prefix] = (),
     ) -> None:
         self._texts = {condition.literal.text for condition, _ in conditions if needs_text(condition)}
-        self._needed = [(comparison, _searches_of(each)) for each, comparison in conditions if needs_text(each)]
-        self._for_hints = [
-            (comparison, search)
+        self._searches = [
+            (comparison, needs_text(condition), _searches_of(condition))
             for condition, comparison in conditions
             if condition.operator in ("=", "!=")
-            for search in _searches_of(condition)
         ]
         self._is_ready = is_ready
         # These are by whether it is the key, for the parts that the filter reads.
@@ -112,21 +110,17 @@ class Prefilter:
     def may_be_in(self, data: bytes) -> bool:
         """Returns False if `data` lacks a text that a match needs, and names no schema in a header.
 
-        Until a value has equalled its text, each condition must see that text in any case, because its hint depends
-        on that.
+        The filter tests its conditions in order, up to the first that fails. Until a value has equalled its text, a
+        condition that is tested must see that text in any case, because its hint depends on that.
         """
         lower = data.lower()
-        for comparison, search in self._for_hints:
-            if not comparison.has_hit and search.may_be_in(lower):
-                return True
-        return self._may_match(lower) or any(map(data.__contains__, self._headers))
-
-    def _may_match(self, lower: bytes) -> bool:
-        # The loop above has already searched for the text of a condition without a hit.
-        return all(
-            comparison.has_hit and any(search.may_be_in(lower) for search in searches)
-            for comparison, searches in self._needed
-        )
+        for comparison, is_needed, searches in self._searches:
+            if any(search.may_be_in(lower) for search in searches):
+                if not comparison.has_hit:
+                    return True
+            elif is_needed:
+                return any(map(data.__contains__, self._headers))
+        return True
 
     def pauses_for(self, count: int) -> bool:
         """Returns whether the caller should parse all of the next `count` records, because that is faster."""

@@ -68,8 +68,9 @@ def volume(name: str, target: str, **options: bool) -> dict:
 
 
 def run_manuals_command(project: Project, verb: str) -> None:
-    page = (ROOT / "pykbroker" / "manual" / "containers.md").read_text("utf-8")
-    project.compose(*shlex.split(re.search(f"`docker compose ({verb} [^`]*)`", page)[1]))
+    manual = ROOT / "pykbroker" / "manual"
+    pages = "".join((manual / name).read_text("utf-8") for name in ("containers.md", "reference-image.md"))
+    project.compose(*shlex.split(re.search(f"`docker compose ({verb} [^`]*)`", pages)[1]))
 
 
 def test_a_single_node_gets_a_command_that_discards_only_its_data(start):

@@ -30,7 +30,7 @@ def test_the_manuals_command_keeps_the_data(engine: Engine, tmp_path: Path) -> N
         service.entry["environment"] = kafka("kafka1", 1, "kafka1")["environment"]
         with pytest.raises(Failure, match="was written with ZooKeeper"):
             project.up()
-        page = (ROOT / "pykbroker" / "manual" / "containers.md").read_text("utf-8")
+        page = (ROOT / "pykbroker" / "manual" / "zookeeper.md").read_text("utf-8")
         arguments = shlex.split(re.search(r"\$ docker compose (run .*)", page)[1])
         project.compose(*("kafka1" if word == "kafka" else word for word in arguments))
         project.up()

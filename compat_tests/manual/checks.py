@@ -23,24 +23,33 @@ from tools.bench.__main__ import ALL as BENCHMARKS
 
 
 def containers(text: str, person: Person) -> None:
-    """The page agrees with the files that its commands use."""
-    files = set(re.findall(r"tools/image/[\w.]+\w", text))
-    assert files
-    assert [name for name in files if not (ROOT / name).is_file()] == []
-    unit = (ROOT / "tools/image/pykbroker.service").read_text()
+    """The page and its reference agree with the files that their commands use."""
+    text += (MANUAL / "reference-image.md").read_text("utf-8")
+    _check_image_files(text)
     dockerfile = (ROOT / "tools/image/Dockerfile").read_text()
-    venv, data, settings = (
-        _find(pattern, text) for pattern in (r"-m venv (\S+)", "keeps its data in `(.+?)`", "lines from `(.+?)`")
-    )
-    assert f"ExecStart={venv}/bin/pykbroker --data-dir {data}\n" in unit
-    assert f"EnvironmentFile=-{settings}\n" in unit
     assert f"FROM {_find('the base image `(.+?)`', text)}\n" in dockerfile
     command, user = _find("The image runs `(.+?)`", text), _find(r"as user (\d+)", text)
     port = _find(r"exposes (\d+ and \d+)", text).replace(" and ", " ")
     assert {f"USER {user}", f"EXPOSE {port}"} <= set(dockerfile.splitlines())
     default = ROOT / "tools/image" / _find(r'CMD \["/opt/kafka/libs/(.+?)"\]', dockerfile)
     assert f"usual={command}\n" in default.read_text()
-    zookeeper(text.partition("\n## ZooKeeper\n")[2].partition("\n## ")[0], person)
+
+
+def systemd(text: str, person: Person) -> None:
+    """The page agrees with the unit that it installs."""
+    _check_image_files(text)
+    unit = (ROOT / "tools/image/pykbroker.service").read_text()
+    venv, data, settings = (
+        _find(pattern, text) for pattern in (r"-m venv (\S+)", "keeps its data in `(.+?)`", "lines from `(.+?)`")
+    )
+    assert f"ExecStart={venv}/bin/pykbroker --data-dir {data}\n" in unit
+    assert f"EnvironmentFile=-{settings}\n" in unit
+
+
+def _check_image_files(text: str) -> None:
+    files = set(re.findall(r"tools/image/[\w.]+\w", text))
+    assert files
+    assert [name for name in files if not (ROOT / name).is_file()] == []
 
 
 def contributing(text: str) -> None:
@@ -189,7 +198,9 @@ CHECKS: dict[str, Callable[[str, Person], None]] = {
     "run": java_go_node,
     "limits": limits,
     "registry": schema_container,
-    "settings": environment,
+    "running": systemd,
     "speed": speed,
+    "variables": environment,
     "works-with": works_with,
+    "zookeeper": zookeeper,
 }

@@ -72,13 +72,13 @@ NOT_RUN = (
         "compat_tests/image/test_examples.py::test_the_compose_example_works",
     ),
     NotRun(
-        "containers",
+        "zookeeper",
         "$ docker compose run",
         "needs Docker",
         "compat_tests/image/test_leaving_zookeeper.py::test_the_manuals_command_keeps_the_data",
     ),
     NotRun(
-        "containers",
+        "running",
         "$ sudo python3 -m venv",
         "needs systemd, and changes the machine",
         "compat_tests/image/test_examples.py::test_the_command_of_the_systemd_unit_works",
@@ -90,13 +90,13 @@ NOT_RUN = (
         "compat_tests/web/test_demo.py::test_shipping_falls_behind_and_catches_up",
     ),
     NotRun(
-        "running",
+        "metrics",
         "scrape_configs:",
         "needs Prometheus",
         "tests/workbench/web/metrics/test_scrape.py::test_only_health_and_ready_need_no_token",
     ),
     NotRun(
-        "security",
+        "authentication",
         "listener.name.secure.sasl.enabled.mechanisms=OAUTHBEARER",
         "part of a file; needs the keys of an identity provider",
         "tests/broker/security/sasl/test_signed_tokens.py::test_valid_token_is_accepted",

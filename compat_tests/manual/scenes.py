@@ -121,7 +121,18 @@ def _with_default_broker(person: Person, command: str) -> str:
 
 
 @contextmanager
+def a_broker(person: Person) -> Iterator[None]:
+    start_broker(person)
+    yield
+
+
+@contextmanager
 def a_shop(person: Person) -> Iterator[None]:
+    _open_shop(person)
+    yield
+
+
+def _open_shop(person: Person) -> None:
     # In this time zone it is between 15:00 and 16:00, so 14:00 lies between the older and the newer orders.
     person.environment["TZ"] = f"SHOP{time.gmtime().tm_hour - 15:+}"
     start_broker(person)
@@ -131,12 +142,24 @@ def a_shop(person: Person) -> Iterator[None]:
     commit(person, "billing", 3, 600)
     commit(person, "shipping", 3, 500)
     (person.home / "orders.csv").write_text("id,item\nc-7,tea\nc-7,cup\nc-7,pot\n")
+
+
+@contextmanager
+def values_with_and_without_a_schema_id(person: Person) -> Iterator[None]:
+    start_broker(person)
+    call(person, "register_schema", subject="orders-value", schema='"string"')
+    # The longer value's length is no valid UTF-8, so `--json` prints it as base64.
+    for value in ("tea", "tea" * 100):
+        call(person, "produce", topic="orders", value=value, schema="orders-value")
+    call(person, "produce", topic="orders", value="plain")
     yield
+    assert [json.loads(line)["value"] for line in person.printed.splitlines()] == ["plain"]
 
 
 @contextmanager
 def running_groups(person: Person) -> Iterator[None]:
-    person.type("pykbroker groups reset billing orders --to end --yes")
+    _open_shop(person)
+    commit(person, "audit", 3, 600)
     with member(person, "billing", "orders"), member(person, "billing", "orders"), member(person, "mailer", "order"):
         call(person, "wait_until_assigned", group="billing", members=2, timeout=WAIT_SECONDS)
         # This member gets no partition. Its third heartbeat follows the response to its acknowledgement.
@@ -213,16 +236,24 @@ def _until_closed(connection: socket.socket) -> None:
 
 # By page and by how the block begins. A scene lasts until the end of that block; its broker until the end of the page.
 SCENES: dict[tuple[str, str], Callable[[Person], AbstractContextManager[None]]] = {
+    ("authentication", "Refused connection "): the_log_of_two_failed_connections,
+    ("binary", "$ echo 7:42 "): a_broker,
+    ("cells", "$ echo "): a_broker,
+    ("cloning", "pykbroker clone "): a_cluster_to_clone,
     ("commands", "$ pykbroker topics\n"): a_shop,
-    ("commands", "$ pykbroker groups\n"): running_groups,
-    ("commands", "$ pykbroker save orders - "): a_staging_cluster,
+    ("copying", "pykbroker save orders "): a_shop,
+    ("copying", "$ pykbroker save orders - "): a_staging_cluster,
+    ("errors", "pykbroker consume "): values_with_and_without_a_schema_id,
     ("guide", "$ pykbroker why\n"): a_group_that_starts_at_the_end,
-    ("project", "pykbroker clone "): a_cluster_to_clone,
-    ("running", "$ curl "): a_lag_of_three,
+    ("metrics", "$ curl "): a_lag_of_three,
+    ("offsets", "$ pykbroker groups\n"): running_groups,
+    ("records", "pykbroker produce orders "): a_shop,
+    ("recovery", "pykbroker check-dir "): a_record_to_back_up,
+    ("restarting", "$ pykbroker groups evict "): running_groups,
+    ("retention", "pykbroker topics alter "): a_shop,
     ("running", "cp -a "): a_record_to_back_up,
     ("running", "mv ~/.local/share/pykbroker ~/kafka-before"): a_record_after_the_backup,
     ("running", "rm -r "): a_stopped_broker,
     ("start", "uv tool install"): uv_instead_of_pykbroker,
-    ("security", "Refused connection "): the_log_of_two_failed_connections,
     ("why", "pykbroker why "): a_lag_of_three,
 }

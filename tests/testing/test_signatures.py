@@ -18,7 +18,7 @@ CLASSES = {"blocking": (KafkaBroker, Fault, KafkaClock), "aio": (AsyncKafkaBroke
 
 
 def shown_calls() -> Iterator[str]:
-    for page in ("testing.md", "faults.md"):
+    for page in ("testing.md", "fixtures.md", "faults.md", "clock.md"):
         text = (MANUAL / page).read_text("utf-8")
         yield from re.findall(r"`(?:await )?[a-z.]*?\b([a-z_]+\([^`]*\))`", text)
 

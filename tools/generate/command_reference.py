@@ -23,7 +23,7 @@ Every command with its arguments and options, as its `--help` describes them.
 
 Kafka's scripts, such as `pykbroker kafka-topics.sh`, are [listed separately](tutorials.md#the-scripts).
 
-For a guide, see [commands](commands.md) and [running](running.md). Default directories are shown as on Linux.
+For a guide, see the [contents](contents.md). Default directories are shown as on Linux.
 
 `-c` is a file for `serve`, a topic config for `topics`, and a count for `consume`. For `produce`, `-k` is the key
 itself, and `--key` is the field that holds it."""

@@ -15,8 +15,8 @@ If you change one of these broker settings from its default, the broker logs tha
 [web page](page.md) marks it. For all other settings, see [settings](settings.md). There are three exceptions:
 
 - Enabling tiered storage or a topology description plug-in is [rejected](limits.md#cluster-features).
-- A listener's callback handler for [OAuth](security.md#oauth-oauthbearer) does select signed tokens.
-- `sasl.jaas.config` [takes effect](security.md#authentication) with the prefix of a listener and a mechanism."""
+- A listener's callback handler for [OAuth](authentication.md#oauth-oauthbearer) does select signed tokens.
+- `sasl.jaas.config` [takes effect](authentication.md) with the prefix of a listener and a mechanism."""
 
 
 def generate() -> dict[str, str]:

@@ -20,7 +20,7 @@ _INTRODUCTION = f"""\
 Every key of `pykbroker.toml`.
 
 All keys are optional, and a list with one entry may be a plain string. For a guide, see [project](project.md).
-[Data files](files.md) explains the options for CSV and JSON."""
+The pages on [files](files.md) and [cells](cells.md) explain the options for CSV and JSON."""
 
 Schema = dict[str, Any]
 

@@ -20,7 +20,7 @@ _BROKERS = "`pykbroker serve --brokers 3` starts three brokers: see `pykbroker h
 _CONFIG = """\
 settings are given at the start: see `pykbroker help settings`
   For a running broker, use `pykbroker kafka-configs`"""
-_ACLS = "`pykbroker kafka-acls` lists, adds and removes ACLs: see `pykbroker help security`"
+_ACLS = "`pykbroker kafka-acls` lists, adds and removes ACLs: see `pykbroker help acls`"
 _USERS = """\
 `pykbroker --user NAME:PASSWORD` starts a broker with a user: see `pykbroker help security`
   For a running broker, use `pykbroker kafka-configs --entity-type users`"""
@@ -74,7 +74,7 @@ _OPTIONS = {
 _PLAIN_WORDS = ("topic", "group", "list", "describe", "create", "alter", "delete", "reset-offsets")
 _WORDS_ARE_PLAIN = "verbs and names are plain words here, as in `pykbroker topics create orders`"
 _OF_SECURITY = frozenset(("--user", "--username", "--password", "--tls"))
-_SECURITY_IS_IN_FILE = "the login and the TLS settings come from `-F FILE`: see `pykbroker help security`"
+_SECURITY_IS_IN_FILE = "the login and the TLS settings come from `-F FILE`: see `pykbroker help commands`"
 # Maps a command to the scripts of Kafka that do the same job.
 _SCRIPTS = {
     "pykbroker topics": ("kafka-topics", "kafka-configs"),

@@ -97,7 +97,7 @@ ADVICE = {
     "schema-registry-start": "the registry is built in. "
     "To serve it on its usual port, run `pykbroker down` and `pykbroker up --registry-port 8081`",
     "schema-registry-stop": "the registry is built in, and `pykbroker down` stops it with the broker",
-    "kafka-jmx": "the broker has no JMX, but serves metrics over HTTP: see `pykbroker help running`",
+    "kafka-jmx": "the broker has no JMX, but serves metrics over HTTP: see `pykbroker help metrics`",
 }
 
 

@@ -110,7 +110,8 @@ def _explain_missing_event(rule: str) -> str:
     if rule in rule_names():
         return f"the rule {rule} has reported no event"
     near = closest(rule, rule_names())
-    return f"there is no rule {rule}: " + (f"did you mean {near[0]}?" if near else "`pykbroker help why` lists them")
+    advice = f"did you mean {near[0]}?" if near else "`pykbroker help reference-rules` lists them"
+    return f"there is no rule {rule}: {advice}"
 
 
 @operation

@@ -10,7 +10,7 @@ NAMES = sorted(name_of(kind()) for kind in all_rules())
 
 
 def test_the_manual_has_each_rule():
-    page = (Path(pykbroker.__file__).parent / "manual" / "why.md").read_text(encoding="utf-8")
+    page = (Path(pykbroker.__file__).parent / "manual" / "reference-rules.md").read_text(encoding="utf-8")
     first_cells = " ".join(re.findall(r"^\|([^|]*)", page, re.MULTILINE))
     assert sorted(re.findall(r"`([a-z_]+)`", first_cells)) == NAMES
 

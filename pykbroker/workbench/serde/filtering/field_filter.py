@@ -30,7 +30,7 @@ Decode = Callable[[bool], Decoded]  # returns the key for true and the value for
 
 
 class FieldFilter:
-    """Conditions that must all hold. manual/commands.md and its reference describe them.
+    """Conditions that must all hold. manual/records.md and its reference describe them.
 
     A filter remembers what it saw in the records, so use one for each search, and show its notices() to the user.
     """

@@ -333,6 +333,18 @@ def test_records_that_a_compaction_has_removed_since_give_a_range(kafka):
     assert "was sent up to 5 records" in texts(kafka)[0]
 
 
+def test_a_client_whose_write_was_rejected_is_not_said_to_be_idle(kafka):
+    with Wire(kafka) as wire:
+        wire.ask(produce("t"), 9)
+    all_have_left(kafka)
+    kafka.clock.advance(seconds=5)
+    kafka.create_topic("small", settings={"max.message.bytes": 1})
+    with Wire(kafka) as wire:
+        look_up(wire, "small")
+        wire.ask(produce("small"), 9)
+        assert texts(kafka)[0] == "looked up small; got MESSAGE_TOO_LARGE for Produce of small"
+
+
 def test_an_idle_connection_may_be_the_early_bootstrap_of_a_producer(kafka):
     with Wire(kafka) as bootstrap:
         bootstrap.ask(MetadataRequest([]), 9)

@@ -286,6 +286,11 @@ class RecentClient(NamedTuple):
         return bool(self.writes) or any(read.sent.most != 0 for read in self.reads)
 
     @property
+    def has_sent_more_than_lookups(self) -> bool:
+        """Returns whether the client has sent a write, even a rejected one, or a request that is in `requests`."""
+        return bool(self.writes or self.requests) or any(error.api == "Produce" for error in self.errors)
+
+    @property
     def topics(self) -> set[str]:
         return {
             *(entry.topic for entries in (self.writes, self.reads, self.lookups, self.errors) for entry in entries),

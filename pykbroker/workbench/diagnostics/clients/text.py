@@ -65,7 +65,7 @@ def describe(client: RecentClient, now: float, scope: str = "", *, has_absent: b
     if not clauses:
         clauses.append(_nothing(client))
     clauses += _addresses(client)
-    if client.may_be_another and not client.requests:
+    if client.may_be_another and not client.has_sent_more_than_lookups:
         clauses[-1] += " (or is a further connection of another client with this id)"
     count = f"{client.clients}{'' if client.is_complete else ' or more'}"
     several = f"{count} clients that cannot be told apart, " if client.clients > 1 else ""
@@ -351,7 +351,7 @@ def _lookups(client: RecentClient) -> Iterator[str]:
     named = {topic for use in client.groups for topic in (*use.subscribed, *use.committed)}
     named.update(lookup.topic for lookup in client.time_lookups)
     if topics := [lookup.topic for lookup in client.lookups if lookup.topic not in named]:
-        has_only_looked = client.is_complete and not (client.reads or client.groups or client.writes or client.requests)
+        has_only_looked = client.is_complete and not (client.reads or client.groups or client.has_sent_more_than_lookups)
         yield f"looked up {_looked_up(topics, client.lookups)}{', and sent no records' if has_only_looked else ''}"
 
 

@@ -102,7 +102,8 @@ def read(
                     raise FileError(unread, f"{reason}. {advice}")
                 warn(f"{unread} is skipped: {reason}")
             if not found:
-                raise FileError(path, f"it contains no schema file ({SUFFIXES})")
+                advice = "Add one, or name another folder. If a project has no schemas yet, remove its key `schemas`"
+                raise FileError(path, f"it contains no schema file ({SUFFIXES}). {advice}")
         for entry in found:
             origin = str(entry.saved or entry.references)
             entries.setdefault((entry.subject, entry.content.body or entry.content.text, origin), entry)

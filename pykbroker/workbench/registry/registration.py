@@ -75,10 +75,12 @@ def _check_mode(state: State, subject: str, request: Request) -> bool:
     settings.check_writable(state, subject)
     is_import = settings.is_importing(state, subject)
     if request.id >= 0 and not is_import:
-        message = f"Subject {subject} is not in import mode. Omit the id, or set the mode IMPORT with PUT /mode"
+        remedy = settings.mode_request(subject)
+        message = f"Subject {subject} is not in import mode. Omit the id, or set the mode IMPORT with {remedy}"
         raise RegistryError(Code.NOT_PERMITTED, message)
     if request.id < 0 and is_import:
-        message = f"Subject {subject} is not in read-write mode. Send an id, or set the mode READWRITE with PUT /mode"
+        remedy = settings.mode_request(settings.mode_origin(state, subject))
+        message = f"Subject {subject} is not in read-write mode. Send an id, or set the mode READWRITE with {remedy}"
         raise RegistryError(Code.NOT_PERMITTED, message)
     return is_import
 

@@ -11,6 +11,7 @@ The configs in CONTRACTS are merged into each new version.
 """
 
 from typing import Any, Final
+from urllib.parse import quote
 
 from pykbroker.workbench.registry import subjects
 from pykbroker.workbench.registry.call import Call, Decision
@@ -50,10 +51,22 @@ def is_importing(state: State, scope: str | None) -> bool:
     return mode_for(state, scope) in (IMPORT, FORWARD)
 
 
+def mode_request(scope: str | None) -> str:
+    """Returns the request that sets the mode of `scope`, for a message."""
+    return f"PUT /mode/{quote(scope, safe=':')}" if scope else "PUT /mode"
+
+
+def mode_origin(state: State, scope: str | None) -> str | None:
+    """Returns the scope whose mode applies to `scope`."""
+    mode = mode_for(state, scope)
+    return next((own for own in reversed(_scopes(scope)) if state.modes.get(own) == mode), None)
+
+
 def check_writable(state: State, scope: str | None) -> None:
     if mode_for(state, scope) in (READONLY, READONLY_OVERRIDE):
         what = "The registry" if scope is None else f"Subject {scope}"
-        raise RegistryError(Code.NOT_PERMITTED, f"{what} is in read-only mode. Set the mode READWRITE with PUT /mode")
+        request = mode_request(mode_origin(state, scope))
+        raise RegistryError(Code.NOT_PERMITTED, f"{what} is in read-only mode. Set the mode READWRITE with {request}")
 
 
 def removal(state: State, subject: str) -> list[RegistryRecord]:

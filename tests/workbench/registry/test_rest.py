@@ -186,6 +186,30 @@ def test_normalization_ignores_the_order_of_properties():
     assert api.register("t", first) == api.register("t", second) == 2
 
 
+@pytest.mark.parametrize("mode", ["IMPORT", "READONLY", "READONLY_OVERRIDE"])
+@pytest.mark.parametrize(
+    ("path", "subject"),
+    [
+        ("/mode", "t"),
+        ("/mode/t", "t"),
+        ("/mode/shop%2Forder.proto", "shop%2Forder.proto"),
+        ("/mode/:.prod:", ":.prod:s"),
+        ("/mode/:.__GLOBAL:", "t"),
+    ],
+)
+def test_a_rejected_write_names_the_request_that_ends_the_mode(api, mode, path, subject):
+    api(f"PUT {path}?force=true", {"mode": mode})
+    assert api(f"POST /subjects/{subject}/versions", {"schema": A})["message"].endswith(f"READWRITE with PUT {path}")
+    api(f"PUT {path}", {"mode": "READWRITE"})
+    assert api.register(subject, A) == 1
+
+
+def test_a_rejected_id_names_a_request_that_works_if_other_subjects_exist(api):
+    assert api("POST /subjects/t/versions", {"schema": ABC, "id": 50})["message"].endswith("IMPORT with PUT /mode/t")
+    api("PUT /mode/t", {"mode": "IMPORT"})
+    assert api.register("t", ABC, id=50) == 50
+
+
 def test_readonly_and_import_modes_restrict_writes(api):
     assert api("GET /mode") == {"mode": "READWRITE"}
     api("PUT /mode", {"mode": "READONLY"})

@@ -39,7 +39,8 @@ def check(folder: Folder, directories: Sequence[str], command: str = "reset") ->
         for path in (*_parents(directory, folder.parent), *entries):
             if _is_link(path):
                 raise Failure(
-                    f"{shown(path)} is a link, and {command} deletes nothing through one. Nothing was changed."
+                    f"{shown(path)} is a link, and {command} deletes nothing through one: run `pykbroker down`, "
+                    "and then remove the link, or replace it with what it points to. Nothing was changed."
                 )
         is_marked = os.path.exists(os.path.join(directory, log_dir.MADE_BY_UP))
         if len(entries) > 1 and not is_marked and directory not in usual:

@@ -61,7 +61,9 @@ def test_data_that_was_there_before_up_is_not_deleted(cli, shop, tmp_path):
 def test_nothing_is_deleted_through_a_link(cli, shop, tmp_path, link):
     create(data := shop / ".pykbroker" / "data", DATA)
     os.symlink((shop / link).rename(tmp_path / "elsewhere"), shop / link)
-    assert "is a link" in cli(shop, "reset --yes", 1)
+    message = cli(shop, "reset --yes", 1)
+    assert "is a link" in message
+    assert "remove the link, or replace it with what it points to" in message
     assert all((data / name).exists() for name in DATA)
 
 

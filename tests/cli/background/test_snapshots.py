@@ -62,6 +62,14 @@ def test_a_rejected_file_leaves_no_folder_in_a_fresh_clone(cli, make_project, mo
     assert not (shop / ".pykbroker").exists()
 
 
+def test_an_ephemeral_broker_gets_the_commands_that_allow_a_snapshot(cli, make_project):
+    shop = make_project(text=SMALL)
+    cli(shop, "up --port 0 --ephemeral")
+    assert "To end --ephemeral, run `pykbroker down`" in cli(shop, "snapshot save one", 1)
+    for command in ("down", "up", "snapshot save one"):
+        cli(shop, command)
+
+
 def test_a_named_snapshot_is_not_replaced_unasked_and_survives_a_reset(cli, shop):
     cli(shop, "snapshot save one")
     saved = (file := shop / ".pykbroker" / "snapshots" / "one.zip").read_bytes()

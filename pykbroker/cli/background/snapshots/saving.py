@@ -59,7 +59,7 @@ def started_after_failure(folder: Folder, start_again: Callable[[], object] | No
     """Starts the broker again if the block fails and leaves whole data."""
     try:
         yield
-    except (Failure, OSError):
+    except Failure, OSError:
         if start_again is not None and not folder.has_unfinished_reset:
             try:
                 start_again()
@@ -74,7 +74,11 @@ def data_of(folder: Folder) -> tuple[str, int]:
         directories = [os.path.abspath(path) for path in serve_config.data_directories(start)]
     starting.check_same_place(folder, directories)
     if len(directories) != 1:
-        raise Failure("a snapshot needs a broker with one data directory, and without --ephemeral")
+        raise Failure(
+            "a snapshot needs a broker with one data directory, and without --ephemeral. To keep a single topic, use "
+            "`pykbroker save TOPIC`. To end --ephemeral, run `pykbroker down`, which deletes that data, and then "
+            "`pykbroker up`"
+        )
     directory, brokers = directories[0], start.options.brokers or 0
     # A restore would delete both kinds of data, and save only one.
     is_single = os.path.exists(os.path.join(directory, log_dir.META_PROPERTIES))

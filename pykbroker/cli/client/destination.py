@@ -40,6 +40,8 @@ _ASSUMED_RETENTION = {"cleanup.policy": "delete", "retention.ms": "604800000"}
 class RemoteTopic(ABC):
     """A Destination, to which each command adds write(). `has_timestamps` says that the records bring their own."""
 
+    _key_advice = "Add the keys to the file, or load it into a topic that is not compacted"
+
     def __init__(self, kafka: Kafka, options: Namespace, name: str, *, has_timestamps: bool) -> None:
         self.name, self._kafka, self._options, self._has_timestamps = name, kafka, options, has_timestamps
         self._topic = topic_facts.find(kafka, [name]).get(name)
@@ -200,7 +202,10 @@ class RemoteTopic(ABC):
             try:
                 write_file(self, content, warn)
             except RecordRejected as error:
-                raise ValueError(f"{error}{self._size_advice(error.sizes, is_declared=content.is_declared)}") from None
+                advice = self._size_advice(error.sizes, is_declared=content.is_declared)
+                if error.code == ErrorCode.INVALID_RECORD and not error.sizes:  # a record lacks a key
+                    advice = f". {self._key_advice}"
+                raise ValueError(f"{error}{advice}") from None
             except KafkaError as error:
                 raise Failure(str(error.message)) from None
         assert self.writer is not None

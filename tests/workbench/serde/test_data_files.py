@@ -175,6 +175,7 @@ def test_options_override_the_guesses(content, options, expected):
         ("a,b\nx,1\ny,z,w\nv,2", ".csv", {}, "line 3 has a value in a column"),
         ("name,city\nBerg, Anna,Rome\nOtt, Tom,Oslo", ".csv", {}, "line 2 has a value in a column"),
         ("1.3.26;1.3.26;5\n2.3.26;2.3.26;6", ".csv", {}, "looks like data.* set `no_header`"),
+        ("Report,2026\nid,n\na,1\nb,2", ".csv", {}, "If it is a title, set `header_row` to the line of the header"),
         ("Rent,,850\nPay,2000,", ".csv", {}, "If the file has no header, set `no_header`"),
         ("1,2", ".csv", {"no_header": True}, "`no_header` needs `column_names`, or a `schema`"),
         ("1,2", ".csv", {"column_names": "a,b", "front_end": COMMAND}, "--columns needs --no-header"),

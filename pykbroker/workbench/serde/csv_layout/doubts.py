@@ -36,6 +36,8 @@ def check_header_row(
         raise _two_headers(header, other, options)
     if may_be_text := may_be_text and len(header.cells) == 1:
         keep += f". For plain values, set {options.setting('input', 'lines')}"
+    else:
+        keep += f". If it is a title, set {options.name('header_row')} to the line of the header"
     if cell or may_be_text:
         naming = f"{no_header_advice(options)} and {options.name('column_names')}"
         sign = f"{cell[:40]!r} looks like data" if cell else "the file looks like plain text"

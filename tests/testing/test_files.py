@@ -46,6 +46,12 @@ def test_a_bad_file_names_the_cause_and_writes_nothing(kafka, tmp_path, name, te
     assert kafka.topics() == []
 
 
+def test_a_path_as_the_key_is_rejected_with_a_remedy(kafka, tmp_path):
+    (tmp_path / "a.jsonl").write_text('{"customer": {"id": 1}}')
+    with pytest.raises(ValueError, match="`key` takes no path, so copy the nested field to the top level"):
+        kafka.fill("orders", tmp_path / "a.jsonl", key="customer.id")
+
+
 def test_options_override_format_detection(kafka, tmp_path):
     (tmp_path / "a.csv").write_bytes("Title\nname;a,b\nИван;1,5\n".encode("cp1251"))
     kafka.fill("people", tmp_path / "a.csv", delimiter=";", header_row=2, encoding="cp1251")

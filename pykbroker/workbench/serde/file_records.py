@@ -154,7 +154,10 @@ def _field(row: Row, wanted: str, options: ReadOptions, option: str) -> str:
     names = [wanted] if wanted in fields else [name for name in fields if folded(name) == folded(wanted)]
     if len(names) != 1:
         known = ", ".join(name or '""' for name in fields) or "no fields"
-        raise ValueError(f"{row.place} has no field {wanted!r} for the {option.removesuffix('_field')}; it has {known}")
+        problem = f"{row.place} has no field {wanted!r} for the {option.removesuffix('_field')}; it has {known}"
+        if isinstance(fields.get(wanted.partition(".")[0]), dict):
+            problem += f". {options.name(option)} takes no path, so copy the nested field to the top level first"
+        raise ValueError(problem)
     pairs = fields.pairs if isinstance(fields, RepeatedNames) else ()
     if pairs and any(name == names[0] and value != fields[name] for name, value in pairs):
         problem = f"{row.place} has the field {names[0]!r} with two values"

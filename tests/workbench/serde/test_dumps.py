@@ -96,7 +96,7 @@ def test_the_target_chooses_among_several_topics():
     data = lines(KCAT | {"topic": "u", "payload": {"decoded": 1}}, KCAT)
     assert read(data) == ([RECORD], ["only t is loaded, not u"])
     for topic in (None, "other"):
-        with pytest.raises(ValueError, match="several topics"):
+        with pytest.raises(ValueError, match=r"several topics.* name one of them as the target topic"):
             read(data, topic)
     with pytest.raises(ValueError, match="does not name its topic"):
         read(lines(API), None)

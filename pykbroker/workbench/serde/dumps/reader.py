@@ -146,7 +146,8 @@ def _chosen(names: list[str], topic: str | None, warn: Callable[[str], object]) 
     if "" in names:
         raise ValueError("only some records of the dump name their topic: load each tool's dump separately")
     if topic is None or topic not in names:
-        raise ValueError(f"the dump has several topics, {words.names(names)}: load each into the topic of its name")
+        advice = "name one of them as the target topic, and repeat the load for each"
+        raise ValueError(f"the dump has several topics, {words.names(names)}: {advice}")
     warn(f"only {words.name(topic)} is loaded, not {words.names([name for name in names if name != topic])}")
     return topic
 

@@ -29,6 +29,7 @@ def no_connections(monkeypatch):
         ("topics --list", "verbs and names are plain words"),
         ("topics create a -p 0", "'0' is not a whole number from 1"),
         ("topics alter a", "alter needs"),
+        ("topics alter a -r 3", "Use `pykbroker kafka-reassign-partitions`"),
         ("groups evict", "evict needs the name of a group"),
         ("groups reset a", "reset needs --to"),
         ("groups a --dry-run", "belongs to `pykbroker groups reset`"),

@@ -62,6 +62,7 @@ def test_a_misspelled_address_stops_the_command(load, name):
         ("bootstrap.servers=a\nsecurity.protocl=SSL", "security.protocl is ignored. Did you mean security.protocol?"),
         ("[a]\nbootstrap.servers=a\n[b]\nbootstrap.servers=b", "more than once. The later value is used: b"),
         ("spring:\n  kafka:\n    bootstrap-servers: a:1\n", "looks like YAML"),
+        ("kafka:\n  bootstrap-servers: a:1\n", "Copy its Kafka settings to a properties file"),
     ],
 )
 def test_unrecognized_content_causes_a_warning(load, text, warning, capsys):

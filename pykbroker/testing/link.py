@@ -59,7 +59,10 @@ class Face:
         """
         __tracebackhide__ = True
         if (loop := running_loop()) and not IS_WORKER.get():
-            raise RuntimeError(f"this wait would block this thread's {loop} loop: await the same method of .aio")
+            raise RuntimeError(
+                f"this wait would block this thread's {loop} loop: await the same method of .aio, "
+                "as in `await kafka.aio.wait_for_records(...)`"
+            )
         return self._call(operation, *arguments, **named)
 
 

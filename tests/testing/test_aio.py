@@ -58,7 +58,10 @@ def test_a_blocking_wait_in_an_event_loop_is_rejected(run) -> None:
     async def use() -> None:
         kafka.wait_for_records("none")
 
-    with KafkaBroker() as kafka, pytest.raises(RuntimeError, match=r"await the same method of \.aio"):
+    with (
+        KafkaBroker() as kafka,
+        pytest.raises(RuntimeError, match=r"await the same method of \.aio, as in `await kafka"),
+    ):
         run(use)
 
 

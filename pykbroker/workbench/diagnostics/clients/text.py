@@ -351,7 +351,8 @@ def _lookups(client: RecentClient) -> Iterator[str]:
     named = {topic for use in client.groups for topic in (*use.subscribed, *use.committed)}
     named.update(lookup.topic for lookup in client.time_lookups)
     if topics := [lookup.topic for lookup in client.lookups if lookup.topic not in named]:
-        has_only_looked = client.is_complete and not (client.reads or client.groups or client.has_sent_more_than_lookups)
+        has_worked = client.reads or client.groups or client.has_sent_more_than_lookups
+        has_only_looked = client.is_complete and not has_worked
         yield f"looked up {_looked_up(topics, client.lookups)}{', and sent no records' if has_only_looked else ''}"
 
 

@@ -156,7 +156,9 @@ def _check(plan: Plan, command_line: CommandLine) -> None:
         raise ConfigError(f"--port {plan.port}: the ports of {plan.brokers} brokers would exceed 65535")
     own = command_line.own_setting()
     if own is not None:
-        raise ConfigError(f"--set {own}: --brokers sets this for each node; use --host, --port and --data-dir instead")
+        (replacements,) = plan.dropped([own.partition("=")[0].strip()]).values()
+        advice = f"use {words.listed(replacements)} instead" if replacements else "leave it out"
+        raise ConfigError(f"--set {own}: --brokers sets this for each node; {advice}")
 
 
 def _check_ports(plan: Plan) -> None:
@@ -251,7 +253,7 @@ def _run(
                 return await supervisor.run(*companions)
 
             code = trio.run(supervise, clock=LoopClock())
-    except (ConfigError, StartError):
+    except ConfigError, StartError:
         raise
     except Exception as error:
         LOG.critical("The supervisor stops because of an error", exc_info=error)

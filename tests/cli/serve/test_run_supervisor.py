@@ -32,7 +32,11 @@ def serve(folder: Path, *arguments: str) -> int:
         (["--brokers", "0"], "--brokers 0: must be from 1 to 99"),
         (["--brokers", "100"], "--brokers 100: must be from 1 to 99"),
         (["--brokers", "3", "--port", "65534"], "--port 65534: the ports of 3 brokers would exceed 65535"),
-        (["--brokers", "3", "--set", "node.id=7"], "--set node.id=7: --brokers sets this for each node"),
+        (["--brokers", "3", "--set", "node.id=7"], "--set node.id=7: --brokers sets this for each node; leave it out"),
+        (
+            ["--brokers", "3", "--set", "inter.broker.listener.name=A"],
+            "--set inter.broker.listener.name=A: --brokers sets this for each node; use --tls and --user instead",
+        ),
         (["--brokers", "3", "--set", "nothing=7"], "--set: unknown setting nothing"),
         (["--brokers", "3", "--config", "/nowhere"], "cannot read /nowhere"),
         (["--brokers", "3", "--data-dir", "a,b"], "--data-dir a,b: a cluster has one directory"),

@@ -76,7 +76,7 @@ def load(
 
         remarks += adapt(merged, runs_here=runs_here)
     table = definitions_for(release_in(_texts(merged))).broker
-    unknown = [setting for setting in merged.values() if not _is_known(setting, table)]
+    unknown = [setting for setting in merged.values() if not _is_known(setting, table, merged)]
     remarks += _check_directories(merged)
     for name in (KAFKA_TIMING, KAFKA_STRICT, KAFKA_PRODUCER_IDS, KAFKA_SESSIONS):
         try:
@@ -240,7 +240,7 @@ def _merge(merged: dict[str, Setting], settings: Sequence[Setting]) -> None:
     merged.update((setting.name, setting) for setting in settings)
 
 
-def _is_known(setting: Setting, table: Mapping[str, Row]) -> bool:
+def _is_known(setting: Setting, table: Mapping[str, Row], merged: Mapping[str, Setting]) -> bool:
     """Returns whether the name is known. Raises ConfigError for an invalid value, or an unknown name in --set."""
     name, value, source = setting
     definition = enforced_definition(name, table) if name in BROKER or base_name(name) else None
@@ -253,7 +253,7 @@ def _is_known(setting: Setting, table: Mapping[str, Row]) -> bool:
         except InvalidValue as error:
             if not value.strip():
                 raise ConfigError(f"{source}: {name} is empty: give it a value, or leave it out") from None
-            hint = _hint(setting, error.reason) or _version_hint(setting)
+            hint = _hint(setting, error.reason, merged) or _version_hint(setting)
             raise ConfigError(escaped(f"{setting}: {error.reason}{hint}")) from None
         return True
     if name in table or is_accepted_without_definition(name):
@@ -265,10 +265,10 @@ def _is_known(setting: Setting, table: Mapping[str, Row]) -> bool:
     return False
 
 
-def _hint(setting: Setting, reason: str) -> str:
+def _hint(setting: Setting, reason: str, merged: Mapping[str, Setting]) -> str:
     from pykbroker.broker.config.sources.hints import hint
 
-    return hint(setting, reason)
+    return hint(setting, reason, merged)
 
 
 def _version_hint(setting: Setting) -> str:
@@ -291,7 +291,7 @@ def _check_directories(merged: Mapping[str, Setting]) -> list[str]:
 def _with_source(message: str, merged: Mapping[str, Setting]) -> str:
     """Adds the setting's source and a hint to an error message that starts with the name of a setting."""
     setting = merged.get(re.split("[=: ]", message, maxsplit=1)[0])
-    return message if setting is None else f"{setting.source}: {message}{_hint(setting, message)}"
+    return message if setting is None else f"{setting.source}: {message}{_hint(setting, message, merged)}"
 
 
 def _texts(merged: Mapping[str, Setting]) -> dict[str, str]:

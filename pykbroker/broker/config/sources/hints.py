@@ -19,13 +19,15 @@ _COMMENT = re.compile(r"\s(#|//).*")
 _UNITS = {"k": 10, "m": 20, "g": 30, "t": 40}
 
 
-def hint(setting: Setting, reason: str) -> str:
+def hint(setting: Setting, reason: str, settings: Mapping[str, Setting]) -> str:
     """Returns a suggestion to append to an error message, or "" if there is no suggestion or the value is secret."""
     text = setting.value.strip()
     if redact_setting(setting.name, text) != text:
         return ""
     if not text:
         return "; it is empty: give it a value, or leave it out"
+    if unfilled := why_unfilled(text, settings):
+        return f"; {unfilled}"
     if match := _PLACEHOLDER.search(text):
         return f"; the placeholder {match[0]} was not replaced"
     if text[0] in _QUOTES or text[-1] in _QUOTES:

@@ -27,6 +27,16 @@ def load_error(text: str, path: Path) -> str:
         ("num.partitions={{ partitions }}", "; the placeholder {{ partitions }} was not replaced"),
         ("num.partitions=%PARTITIONS%", "; the placeholder %PARTITIONS% was not replaced"),
         ("num.partitions=${PARTITIONS}", "; the placeholder ${PARTITIONS} was not replaced"),
+        (
+            "num.partitions=${env:N}",
+            "; ${env:N} is filled in only with config.providers=env and "
+            "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+        ),
+        (
+            "num.partitions=${env:N}\nconfig.providers=env\n"
+            "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+            "; ${env:N}: env has no such value, or is not allowed to read it",
+        ),
         ("num.partitions=3 # one a room", "; a comment needs a line of its own: move # one a room"),
         ("log.segment.bytes=1GB", "; write 1073741824"),
         ("log.segment.bytes=1,073,741,824", "; write 1073741824"),

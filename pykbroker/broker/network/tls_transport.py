@@ -292,8 +292,11 @@ def explain(error: ssl.SSLError) -> str:
     return reason.lower().replace("_", " ") or str(error)
 
 
-# Advice by OpenSSL verification error code. 26 is X509_V_ERR_INVALID_PURPOSE.
+# Advice by OpenSSL verification error code. 18 to 20 mean an unknown CA, and 26 is X509_V_ERR_INVALID_PURPOSE.
 _ADVICE: Final = {
+    **dict.fromkeys(
+        (18, 19, 20), ": to accept it, add the certificate that has signed it to this node's ssl.truststore.location"
+    ),
     26: ": the extended key usage of the certificate, and of each intermediate CA that is not in the trust store, "
     "must include clientAuth for a client and serverAuth for a server",
 }

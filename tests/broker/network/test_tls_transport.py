@@ -133,7 +133,11 @@ async def test_client_without_an_optional_certificate_is_anonymous():
     [
         ({}, {"trusted": UNTRUSTED}, "it does not trust the broker's certificate"),
         ({"ssl_client_auth": "required"}, {}, "it sends no certificate, and ssl.client.auth=required"),
-        ({"ssl_client_auth": "required"}, {"identity": UNTRUSTED}, "its certificate is not accepted: self-signed"),
+        (
+            {"ssl_client_auth": "required"},
+            {"identity": UNTRUSTED},
+            "its certificate is not accepted: self-signed certificate: to accept it, add the certificate that",
+        ),
         (
             {"ssl_client_auth": "required"},
             {"identity": sign(name("late"), authority(), days=-1)},

@@ -25,6 +25,7 @@ but its replicas may still be catching up.
   remove N...   remove stopped brokers for good, so that their partitions continue without them
 remove works with any Kafka cluster. If records could be lost, it changes nothing without --accept-loss.
 With Apache Kafka, it cannot tell whether a running leader was elected without some records."""
+_STOP_ALL = ". To stop the whole cluster, press Ctrl-C where it runs, or run `pykbroker down` if `up` has started it"
 _REMOVAL_OPTIONS = ("--accept-loss", "--bootstrap", "--config", "--timeout", "--use-proxy")
 
 
@@ -74,8 +75,9 @@ def _parser() -> Parser:
 
 def _run(options: Namespace) -> int:
     if len(options.brokers) != (0 if options.command == "status" else 1):
-        wants = "no number" if options.command == "status" else "the number of a broker"
-        print(f"pykbroker cluster: {options.command} takes {wants}", file=sys.stderr)
+        wants = "no number" if options.command == "status" else "the number of one broker"
+        advice = _STOP_ALL if options.command == "stop" else ""
+        print(f"pykbroker cluster: {options.command} takes {wants}{advice}", file=sys.stderr)
         return MISUSED
     if options.data_dir is None:
         from pykbroker.cli.background.finding import BrokerIsDown, cluster_directory
@@ -87,7 +89,7 @@ def _run(options: Namespace) -> int:
             return MISUSED
     try:
         answer = ask(options.data_dir, options.command, *options.brokers)
-    except (FileNotFoundError, ConnectionRefusedError):
+    except FileNotFoundError, ConnectionRefusedError:
         print(
             f"pykbroker cluster: no supervisor runs on {options.data_dir}: {_no_supervisor_advice()}", file=sys.stderr
         )

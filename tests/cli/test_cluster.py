@@ -100,7 +100,15 @@ def test_a_missing_supervisor_is_reported(
 
 @pytest.mark.parametrize(
     ("arguments", "message"),
-    [(["status", "1"], "status takes no number"), (["stop"], "stop takes the number of a broker")],
+    [
+        (["status", "1"], "status takes no number"),
+        (["kill", "1", "2"], "kill takes the number of one broker"),
+        (
+            ["stop"],
+            "stop takes the number of one broker. To stop the whole cluster, press Ctrl-C where it runs, or run "
+            "`pykbroker down` if `up` has started it",
+        ),
+    ],
 )
 def test_a_missing_or_extra_broker_number_is_a_usage_error(
     arguments: list[str], message: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -194,7 +194,8 @@ class Supervisor:
             effects = [Say(f"broker {number} {'stopped' if is_well else 'was killed'}"), *self._answer(child, "")]
         else:
             child.unreported_failure = f"broker {number} has failed: it {child.how}"
-            effects = [Say(self._exit_message(child, before)), *self._answer(child, f"broker {number} {child.how}")]
+            error = f"broker {number} {child.how}: look for the cause in the cluster's log"
+            effects = [Say(self._exit_message(child, before)), *self._answer(child, error)]
         if self.is_stopping:
             return [*effects, *self._go_on_stopping(now)]
         if not self._is_announced and not was_killed:

@@ -32,7 +32,9 @@ def test_brokers_are_stopped_started_killed_and_exit_with_the_supervisor(tmp_pat
         assert served.states() == ["serving", "died"]
         assert not (data / "broker-2" / ".kafka_cleanshutdown").exists()
         (data / "broker-2" / "meta.properties").write_text("version=1\ncluster.id=another\nnode.id=2\n")
-        assert served.ask("start", 2) == {"error": "broker 2 ended with exit code 2"}
+        assert served.ask("start", 2) == {
+            "error": "broker 2 ended with exit code 2: look for the cause in the cluster's log"
+        }
         eventually(lambda: any(line.startswith("[2] ") and data.name in line for line in served.log().splitlines()))
         served.process.kill()
         eventually(lambda: not is_served(str(data / "broker-1")))

@@ -99,7 +99,9 @@ def test_a_failed_restart_fails_only_the_request() -> None:
     supervisor = serving()
     supervisor.exited(3, -9, 0.0)
     supervisor.start(3, REQUEST)
-    assert actions(supervisor.exited(3, 2, 0.0)) == [Answer(REQUEST, "broker 3 ended with exit code 2")]
+    assert actions(supervisor.exited(3, 2, 0.0)) == [
+        Answer(REQUEST, "broker 3 ended with exit code 2: look for the cause in the cluster's log")
+    ]
     assert not supervisor.is_stopping
 
 

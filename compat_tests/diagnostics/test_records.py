@@ -1,5 +1,8 @@
 """Diagnoses for records that are rejected, slow or unreadable."""
 
+import re
+import subprocess
+import sys
 import time
 
 import pytest
@@ -41,6 +44,9 @@ def test_one_oversized_record_among_many_is_reported(kafka):
     [text] = diagnoses(kafka)
     assert text.startswith("too_large: Client app sent 1 record in a batch of 2,000,0")
     assert "to orders, which refuses more than 1,048,588 (max.message.bytes)" in text
+    [advice] = re.findall("`pykbroker (.+)`", text)
+    subprocess.run([sys.executable, "-m", "pykbroker", *advice.split(), "-b", kafka.bootstrap_servers], check=True)
+    assert send(app, bytes(2_000_000)) == set()
 
 
 @pytest.mark.parametrize("is_split", [False, True])

@@ -12,6 +12,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AclBinding, AdminClient
 
 from pykbroker.cli.main import main
+from pykbroker.text.advice import Target
 from pykbroker.workbench.discovery.http_client import Client, RequestFailed
 from pykbroker.workbench.discovery.running import running
 from tests.support.waiting import eventually
@@ -148,7 +149,8 @@ def test_the_http_port_needs_no_runtime_folder_and_outlives_a_restart(serve, why
                 assert [(one["id"], one["ended"], one["resolved"]) for one in earlier] == [(1, True, False)] * restarts
                 assert event["id"] == restarts + 1
                 assert event.items() >= {"topic": "orders", "client": "shop", "group": None, "ended": False}.items()
-                assert next(stream)[1]["text"] == event["text"]
+                # `watch` adds its own options to the commands of a streamed text.
+                assert Target(address).direct(next(stream)[1]["text"]) == event["text"]
                 api.ask("/stop", {"id": None})
                 assert next(stream)[1]["ended"]
                 api.ask("/start", {"id": None})

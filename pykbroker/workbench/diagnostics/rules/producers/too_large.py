@@ -3,6 +3,7 @@
 from pykbroker.events.produced import BatchRejected
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
+from pykbroker.text.advice import command
 from pykbroker.workbench.diagnostics.recent import Recent
 from pykbroker.workbench.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.workbench.diagnostics.view import View
@@ -41,9 +42,9 @@ class TooLarge(Rule):
         if event.size > limit * event.records:
             if waiting := self._splittable.pop(subject, None):
                 yield Over(waiting[2].subject)
-            yield Finding(
-                subject, f"{text} Raise that setting of the topic.", "error", topic=topic, client=client or None
-            )
+            alter = command("topics alter", [topic], ["-c", f"{setting}={2 * event.size}"])
+            text += f" Raise that setting of the topic, for example with {alter}."
+            yield Finding(subject, text, "error", topic=topic, client=client or None)
         else:
             text += " Lower the producer's batch.size, or raise the topic's limit."
             finding = Finding(

@@ -7,8 +7,9 @@ from configparser import ConfigParser
 import pytest
 import yaml
 
-from compat_tests.image.clients import http_status, metadata, produce
+from compat_tests.image.clients import consume, http_status, metadata, produce
 from compat_tests.image.containers import Container
+from compat_tests.manual.page import MANUAL, blocks
 from tests.image.dockerfile import FOLDER
 from tools.image.trial.project import log_of, running
 
@@ -29,6 +30,17 @@ def test_the_compose_example_works(engine, tmp_path) -> None:
         assert http_status("localhost", "/api/why", "sesame") == 200
         assert http_status("localhost", "/ready") == 200
         assert "PYKBROKER_HTTP_TOKEN" not in log_of(project.container("kafka"))
+
+
+def test_the_manuals_file_without_zookeeper_keeps_its_records(engine, tmp_path) -> None:
+    [example] = [block for block in blocks(MANUAL / "containers.md") if block.content.startswith("services:")]
+    (path := tmp_path / "compose.yaml").write_text(example.content, encoding="utf-8")
+    with running(path, engine, tmp_path, 240) as project:
+        produce("localhost:9092", b"kept")
+        project.compose("down")
+        project.up()
+        assert consume("localhost:9092") == b"kept"
+        assert "orders" in project.execute("kafka", "pykbroker topics -b kafka:29092")
 
 
 def test_the_command_of_the_systemd_unit_works(container: Container, new_volume) -> None:

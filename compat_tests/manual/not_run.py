@@ -61,6 +61,12 @@ NOT_RUN = (
     ),
     NotRun(
         "containers",
+        "services:",
+        "needs Docker",
+        "compat_tests/image/test_examples.py::test_the_manuals_file_without_zookeeper_keeps_its_records",
+    ),
+    NotRun(
+        "containers",
         "$ docker build",
         "needs Docker and a registry",
         "compat_tests/image/test_entry.py::test_without_settings_the_container_runs_kafkas_default_node",

@@ -23,6 +23,7 @@ from pykbroker.workbench.serde.csv_layout.guess import (
     title_advice,
 )
 from pykbroker.workbench.serde.csv_layout.header import extent, is_spaced_comment
+from pykbroker.workbench.serde.damage import Damaged, zeros_from
 from pykbroker.workbench.serde.json_file import Row, new_row
 from pykbroker.workbench.serde.options import ReadOptions
 
@@ -174,6 +175,8 @@ class _Table:
             raise ValueError(f"{problem}. {self._advice()}")
         if (missing := len(names) - len(cells)) > 0:
             problem = f"line {row.line} has only {len(cells)} of {len(names)} cells"
+            if row.text[-1] == "\0":
+                raise Damaged(zeros_from(row.line))
             if row.text[-1] not in "\r\n":
                 advice = "If the row is complete, add a line end"
                 raise ValueError(f"the file may be truncated: {problem}, and no line end. {advice}")

@@ -50,8 +50,13 @@ def merge_conflict(line: int) -> str:
     return f"it has the markers of a merge conflict in line {line}. Resolve the conflict"
 
 
-def zeros_from(line: int) -> str:
-    return f"the file is incomplete: it ends with zero bytes in line {line}, as after a crash or an interrupted copy"
+def truncated_json(line: int) -> str:
+    return f"{truncation(line)}, which is not valid JSON. Add the missing end, or copy or export the file again"
+
+
+def zeros_from(line: int, remedy: str = "Copy or export it again") -> str:
+    cause = f"it ends with zero bytes in line {line}, as after a crash or an interrupted copy"
+    return f"the file is incomplete: {cause}. {remedy}"
 
 
 def ends_with_zeros(text: str) -> bool:

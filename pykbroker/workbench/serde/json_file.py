@@ -188,7 +188,7 @@ def invalid_json(
         last = first_line + error.doc.removesuffix("\n").count("\n")
         if damage.ends_with_zeros(error.doc.rstrip()):
             return damage.Damaged(damage.zeros_from(last))
-        return damage.Damaged(f"{damage.truncation(last)}, which is not valid JSON")
+        return damage.Damaged(damage.truncated_json(last))
     return damage.Damaged(f"line {first_line + error.lineno - 1} is not valid JSON: {json_problem(error)}")
 
 

@@ -290,8 +290,10 @@ def _incomplete(sign: str) -> ValueError:
 
 
 def _truncated(line: str, number: int) -> ValueError:
-    cause = damage.zeros_from(number) if damage.ends_with_zeros(line) else damage.truncation(number)
-    return damage.Damaged(f"{cause}. Save the topic again")
+    remedy = "Save the topic again"
+    if damage.ends_with_zeros(line):
+        return damage.Damaged(damage.zeros_from(number, remedy))
+    return damage.Damaged(f"{damage.truncation(number)}. {remedy}")
 
 
 def _syntax_problem(line: str) -> str | None:

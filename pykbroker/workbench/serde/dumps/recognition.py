@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import islice, tee
 from typing import NamedTuple
 
-from pykbroker.workbench.serde.damage import Damaged, truncation
+from pykbroker.workbench.serde.damage import Damaged, truncated_json
 from pykbroker.workbench.serde.dumps.formats import (
     CONFLUENT,
     REDPANDA,
@@ -57,7 +57,7 @@ def start_of(lines: Iterator[str]) -> Start:
         if likely_tool(text.encode(errors="replace")):
             raise
         if error.is_sound:
-            raise Damaged(f"{truncation(error.line)}, which is not valid JSON") from None
+            raise Damaged(truncated_json(error.line)) from None
         return Start()
     if (tool := tool_starting_with(fields)) or not line:
         return Start(tool)

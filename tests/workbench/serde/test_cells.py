@@ -195,7 +195,7 @@ def test_a_cell_means_the_same_in_every_format(schemas, cells, options, expected
         (DATES[:1], "01032026", {}, "2026-03-01 with --unit f=ddmmyyyy"),
         (DATES[:1], "2026-03-01 14:00", {}, "has the time of day 14:00:00"),
         (DATES[:1], "31.02.2026", {}, "expected a date such as 2026-03-31"),
-        (DATES[:1], "", {}, "the cell is empty"),
+        (DATES[:1], "", {}, "the cell is empty.* Fill in the cell, or make the field optional"),
         (TIMESTAMPS[:1], "1772373600", {}, "1970-01-21 .* f=millis, or 2026-03-01 14:00:00 with --unit f=seconds"),
         ([avro(f=logical("long", "timestamp-micros"))], "1772373600000", {}, "14:00:00 with --unit f=millis"),
         (TIMESTAMPS, "1772373600000", {"units": ["seconds"]}, "not a valid timestamp in the unit seconds"),

@@ -84,7 +84,8 @@ class ColumnReader:
                     raise ValueError(f"expected {self._expected()}, but got {cell[:60]!r}{advice}") from None
                 return ABSENT if self.column.empty is ABSENT else None
         if self.column.empty is INVALID:
-            raise ValueError(f"the cell is empty, and the field has no default; expected {self._expected()}")
+            advice = "Fill in the cell, or make the field optional in the schema"
+            raise ValueError(f"the cell is empty, and the field has no default; expected {self._expected()}. {advice}")
         return self.column.empty
 
     def read_json(self, value: str | float) -> Any:

@@ -76,6 +76,9 @@ def test_a_value_that_is_almost_json_is_reported(value, fault):
         ("", "at its end: expected a field"),
         ("price", "at its end: expected one of ="),
         ("price in (1, 2)", "expected one of =.* `in` is not supported"),
+        ("not id = 1", "at 'not id = 1': .* != 7. `not` is not supported"),
+        ("a = 1 and NOT (b = 2)", "`NOT` is not supported"),
+        ("not = ", "expected a number"),
         ("price >", "expected a number"),
         ("a = 1 or b = 2", "at 'or b = 2': expected `and`.* `or` is not supported"),
         ("a = 1 and", "expected a field"),
@@ -87,7 +90,7 @@ def test_a_value_that_is_almost_json_is_reported(value, fault):
         (" and ".join(["a = 1"] * 21), "more than 20 conditions"),
         ("a" * 2001, "2,000 characters"),
     ],
-    ids=range(13),
+    ids=range(16),
 )
 def test_a_syntax_error_says_where_and_what_is_expected(text, words):
     with pytest.raises(ValueError, match=words):

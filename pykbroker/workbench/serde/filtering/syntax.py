@@ -84,6 +84,8 @@ class _Parser:
         field, part = self._text[first.start() : self._position], _PARTS.get(first[0], VALUE)
         if part == HEADERS and len(path) > 1 and all(isinstance(step, str) for step in path):
             path = [".".join(map(str, path))]  # many header names contain dots
+        if field.lower() == "not" and not _OPERATOR.match(self._text, self._position):
+            raise self._error(first.start(), "a field, as in customer.id != 7")
         operator = self._expect(_OPERATOR, "one of =, !=, <, <=, >, >= and contains")[1].lower()
         operator = _SYNONYMS.get(operator, operator)
         return Condition(field, part, path, operator, self._literal(operator))

@@ -12,7 +12,18 @@ from typing import Any
 from pykbroker.cli.client import group_facts, records_end, topic_facts
 from pykbroker.cli.client.connection import Kafka, check, errors_about
 from pykbroker.cli.client.group_progress import progress_of, with_next_offsets
-from pykbroker.cli.client.screen import Failure, as_cell, confirm, figure, remark, remark_on_cells, result, table, warn
+from pykbroker.cli.client.screen import (
+    Failure,
+    as_cell,
+    confirm,
+    figure,
+    missing,
+    remark,
+    remark_on_cells,
+    result,
+    table,
+    warn,
+)
 from pykbroker.cli.common.output import as_json
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
@@ -275,6 +286,9 @@ def _to_reset(kafka: Kafka, options: Namespace) -> tuple[Group, list[TopicPartit
     if topics and options.shift_by is None and name not in group_facts.listed(kafka):
         remark(f"There is no group {words.name(name)} yet: a reset creates it.")
         group = Group(name, "classic", "Empty", [], [], {})
+    elif options.shift_by is None and not group_facts.find(kafka, [name]):
+        problem = words.ended(str(missing("group", name, group_facts.listed(kafka))))
+        raise Failure(f"{problem} To create it, give a topic after the group's name.")
     else:
         [group] = group_facts.require(kafka, [name])
     if not (topics or group.topics):

@@ -37,7 +37,9 @@ def find(kafka: Client, names: Iterable[str] | None = None) -> dict[str, Topic]:
     for entry in kafka.metadata(names).topics:
         name = entry.name or ""
         if entry.error_code == ErrorCode.INVALID_TOPIC_EXCEPTION:
-            raise Failure(f"{words.name(name)} is not a valid topic name: use up to 249 of a-z A-Z 0-9 . _ -")
+            is_glob = "*" in name or "?" in name
+            advice = "write each name in full, without wildcards" if is_glob else "use up to 249 of a-z A-Z 0-9 . _ -"
+            raise Failure(f"{words.name(name)} is not a valid topic name: {advice}")
         if entry.error_code not in (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.LEADER_NOT_AVAILABLE):
             check(name, entry.error_code)
             topics[name] = topic_of(entry)

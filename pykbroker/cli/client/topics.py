@@ -12,14 +12,16 @@ from typing import Any
 from pykbroker.broker.config.redaction import redact_text
 from pykbroker.broker.metadata.topic_names import why_unalterable, why_undeletable
 from pykbroker.cli.client import group_facts, topic_facts
-from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.connection import Kafka, advising
 from pykbroker.cli.client.screen import Failure, as_cell, confirm, figure, remark, remark_on_cells, result, table
 from pykbroker.cli.common.output import as_json
+from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
 from pykbroker.workbench.state.model import Count, Partition, Topic
 
 Report = dict[str, Any]  # a topic as --json prints it
 _UNKNOWN = "unknown: not reported by the broker"
+_FEWER_PARTITIONS = "Kafka cannot remove partitions. Create a new topic, and copy the records with `save` and `load`."
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
@@ -160,13 +162,14 @@ def _create(kafka: Kafka, options: Namespace) -> None:
     from pykbroker.cli.client import topic_changes
     from pykbroker.workbench.client.admin import DEFAULT
 
-    configs = dict(options.set or ())
+    configs, partitions, replicas = dict(options.set or ()), options.partitions or DEFAULT, options.replicas or DEFAULT
     shown = _redacted(configs)
     for name in options.names:
         if options.if_not_exists and topic_facts.find(kafka, [name]):
             result(options, f"{name} exists already.", name=name, created=False)
             continue
-        topic = topic_changes.create(kafka, name, options.partitions or DEFAULT, configs, options.replicas or DEFAULT)
+        with advising(ErrorCode.TOPIC_ALREADY_EXISTS, "Add --if-not-exists to leave it as it is."):
+            topic = topic_changes.create(kafka, name, partitions, configs, replicas)
         parts = [words.count(len(topic.partitions), "partition"), *(_config(*pair) for pair in shown.items())]
         result(options, f"Created {name}: {', '.join(parts)}.", name=name, created=True)
 
@@ -185,7 +188,8 @@ def _alter(kafka: Kafka, options: Namespace) -> None:
     for topic in topic_facts.require(kafka, options.names):
         name, count = topic.name, options.partitions or len(topic.partitions)
         _warn_of_unknown(unset, topic_facts.configs(kafka, name, with_defaults=True) if unset else {})
-        topic_changes.alter(kafka, topic, changes, count)
+        with advising(ErrorCode.INVALID_PARTITIONS, _FEWER_PARTITIONS if count < len(topic.partitions) else ""):
+            topic_changes.alter(kafka, topic, changes, count)
         parts = [words.count(count, "partition"), *(_config(*pair) for pair in shown.items())]
         parts += [f"the default {key}" for key in unset]
         result(options, f"{name} now has {', '.join(parts)}.", name=name, partitions=count, set=shown, unset=unset)

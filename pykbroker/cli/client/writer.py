@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TypeAlias
 
-from pykbroker.cli.client.connection import Kafka, describe, milliseconds
+from pykbroker.cli.client.connection import Kafka, describe, is_denial, milliseconds
 from pykbroker.cli.client.screen import Failure, remark, result, warn
 from pykbroker.ids import ZERO_UUID
 from pykbroker.protocol.error_codes import ErrorCode
@@ -146,11 +146,18 @@ class Writer:
         remark(notices[change], flushes_output=False)
 
     def _cause(self, error: Exception) -> str:
+        if isinstance(error, ClientError) and is_denial(error):
+            # A user who may write to no topic gets no producer id, and that error names the cluster.
+            is_about_id = error.code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+            older = " (before Kafka 2.8, also IdempotentWrite on the cluster)" * is_about_id
+            return f"{describe(error)}. Give this user Write on the topic {self.topic.name}{older}"
         if not isinstance(error, DeliveryFailed):
             return describe(error)
         problem = (
             f"{self.topic.name} was deleted" if self.was_deleted and error.cause.is_retriable else describe(error.cause)
         )
+        if error.code in (ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND):
+            problem += ". Start the brokers that are down, wait for replicas that lag, or lower min.insync.replicas"
         if error.cause.is_retriable:
             return f"no broker has acknowledged records for {words.duration(self._stall_timeout)}: {problem}"
         if error.code in TOO_LARGE:

@@ -13,6 +13,11 @@ if TYPE_CHECKING:
 
 _PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 _MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
+_PLACEHOLDER_ADVICE = (
+    ". One of them may be a placeholder that was not replaced. Write the value itself, or for ${env:NAME} set that "
+    "variable, config.providers=env and "
+    "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider"
+)
 
 
 class Security:
@@ -46,6 +51,7 @@ class Security:
     def explain_rejection(self, message: str | None) -> str:
         """Returns the advice for credentials that a broker has rejected with `message`."""
         if self.oauth is None:
-            return f"check name and password ({message})"
+            has_placeholder = "${" in self.user or "${" in self._password
+            return f"check name and password ({message})" + _PLACEHOLDER_ADVICE * has_placeholder
         reason = self.oauth.tokens.redact(message or "no reason given")
         return f"it rejects the token ({reason}): check the token's audience, issuer and scope, and the SASL extensions"

@@ -76,6 +76,7 @@ def test_no_project_also_applies_to_the_brokers_of_a_cluster(project):
     ("line", "option", "message"),
     [
         ("", "--set=log.cleanup.policy=compact", "orders.csv: line 2: Compacted topic cannot accept"),
+        ('config."cleanup.policy" = "compact"', "--topic=orders", "with `key` or `key_separator` below the topic"),
         ('config."max.message.bytes" = 70', "--brokers=2", "orders.csv: line 2: the record is larger"),
         ('schema = "orders-value"', "--topic=orders", "the project has no subject 'orders-value'"),
         ('[topics."a.b"]', "--topic=a_b", "--topic: cannot create 'a_b': it collides with 'a.b'"),

@@ -72,4 +72,7 @@ def _encode(records: list[NewRecord], topic: Target, file: RecordsFile, is_saved
 
 
 def rejection(file: RecordsFile, record: NewRecord, problem: str | None) -> ProjectError:
+    if problem and "without key" in problem:
+        advice = "Give each record a key, for example with `key` or `key_separator` below the topic"
+        problem = f"{problem}. {advice}, or set the topic's `cleanup.policy` to `delete`"
     return ProjectError(f"{file.path}: {record.explain(problem or 'the record is invalid')}")

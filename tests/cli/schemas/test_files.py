@@ -83,6 +83,7 @@ def test_a_single_file_ignores_the_files_that_it_does_not_need(tmp_path: Path) -
     ("files", "problem"),
     [
         ({"a.txt": ""}, "contains no schema file .* Add one, .* remove its key `schemas`"),
+        ({"a.avdl": ""}, r"a\.avdl: Avro IDL cannot be read\. Convert it"),
         ({"a.avsc": "{"}, r"a\.avsc: .*JSON"),
         ({"a.avsc": record("A", "B")}, r"a\.avsc: it uses 'B', which is in no source file"),
         ({"a.avsc": record("A", "B"), "b.avsc": record("B", "A")}, r"cycle \(a.avsc -> b.avsc -> a.avsc\)"),

@@ -95,12 +95,15 @@ def read(
             alone = [file for file in folder.paths.values() if search.subjects_of(file) and not root]
             found = [each for file in alone for each in _entries_of(root_of(file, folder_at), file, None, search)]
             found += _all_entries(folder, path, search, {entry.path.resolve() for entry in found})
-            for idl in sorted(each for each in folder.idl_files if is_in(each, path)):
+            idl_files = sorted(each for each in folder.idl_files if is_in(each, path))
+            for idl in idl_files if found else ():
                 warn(f"{idl} is skipped: {_IDL_PROBLEM}")
             for unread, reason, advice in _unread(folder, path, paths, search):
                 if is_strict:
                     raise FileError(unread, f"{reason}. {advice}")
                 warn(f"{unread} is skipped: {reason}")
+            if idl_files and not found:
+                raise FileError(idl_files[0], _IDL_PROBLEM)
             if not found:
                 advice = "Add one, or name another folder. If a project has no schemas yet, remove its key `schemas`"
                 raise FileError(path, f"it contains no schema file ({SUFFIXES}). {advice}")

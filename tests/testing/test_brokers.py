@@ -10,7 +10,21 @@ from pykbroker.broker.controller.controller import Controller
 from pykbroker.broker.node.shared_server import BrokerFailure, StartError
 from pykbroker.errors import KafkaError
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.local_broker import BrokerUnavailable
 from tools.oracle.cluster import free_ports
+
+
+def test_too_many_replicas_name_the_option_for_more_brokers():
+    with KafkaBroker() as kafka, pytest.raises(KafkaError, match=r"^INVALID_REPLICATION_FACTOR.+\(brokers=3\)"):
+        kafka.create_topic("orders", replicas=3)
+
+
+def test_a_stopped_kit_says_how_to_start_it():
+    with KafkaBroker() as kafka:
+        kafka.stop()
+        with pytest.raises(BrokerUnavailable, match=r"is running: call start\(\) first"):
+            kafka.topics()
+        assert kafka.start().topics() == []
 
 
 @pytest.mark.slow

@@ -4,7 +4,7 @@ import trio
 
 from pykbroker.broker.node.advanceable_clock import AdvanceableClock
 from pykbroker.workbench.admin.local.cluster import LocalCluster
-from pykbroker.workbench.admin.local.nodes import Nodes
+from pykbroker.workbench.admin.local.nodes import NONE_SERVING, Nodes
 from pykbroker.workbench.admin.local.options import Options
 
 
@@ -13,7 +13,7 @@ def assemble(options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: t
     if nodes.has_test:
         from pykbroker.workbench.admin.acls.recording import BrokerAccess
 
-        cluster.brokers.none_serving = "no broker of this KafkaBroker is running"
+        cluster.brokers.none_serving = NONE_SERVING
         cluster.start_recording()
         cluster.part(BrokerAccess)
     return cluster

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from pykbroker.broker.node.advanceable_clock import AdvanceableClock
     from pykbroker.broker.node.broker import Broker
 
+NONE_SERVING = "no broker of this KafkaBroker is running: call start() first"
+
 
 class _CheckedChanges(Changes):
     """Ends every wait as soon as `check` raises."""
@@ -193,7 +195,7 @@ class Nodes:
         self.check()
         for node in self.serving():
             return node
-        raise LookupError("no broker of this KafkaBroker is running")
+        raise LookupError(NONE_SERVING)
 
 
 async def together[T](action: Callable[[T], Awaitable[object]], items: Sequence[T]) -> None:

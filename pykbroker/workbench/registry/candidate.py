@@ -35,7 +35,8 @@ def read_request(call: Call) -> Request:
         message = "Invalid request: schema and schemaType must be strings. Encode a JSON schema as a string first"
         raise RegistryError(Code.BAD_REQUEST, message)
     if len(text or "") > MAX_SCHEMA_LENGTH:
-        raise RegistryError(Code.SCHEMA_TOO_LARGE, f"The schema has more than {MAX_SCHEMA_LENGTH:,} characters")
+        message = f"The schema has more than {MAX_SCHEMA_LENGTH:,} characters. Move some of its types into references"
+        raise RegistryError(Code.SCHEMA_TOO_LARGE, message)
     content = Content(schema_type or AVRO, text or "", read_references(body.get("references")))
     metadata, rule_set = contracts.read_metadata(body.get("metadata")), contracts.read_rule_set(body.get("ruleSet"))
     contracts.check_rule_names(rule_set or {})

@@ -343,7 +343,9 @@ class Registry:
         batches = await in_thread(partial(self._encode, target, records, count()))
         if any(len(batch.data) > target.max_message_bytes for batch in batches):
             limit = f"max.message.bytes of the topic {self._topic} ({target.max_message_bytes:,})"
-            raise RegistryError(Code.SCHEMA_TOO_LARGE, f"The schema is too large: its record exceeds {limit}")
+            advice = "Raise that config, or move some of the schema's types into references"
+            message = f"The schema is too large: its record exceeds {limit}. {advice}"
+            raise RegistryError(Code.SCHEMA_TOO_LARGE, message)
         for batch in batches:
             try:
                 # The decision is valid only at this offset.

@@ -142,6 +142,8 @@ def test_a_topic_with_several_partitions_is_reported(api, url):
 def test_a_schema_must_fit_into_a_record(api, url):
     api.call("create_topic", name="_schemas", settings={"max.message.bytes": "500", "cleanup.policy": "compact"})
     assert register(url, "s", record("a" * 500)) == 42209
+    for size, advice in ((500, "Raise that config"), (1_000_000, "Move some of its types")):
+        assert advice in send(url, "POST /subjects/s/versions", {"schema": record("a" * size)})[1]["message"]
     assert register(url, "s", record("a")) == 1
 
 

@@ -94,7 +94,7 @@ def test_consume_applies_start_positions_and_filters(cli, kit):
 def test_consume_reaches_the_end_of_a_compacted_topic(cli, kit):
     cli("topics create t -c cleanup.policy=compact -c segment.ms=1h")
     Path("a").write_text("a:1\nb:2\na:3\nb:\n")
-    assert "needs a key. Take the keys from a field with --key FIELD" in cli("produce t a", 1)
+    assert "needs a key. Take the keys from a field that is never null with --key FIELD" in cli("produce t a", 1)
     Path("keyless").write_text('{"value": "a"}')
     assert "needs a key. Add the keys to the file" in cli("load keyless t", 1)
     cli("produce t a -K : -Z")

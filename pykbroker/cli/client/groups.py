@@ -288,7 +288,7 @@ def _to_reset(kafka: Kafka, options: Namespace) -> tuple[Group, list[TopicPartit
         group = Group(name, "classic", "Empty", [], [], {})
     elif options.shift_by is None and not group_facts.find(kafka, [name]):
         problem = words.ended(str(missing("group", name, group_facts.listed(kafka))))
-        raise Failure(f"{problem} To create it, give a topic after the group's name.")
+        raise Failure(f"{problem} To create a group, give a topic after its name.")
     else:
         [group] = group_facts.require(kafka, [name])
     if not (topics or group.topics):

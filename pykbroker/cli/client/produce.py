@@ -154,7 +154,7 @@ def _extremes_of(records: Iterator[NewRecord]) -> tuple[list[NewRecord], bool]:
 
 
 class _Topic(RemoteTopic):
-    _key_advice = "Take the keys from a field with --key FIELD, or from each line with -K SEPARATOR"
+    _key_advice = "Take the keys from a field that is never null with --key FIELD, or from each line with -K SEPARATOR"
 
     def __init__(self, kafka: Kafka, options: Namespace, rules: WriteRules, records: _Records) -> None:
         super().__init__(kafka, options, options.topic, has_timestamps=bool(options.timestamp_field))

@@ -25,7 +25,7 @@ _USERS = """\
 `pykbroker --user NAME:PASSWORD` starts a broker with a user: see `pykbroker help security`
   For a running broker, use `pykbroker kafka-configs --entity-type users`"""
 _PURGE = "`pykbroker topics purge orders` deletes a topic's records, `pykbroker topics delete orders` the topic"
-_DATA = "`pykbroker reset` deletes the broker's data, `pykbroker --ephemeral` keeps none: see `pykbroker help running`"
+_DATA = "`pykbroker reset` deletes the broker's data, `pykbroker --ephemeral` keeps none: see `pykbroker help up`"
 _FORMAT = "`pykbroker format` does what kafka-storage does; `pykbroker serve` formats a fresh directory by itself"
 _ZOOKEEPER = "no ZooKeeper is needed: `pykbroker` alone starts a broker"
 _CONNECT = "pykbroker has no Kafka Connect; `pykbroker help works-with` lists compatible services"

@@ -40,7 +40,7 @@ def client_file(path: Path, user: str, password: str, *more: str) -> Path:
     [
         ("topics create orders", "Add --if-not-exists", "topics create orders --if-not-exists"),
         ("topics alter orders -p 2", "cannot remove partitions. Create a new topic", "topics create fewer -p 2"),
-        ("groups reset new --to start -y", "To create it, give a topic", "groups reset new orders --to start -y"),
+        ("groups reset new --to start -y", "To create a group, give a", "groups reset new orders --to start -y"),
         ("consume 'ord*' -e", "in full, without wildcards", "consume orders -e"),
     ],
 )

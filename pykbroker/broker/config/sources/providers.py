@@ -37,16 +37,17 @@ def resolve(settings: dict[str, Setting], environ: Mapping[str, str]) -> None:
 
 
 def why_unfilled(value: str, settings: Mapping[str, Setting]) -> str | None:
-    """Returns why the first ${provider:…} in `value` was not replaced, or None if there is no such reference."""
+    """Returns why the first ${provider:…} in `value` was not replaced, or None if it names no known provider."""
     match = _VARIABLE.search(value)
     if match is None:
         return None
     name, given = match[1], settings.get(PROVIDERS)
-    if given is not None and name in re.split(r"\s*,\s*", given.value.strip()):
+    is_listed = given is not None and name in re.split(r"\s*,\s*", given.value.strip())
+    if is_listed and f"{PROVIDERS}.{name}.class" in settings:
         return f"{match[0]}: {name} has no such value, or is not allowed to read it"
     known = {"env": "EnvVar", "file": "File", "directory": "Directory", "dir": "Directory"}.get(name)
     if known is None:
-        return f"no config provider replaces {match[0]}"
+        return None  # it may be a shell's default, as in ${PORT:-9092}
     return (
         f"{match[0]} is filled in only with {PROVIDERS}={name} and "
         f"{PROVIDERS}.{name}.class={_PACKAGE}{known}ConfigProvider"

@@ -74,11 +74,11 @@ def data_of(folder: Folder) -> tuple[str, int]:
         directories = [os.path.abspath(path) for path in serve_config.data_directories(start)]
     starting.check_same_place(folder, directories)
     if len(directories) != 1:
-        raise Failure(
-            "a snapshot needs a broker with one data directory, and without --ephemeral. To keep a single topic, use "
-            "`pykbroker save TOPIC`. To end --ephemeral, run `pykbroker down`, which deletes that data, and then "
-            "`pykbroker up`"
-        )
+        problem = "a snapshot needs a broker with one data directory, and without --ephemeral"
+        advice = "To keep a single topic, use `pykbroker save TOPIC`"
+        if not directories:
+            advice += ". To end --ephemeral, run `pykbroker down`, which deletes that data, and then `pykbroker up`"
+        raise Failure(f"{problem}. {advice}")
     directory, brokers = directories[0], start.options.brokers or 0
     # A restore would delete both kinds of data, and save only one.
     is_single = os.path.exists(os.path.join(directory, log_dir.META_PROPERTIES))

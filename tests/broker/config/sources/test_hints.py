@@ -27,9 +27,14 @@ def load_error(text: str, path: Path) -> str:
         ("num.partitions={{ partitions }}", "; the placeholder {{ partitions }} was not replaced"),
         ("num.partitions=%PARTITIONS%", "; the placeholder %PARTITIONS% was not replaced"),
         ("num.partitions=${PARTITIONS}", "; the placeholder ${PARTITIONS} was not replaced"),
+        ("num.partitions=${N:-3}", "; the placeholder ${N:-3} was not replaced"),
         (
             "num.partitions=${env:N}",
             "; ${env:N} is filled in only with config.providers=env and "
+            "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+        ),
+        (
+            "num.partitions=${env:N}\nconfig.providers=env",
             "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
         ),
         (

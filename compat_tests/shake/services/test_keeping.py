@@ -123,15 +123,17 @@ def test_held_if_it_queues_every_failed_record(kafka):
     retry_when_idle(kafka, capacity=None)
 
 
-def retry_one_slot(kafka, *, keeps_first=False, backoff=0.0, stamp=bytes):
+def retry_one_slot(kafka, *, keeps_first=False, backoff=0.0, stamp=bytes, fifth_delay=0.0):
     """Goes on consuming while it retries one order. A new order replaces that one, or is dropped."""
-    slot, pause, due = None, backoff, 0.0
+    slot, pause, due, attempts = None, backoff, 0.0, count(1)
 
     def handle(consumer, producer, order):
         nonlocal slot, pause, due
         if order is not None and not (keeps_first and slot):
             slot = order.value()
         if slot and time.monotonic() >= due:
+            if next(attempts) == 5:
+                time.sleep(fifth_delay)  # the service's own work before a write
             try:
                 write(producer, "bills", slot + stamp())
             except KafkaException:
@@ -149,6 +151,21 @@ def now():
 
 def test_not_proven_if_the_next_record_replaces_one_in_a_growing_backoff(kafka):
     retry_one_slot(kafka, backoff=0.25)
+
+
+def test_not_proven_if_the_next_record_replaces_one_whose_retry_crosses_its_delivery(kafka):
+    # The fourth pause lasts about `wait_seconds`, after which the broker hands out the next record.
+    retry_one_slot(kafka, backoff=0.24, fifth_delay=0.4)
+
+
+def test_held_if_it_blocks_and_a_retry_crosses_the_next_delivery(kafka):
+    def handle(consumer, producer, order):
+        pauses = iter([0.25, 0.5, 1, 2.3, 3])
+        while not writes(producer, "bills", order):
+            time.sleep(next(pauses, 1))  # the service's own backoff
+        commit(consumer, order)
+
+    check(kafka, handle)
 
 
 def test_not_proven_if_the_next_record_replaces_one_whose_retries_differ(kafka):

@@ -42,6 +42,30 @@ def test_a_retry_cannot_overtake_the_input_that_was_held_back(retry_at):
     assert not outage.on_write(4.7, TEA)
 
 
+def in_backoff():
+    """Returns an outage that has released the input at 10.5 s, just when the next retry may be due."""
+    outage = outage_after(0, 1.5, 4.5, nth=3)
+    tick(outage, 10.5)
+    assert not outage.holds_input(10.5)
+    outage.on_delivery(10.6)
+    return outage
+
+
+@pytest.mark.parametrize("retry_at", [10.6, 10.7, 11.4])
+def test_a_retry_that_crosses_the_delivery_is_rejected_and_the_next_one_is_awaited(retry_at):
+    outage = in_backoff()
+    assert outage.on_write(retry_at, TEA)
+    assert tick(outage, 11.5) is Effect.FIND_PROOF
+    outage.on_proof(Seen(11.5, 0), Proof())
+    assert (outage.phase, outage.has_kept_retrying) == (Phase.HEALED, True)
+
+
+def test_a_service_that_has_given_up_after_long_pauses_may_write_its_next_record():
+    outage = in_backoff()
+    assert not outage.on_write(10.7, RUM)
+    assert not outage.has_kept_retrying
+
+
 def test_the_outage_ends_for_a_silent_service_that_fetches_nothing():
     outage = offering()
     tick(outage, 4.5)

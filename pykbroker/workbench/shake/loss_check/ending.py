@@ -38,8 +38,11 @@ def has_given_up(activity: Activity, wait_seconds: float, has_enough_rejections:
     The count of the first run is not enough, because a service that retries until a deadline may make more attempts
     or fewer in this run.
     """
-    pause = _BACKOFF_FACTOR * activity.longest_pause + _JITTER_SECONDS
-    return activity.idle >= (min(pause, wait_seconds) if has_enough_rejections else wait_seconds)
+    return activity.idle >= wait_seconds or (has_enough_rejections and not may_be_in_backoff(activity))
+
+
+def may_be_in_backoff(activity: Activity) -> bool:
+    return activity.idle < _BACKOFF_FACTOR * activity.longest_pause + _JITTER_SECONDS
 
 
 def has_stopped_by_itself(left_after: float, blocked_after: float, work_seconds: float) -> bool:

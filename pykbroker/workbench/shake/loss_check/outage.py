@@ -13,6 +13,7 @@ from pykbroker.workbench.shake.loss_check.ending import (
     RETRYING,
     Activity,
     has_given_up,
+    may_be_in_backoff,
     may_react,
     why_over,
 )
@@ -23,6 +24,7 @@ from pykbroker.workbench.shake.observation.evidence import Content
 FIRST_PAUSE = 1 / 3  # of `wait_seconds`
 _BATCH_SECONDS = 1.0  # With `pace=batch`, the input gathers for this long after a fetch has first found any.
 _DELIVERY_SECONDS = 0.5  # the time for a waiting fetch to get the input that was held back
+_POLL_SECONDS = 1.0  # the time for that fetch, and for the application to take the input from its client
 # After a run has ended, the test gets this long to close the service. Then the service gets the rest of its input,
 # because it may be unable to stop without it.
 _CLOSE_SECONDS = 2.0
@@ -31,7 +33,7 @@ _CLOSE_SECONDS = 2.0
 class Phase(Enum):
     REJECTING = auto()  # Writes are rejected, and new input is held back.
     OFFERING = auto()  # The service has given up, and may fetch the rest of its input. The delivery ends the outage.
-    PROBING = auto()  # The service keeps retrying, and has the rest of its input for a while before the outage ends.
+    PROBING = auto()  # The service may still retry, and has the rest of its input for a while before the outage ends.
     PROBED = auto()  # The service has committed or left during that while, so the outage lasts.
     HEALED = auto()  # Writes are accepted.
     OVER = auto()  # The run has ended. Writes are accepted, so that a service that retries can finish.
@@ -107,6 +109,7 @@ class Outage:
             self._heal(now)  # The service has continued with another record.
         if not self.is_rejecting:
             return False
+        self._was_probed |= self.phase is Phase.PROBING
         self._began_at = min(self._began_at, now)
         self.rejected_at, self._longest_pause = now, max(self._longest_pause, now - self.rejected_at)
         self.rejected.update(contents)
@@ -128,10 +131,13 @@ class Outage:
         if self.phase is Phase.PROBING:
             return Effect.FIND_PROOF
         if self._spec.nth and self.is_rejecting and has_given_up(activity, wait, self.has_enough_rejections):
-            if self.holds_input(now):
-                self._release_input(Phase.OFFERING, now, _DELIVERY_SECONDS)
-            else:
+            if not self.holds_input(now):
                 self._heal(now)
+            elif self.has_enough_rejections and may_be_in_backoff(activity):
+                # A retry may cross the delivery. If it succeeded, the new input could not replace the failed record.
+                self._release_input(Phase.PROBING, now, _POLL_SECONDS)
+            else:
+                self._release_input(Phase.OFFERING, now, _DELIVERY_SECONDS)
             return None
         reason = why_over(activity, wait)
         if reason == RETRYING and self.phase is Phase.REJECTING and not (self._is_inferred or self._spec.nth):

@@ -46,6 +46,8 @@ def why_unfilled(value: str, settings: Mapping[str, Setting]) -> str | None:
     if is_listed and f"{PROVIDERS}.{name}.class" in settings:
         return f"{match[0]}: {name} has no such value, or is not allowed to read it"
     known = {"env": "EnvVar", "file": "File", "directory": "Directory", "dir": "Directory"}.get(name)
+    if is_listed and known is None:
+        return f"{match[0]} is filled in only with {PROVIDERS}.{name}.class"
     if known is None:
         return None  # it may be a shell's default, as in ${PORT:-9092}
     return (

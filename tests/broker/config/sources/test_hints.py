@@ -27,6 +27,7 @@ def load_error(text: str, path: Path) -> str:
         ("num.partitions={{ partitions }}", "; the placeholder {{ partitions }} was not replaced"),
         ("num.partitions=%PARTITIONS%", "; the placeholder %PARTITIONS% was not replaced"),
         ("num.partitions=${PARTITIONS}", "; the placeholder ${PARTITIONS} was not replaced"),
+        ("num.partitions=${own:N}\nconfig.providers=own", "is filled in only with config.providers.own.class"),
         ("num.partitions=${N:-3}", "; the placeholder ${N:-3} was not replaced"),
         (
             "num.partitions=${env:N}",

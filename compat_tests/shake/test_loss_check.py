@@ -98,7 +98,7 @@ def test_the_replay_shows_the_same_requests_and_passes_after_the_fix(project: Pa
 @pytest.mark.full
 def test_a_service_holds_only_with_evidence_or_a_declaration(project: Path) -> None:
     output = check_as_named(project, "test_keeping.py")
-    assert "17 tests, 0 lost, 11 not proven, 6 held" in output
+    assert "18 tests, 0 lost, 12 not proven, 6 held" in output
     assert "went back" not in output
     assert 'add this line to [service]:  after_failure = "waits"\n' in output
 

@@ -62,6 +62,18 @@ def test_not_proven_if_it_skips_one_of_two_equal_records_after_a_retry(kafka):
     check(kafka, handle, ["tea", "tea"])
 
 
+@declared(after_failure="waits")
+def test_not_proven_if_it_skips_one_of_two_equal_records_after_a_long_backoff(kafka):
+    def handle(consumer, producer, order):
+        if not writes(producer, "bills", order):
+            time.sleep(0.7)  # the service's own backoff
+            if not writes(producer, "bills", order):
+                return
+        commit(consumer, order)
+
+    check(kafka, handle, ["tea", "tea"])
+
+
 def test_not_proven_if_it_pauses(kafka):
     check(kafka, pauses)
 

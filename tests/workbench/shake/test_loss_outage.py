@@ -55,9 +55,17 @@ def in_backoff():
 def test_a_retry_that_crosses_the_delivery_is_rejected_and_the_next_one_is_awaited(retry_at):
     outage = in_backoff()
     assert outage.on_write(retry_at, TEA)
-    assert tick(outage, 11.5) is Effect.FIND_PROOF
-    outage.on_proof(Seen(11.5, 0), Proof())
     assert (outage.phase, outage.has_kept_retrying) == (Phase.HEALED, True)
+    # A tripled pause ends more than five times `wait_seconds` after the first rejection.
+    assert outage.on_proof(Seen(retry_at + 20, 0), Proof(lacks_commit=True)) is None
+    assert outage.on_proof(Seen(retry_at + 25, 0), Proof(lacks_commit=True)) is Effect.END_RUN
+
+
+def test_the_outage_ends_a_moment_after_the_delivery_if_no_retry_has_crossed_it():
+    outage = in_backoff()
+    assert (tick(outage, 11.4), tick(outage, 11.5)) == (None, Effect.FIND_PROOF)
+    outage.on_proof(Seen(11.5, 0), Proof())
+    assert (outage.phase, outage.has_kept_retrying) == (Phase.HEALED, False)
 
 
 def test_a_service_that_has_given_up_after_long_pauses_may_write_its_next_record():

@@ -11,6 +11,7 @@ RESTART_SECONDS = 1.0  # the time for an application to replace a consumer that 
 # A service gets this long to stop, plus a multiple of the time that it took to write, because the machine may be slow.
 _STOP_SECONDS, _SLOW_FACTOR = 2.0, 3
 _BACKOFF_FACTOR = 2.5  # The next pause between two attempts may be twice the last one, plus jitter.
+_MAX_BACKOFF_FACTOR = 3.5  # Some services triple it.
 _JITTER_SECONDS = 0.5
 
 
@@ -62,5 +63,5 @@ def longer_pause(work_seconds: float, wait_seconds: float) -> int:
 
 def may_react(activity: Activity, wait_seconds: float) -> bool:
     """Returns whether a service that is still connected may only be pausing between two attempts."""
-    pause = max(wait_seconds, _BACKOFF_FACTOR * activity.longest_pause)
+    pause = max(wait_seconds, _MAX_BACKOFF_FACTOR * activity.longest_pause)
     return activity.idle < pause and activity.age <= MAX_WAITS * wait_seconds

@@ -109,11 +109,14 @@ class Outage:
             self._heal(now)  # The service has continued with another record.
         if not self.is_rejecting:
             return False
-        self._was_probed |= self.phase is Phase.PROBING
         self._began_at = min(self._began_at, now)
         self.rejected_at, self._longest_pause = now, max(self._longest_pause, now - self.rejected_at)
         self.rejected.update(contents)
         if self.has_enough_rejections and max(self.rejected.values()) == 1:  # The service does not retry.
+            self._heal(now)
+        elif self._spec.nth and self.phase is Phase.PROBING:
+            # Only one retry can cross the delivery. A further write may be that of an equal record.
+            self._was_probed = True
             self._heal(now)
         return True
 
@@ -162,7 +165,8 @@ class Outage:
         # may be in its backoff.
         is_open = proof.requests or (self._was_probed and proof.lacks_commit)
         reason = why_over(activity, wait)
-        if not reason or (is_open and seen.has_connections and may_react(activity, wait)):
+        since_healing = activity._replace(age=min(activity.age, seen.now - self._healed_at))
+        if not reason or (is_open and seen.has_connections and may_react(since_healing, wait)):
             return None
         self.phase, self.reason = Phase.LOST if proof.requests else Phase.OVER, reason
         self._held_until = min(self._held_until, seen.now + _CLOSE_SECONDS)

@@ -174,7 +174,9 @@ class Folder:
             if error.errno != errno.EINVAL:
                 raise
             return State()
-        return State(**{name: value for name, value in fields.items() if name in State._fields}) if fields else None
+        if "pid" not in fields:  # every broker writes it, so any other content is damage
+            return State() if fields else None
+        return State(**{name: value for name, value in fields.items() if name in State._fields})
 
     def publish(self, state: State) -> None:
         self.write(_STATE, state._asdict())

@@ -19,6 +19,7 @@ from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("git"), reason="needs git")]
 STEPS = 25
+RESTART_WITH_DAMAGED_STATE = 491054823  # a seed
 COMMANDS = ("up --port 0",) * 3 + ("down", "reset -y", "reset -y", "restart -y", "apply", "status")
 COMMANDS += ("up --port 0 --ephemeral", "up --forget --port 0")
 EVENTS = ("switch", "switch", "edit", "kill", "clean_tmp", "git_clean", "move", "damage")
@@ -99,7 +100,7 @@ class Machine:
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("seed", seeds(2))
+@pytest.mark.parametrize("seed", [*seeds(2), RESTART_WITH_DAMAGED_STATE])
 def test_no_other_data_is_touched_and_no_process_is_hidden(cli, tmp_path, seed):
     machine = Machine(cli, tmp_path, Random(seed))
     try:

@@ -54,7 +54,7 @@ def _check_image_files(text: str) -> None:
 
 def contributing(text: str) -> None:
     """Each file, test and identifier that the recipes name exists."""
-    paths = set(re.findall(r"(?<!/)\b(?:pykbroker|protocol_specs|tools|tests|compat_tests)/[\w/.]*[\w/]", text))
+    paths = set(re.findall(r"(?<!/)\b(?:pykbroker|protocol_specs|tools|tests|compat_tests)/[\w/.-]*[\w/]", text))
     assert [path for path in paths if not (ROOT / path).exists()] == []
     code = "\n".join((ROOT / path).read_text("utf-8") for path in paths if (ROOT / path).is_file())
     names = {*re.findall(r"`@?([A-Za-z_]+)(?:\(\))?`", text), *re.findall(r"::(\w+)", text)}

@@ -53,7 +53,7 @@ def test_a_search_on_a_phone_leads_to_a_section(site):
         page.locator("header").get_by_role("button", name="Search").click()
         page.get_by_role("combobox", name="Search").fill("quotas")
         page.get_by_role("option", name="Quotas", exact=True).first.click()
-        page.wait_for_url(re.compile(r"/project/security/.*#quotas$"))
+        page.wait_for_url(re.compile(r"/project/acls/.*#quotas$"))
         expect(page.locator("#quotas")).to_be_in_viewport()
         assert page.evaluate(OVERFLOW) == 0
 
@@ -74,7 +74,7 @@ def test_no_page_scrolls_sideways_on_a_phone(site):
 @pytest.mark.browser
 def test_a_sentence_in_a_table_has_room_on_a_phone(site):
     with on_a_phone(site) as page:
-        page.goto(f"{page.url}testing/")
+        page.goto(f"{page.url}fixtures/")
         assert page.get_by_role("cell", name="One broker for the whole run").bounding_box()["width"] >= 200
 
 

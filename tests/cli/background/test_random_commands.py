@@ -77,7 +77,7 @@ class Machine:
             file.write_text(f"[topics.orders]\npartitions = {self.random.randint(1, 3)}\n")
 
     def kill(self, here):
-        if state := Folder(None, str(here)).state():
+        if (state := Folder(None, str(here)).state()) and state.pid:  # a damaged state has no pid
             os.kill(state.pid, signal.SIGKILL)
             eventually(lambda: not Folder(None, str(here)).is_running())
 

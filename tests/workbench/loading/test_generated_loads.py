@@ -202,7 +202,8 @@ class Trial:
             assert len({own.partition for own in records}) <= 1, "a key is split"
             assert [own.value for own in records] == [own.value for own in expected if own.value.startswith(start)]
         if case.after is None:
-            fewest = next(each for each in range(1, 100) if fitting(self.records, each))
+            allowed = {case.producer} if case.option == "right hash" else HASHES.keys()
+            fewest = next(each for each in range(1, 100) if fitting(self.records, each) & allowed)
             assert count == (fewest if case.is_dump else case.before), "a wrong partition count"
         if case.producer not in fitting(stored, count):
             assert self._is_excused(count, has_warned), "a key is not in its producer's partition"

@@ -45,7 +45,8 @@ class Machine:
 
     def identity(self, checkout):
         """Returns what must stay while commands run elsewhere. A running broker writes to its own files."""
-        if state := Folder(None, str(checkout)).state():
+        # A running broker writes a damaged state again, at a moment of its own choice.
+        if state := eventually(Folder(None, str(checkout)).state, lambda state: state is None or state.run_id):
             return state.run_id, sorted(path.name for path in checkout.glob(".pykbroker/data/*-0"))
         return contents(checkout / ".pykbroker")
 

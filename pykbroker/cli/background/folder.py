@@ -159,6 +159,10 @@ class Folder:
         """Returns whether a broker holds the lock. That broker must not call this, or it would lose the lock."""
         return is_locked(self.broker_lock)
 
+    def has_running_command(self) -> bool:
+        """Returns whether another process is inside exclusively(). A process that is inside must not call this."""
+        return is_locked(self.file(_COMMAND_LOCK))
+
     def state(self) -> State | None:
         """Returns the state of the running broker, or None if none runs."""
         return (self.last_state() or State()) if self.is_running() else None

@@ -2,12 +2,15 @@
 
 import json
 import socket
+import subprocess
+import sys
 
 import pytest
 
 from pykbroker.broker.config.broker_config import BrokerConfig
 from pykbroker.broker.config.topic_config import TopicConfig
 from pykbroker.cli.background import wiping
+from pykbroker.cli.background.folder import Folder
 from pykbroker.workbench.admin.project.cache import MIN_FILES
 from pykbroker.workbench.admin.project.comparing import Content, _deleting_configs
 from tests.cli.background.conftest import PROJECT, http
@@ -183,7 +186,10 @@ def test_an_interrupted_reset_is_named_and_can_be_finished(cli, make_project, mo
         patch.setattr(wiping, "_delete", only_metadata)
         cli(shop, "reset -y", 1)
     assert "a reset was interrupted" in cli(shop, "up", 1)
-    cli(shop, "reset -y")
+    with Folder(None, str(shop)).exclusively(lambda: None):  # as a reset does that is still at work
+        line = [sys.executable, "-m", "pykbroker", "status"]
+        assert "`pykbroker up` starts it" in subprocess.run(line, capture_output=True, text=True, check=False).stdout
+    cli.follow(shop, cli(shop, "status", 1).replace("reset`", "reset -y`"), "reset")
     assert not empty.exists()
     assert "WARN" not in cli(shop, "up")
 

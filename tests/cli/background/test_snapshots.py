@@ -171,6 +171,7 @@ def test_a_kill_or_a_full_disk_at_any_step_of_a_restore_loses_nothing(cli, shop,
             refusal = cli(shop, "up --port 0", 1)
             assert is_kill or "was interrupted while" in output
             assert "was interrupted" in cli(shop, "snapshot save part", 1)
+            assert refusal.strip().partition("a restore")[2] in cli(shop, "status", 1)
             steps.add(refusal.partition("interrupted while ")[2].partition(".")[0])
             cli.follow(shop, refusal, "snapshot restore new" if step % 2 else "snapshot restore before")
             assert data_of(shop) == (new if step % 2 else old), step

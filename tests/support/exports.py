@@ -198,7 +198,8 @@ def kafka_ui(records, library):
 
 def kafkactl(records, library):
     def shown(datum):
-        is_binary = datum and datum.kind in ("binary", "long") and not all(32 <= byte < 127 for byte in datum.data)
+        # kafkactl prints base64 only for bytes that are not valid UTF-8.
+        is_binary = datum and datum.kind not in SCHEMAS and datum.data.decode(errors="ignore").encode() != datum.data
         return b64encode(datum.data).decode() if is_binary else _text(datum, library)
 
     return [

@@ -171,7 +171,9 @@ class Expected(NamedTuple):
 
 
 def skipped_records(history):
-    history.start("audit", "auditor", reset=LATEST)
+    auditor = history.start("audit", "auditor", reset=LATEST)
+    # After a jump of the clock, the broker would not connect a real client's ListOffsets with its first Fetch.
+    eventually(lambda: auditor.step() and len(auditor.fetched) == history.partitions)
     yield Expected("starts_at_end", f"began at the end of {history.topic}", "audit")
 
 

@@ -1,6 +1,7 @@
 """Consumers that a test runs step by step, so that it can advance the kit's clock between their requests."""
 
 from contextlib import suppress
+from functools import partial
 from itertools import count
 from uuid import uuid4
 
@@ -62,6 +63,10 @@ class SteppedConsumer:
         self._coordinator, self._leaders, self._leader_epochs = None, {}, {}
         self._positions, self._committed = {}, {}
         self._pid = next(_PIDS)
+
+    @property
+    def fetched(self):
+        return list(self._positions)
 
     def step(self):
         """Sends a heartbeat, fetches and commits. Returns whether all requests have succeeded."""
@@ -221,6 +226,12 @@ class RealConsumer:
     @property
     def owned(self):
         return [each.partition for each in self._consumer.assignment()]
+
+    @property
+    def fetched(self):
+        """The partitions for which it has had a Fetch response, which is what sets the cached high watermark."""
+        ends = partial(self._consumer.get_watermark_offsets, cached=True)
+        return [each.partition for each in self._consumer.assignment() if ends(each)[1] >= 0]
 
     def step(self):
         messages = self._consumer.consume(100, 0.05)

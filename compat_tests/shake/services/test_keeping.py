@@ -9,7 +9,7 @@ from itertools import count
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
 from on_confluent_kafka import commit, write
-from test_losses import BILLING, careful, declared, serving, writes
+from test_losses import BILLING, DEAD_LETTERS, careful, declared, serving, writes
 
 pytestmark = pytest.mark.kafka(topics=["orders", "bills"], service={**BILLING, "wait_seconds": 2})
 ORDERS = ("tea", "rum")
@@ -178,6 +178,39 @@ def test_held_if_it_blocks_and_a_retry_crosses_the_next_delivery(kafka):
         commit(consumer, order)
 
     check(kafka, handle)
+
+
+@pytest.mark.kafka(topics=["orders", "bills", "dead"], service={**BILLING, **DEAD_LETTERS, "wait_seconds": 2})
+def test_held_if_it_writes_a_dead_letter_after_a_backoff_as_long_as_the_wait(kafka):
+    def handle(consumer, producer, order):
+        for pause in (1, 2.2, 0):
+            if writes(producer, "bills", order):
+                break
+            time.sleep(pause)  # the service's own backoff
+        else:
+            write(producer, "dead", order.value())
+        commit(consumer, order)
+
+    check(kafka, handle)
+
+
+@declared(wait_seconds=6)
+def test_weak_if_the_test_ends_during_the_backoff(kafka):
+    stop = threading.Event()
+
+    def handle(consumer, producer, order):
+        while not writes(producer, "bills", order):
+            if stop.wait(5.5):
+                raise KafkaException
+        commit(consumer, order)
+
+    for order in ORDERS:
+        kafka.produce("orders", order)
+    with serving(kafka, handle):
+        try:
+            kafka.wait_until_consumed("billing", "orders", timeout=10)
+        finally:
+            stop.set()
 
 
 def test_not_proven_if_the_next_record_replaces_one_whose_retries_differ(kafka):

@@ -162,8 +162,8 @@ class Outage:
             return None
         activity, wait = self._activity(seen), self._service.wait_seconds
         # A service that has committed may still read the input again, or write a dead letter. One that was retrying
-        # may be in its backoff.
-        is_open = proof.requests or (self._was_probed and proof.lacks_commit)
+        # may be in its backoff, and so may one that has yet to divert the rest of its batch.
+        is_open = proof.requests or ((self._was_probed or self._spec.pace == "batch") and proof.lacks_commit)
         reason = why_over(activity, wait)
         since_healing = activity._replace(age=min(activity.age, seen.now - self._healed_at))
         if not reason or (is_open and seen.has_connections and may_react(since_healing, wait)):

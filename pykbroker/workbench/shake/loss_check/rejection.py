@@ -49,6 +49,10 @@ ERROR = ErrorCode.INVALID_REQUEST
 _CHECK_SECONDS = 0.1
 _BATCH_MISSED = "the test or the service did not wait while the broker gathered a batch. Let both wait 2 s for input"
 _NOT_WAITING = "the test was not in one of the kit's waits at the rejection, so it may have closed the service"
+_ENDED_EARLY = (
+    "the test ended while the service could still retry its write to {}. Let it wait longer, as with "
+    "wait_until_consumed(..., timeout={:g})"
+)
 
 
 class LossCheck(WriteMishap):
@@ -217,6 +221,8 @@ class LossCheck(WriteMishap):
             facts.append(NEEDS_ALL_INPUT)
         if needs_batch:
             facts.append(NEEDS_BATCH)
+        if self.spec.nth and keeping.kind is Kind.HAS_NEXT and not self._outage.reason:
+            return [_ENDED_EARLY.format(self.topic, 2 * self.seconds)], facts
         return keeping.lines, facts
 
     def _slower_run(self, keeping: Keeping, clean: Baseline | None) -> Spec | None:

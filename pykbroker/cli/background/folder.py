@@ -31,6 +31,7 @@ from pykbroker.text.advice import Target
 from pykbroker.workbench.project.location import FILE_NAME, find_checkout, folder_in, is_broker_folder
 
 POLL_INTERVAL = 0.01
+REPAIR_INTERVAL = 2.0  # between a running broker's checks of its state file
 DECLARED, LAST_PROJECT, SNAPSHOTS = "declared.json", "last-project.json", "snapshots"
 _UNFINISHED_RESET = "last-reset-unfinished.json"
 _HELD_TIMEOUT = 5.0
@@ -164,13 +165,21 @@ class Folder:
         return is_locked(self.file(_COMMAND_LOCK))
 
     def state(self) -> State | None:
-        """Returns the state of the running broker, or None if none runs."""
-        return (self.last_state() or State()) if self.is_running() else None
+        """Returns the state of the running broker, or None if none runs.
+
+        Waits for the broker to write a missing or damaged file. One that does not counts as starting.
+        """
+        deadline = time.monotonic() + 1.5 * REPAIR_INTERVAL
+        while self.is_running():
+            if (state := self.last_state() or State()).pid or time.monotonic() > deadline:
+                return state
+            time.sleep(POLL_INTERVAL)
+        return None
 
     def last_state(self) -> State | None:
         """Returns the state that the running broker has stored, or one that has ended abruptly.
 
-        A damaged file counts as the state of a starting broker, because a running one soon writes it again.
+        A damaged file gives a state without a pid.
         """
         try:
             fields = self.read(_STATE)
@@ -178,7 +187,7 @@ class Folder:
             if error.errno != errno.EINVAL:
                 raise
             return State()
-        if "pid" not in fields:  # every broker writes it, so any other content is damage
+        if not fields.keys() >= {"pid", "run_id"}:  # every broker writes them, so any other content is damage
             return State() if fields else None
         return State(**{name: value for name, value in fields.items() if name in State._fields})
 
@@ -212,25 +221,30 @@ class Folder:
         elif self.has_unfinished_reset:
             os.unlink(self.file(_UNFINISHED_RESET))
 
-    def note_restore(self, step: str, commands: Mapping[str, str | None]) -> None:
-        """Notes an unfinished restore durably, with the commands that repeat it ("again") and undo it ("back")."""
-        self.write(_UNFINISHED_RESET, {"step": step, **commands})
+    def note_restore(self, step: str, snapshot: str, undo: str | None) -> None:
+        """Notes an unfinished restore durably, with the paths of its snapshot and of the one that undoes it."""
+        paths = {"snapshot": self.relative(snapshot), "undo": undo and self.relative(undo)}
+        self.write(_UNFINISHED_RESET, {"step": step, **paths})
         system.sync_directory(self.path)
 
     def unfinished(self) -> dict[str, Any]:
-        """Returns what note_restore() has stored for a restore that is unfinished."""
+        """Returns the arguments of note_restore(), if that restore is unfinished."""
         is_restore = self.has_unfinished_reset and os.path.getsize(self.file(_UNFINISHED_RESET))
-        return self.read(_UNFINISHED_RESET) if is_restore else {}
+        note = self.read(_UNFINISHED_RESET) if is_restore else {}
+        return note | {name: self.absolute(note[name]) for name in ("snapshot", "undo") if note.get(name)}
 
     def unfinished_change(self) -> str | None:
         """Returns why the data must not be used, if a reset or a restore was interrupted."""
         if not self.has_unfinished_reset:
             return None
-        if not (note := self.unfinished()):
+        if not (note := self.unfinished()).get("snapshot"):
             reset = self.command("reset")
             return f"a reset was interrupted, so only a part of the data is left. Run `{reset}` to finish it"
-        back = f", or `{note['back']}` to return to the state before it" if note.get("back") else ""
-        return f"a restore was interrupted while {note.get('step')}. Run `{note.get('again')}` to finish it{back}"
+        from pykbroker.cli.background.snapshots.store import restore_command
+
+        again, undo = restore_command(self, note["snapshot"]), note.get("undo")
+        back = f", or `{restore_command(self, undo)}` to return to the state before it" if undo else ""
+        return f"a restore was interrupted while {note.get('step')}. Run `{again}` to finish it{back}"
 
     def withdraw(self) -> None:
         with suppress(FileNotFoundError):  # the folder has been moved or deleted

@@ -15,7 +15,7 @@ from pykbroker.broker.config.errors import ConfigError
 from pykbroker.broker.log.directory import log_dir
 from pykbroker.broker.node.shared_server import StartError
 from pykbroker.cli.background import last_stop, private, remembered
-from pykbroker.cli.background.folder import DECLARED, Folder, State, hash_of
+from pykbroker.cli.background.folder import DECLARED, REPAIR_INTERVAL, Folder, State, hash_of
 from pykbroker.cli.background.last_stop import Cause
 from pykbroker.cli.serve.config import Start
 from pykbroker.cli.serve.directories import is_broker_data
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from pykbroker.workbench.web.port import Page
 
 LOG = logging.getLogger("pykbroker.project")
-_REPAIR_INTERVAL = 2.0
 
 
 class Holder(logging.Handler):
@@ -158,14 +157,14 @@ class Holder(logging.Handler):
         """Closes each connection to the pulse port, which shows that the event loop runs. Repairs the state file."""
         self._pulse.setblocking(False)
         while True:
-            with trio.move_on_after(_REPAIR_INTERVAL):
+            with trio.move_on_after(REPAIR_INTERVAL):
                 await trio.lowlevel.wait_readable(self._pulse)
             try:
                 self._pulse.accept()[0].close()
             except (BlockingIOError, ConnectionError):
                 self._repair()
             except OSError:  # no file descriptor is free
-                await trio.sleep(_REPAIR_INTERVAL)
+                await trio.sleep(REPAIR_INTERVAL)
 
     def _repair(self) -> None:
         with suppress(OSError):  # the next turn tries again

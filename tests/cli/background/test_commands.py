@@ -102,6 +102,15 @@ def test_worktrees_run_side_by_side_and_never_use_each_others_broker(cli, make_p
         assert cli(folder, "open").strip() == facts["page_url"]
 
 
+@pytest.mark.parametrize("content", [None, "{", '{"pid": "x"}'])
+def test_a_lost_state_file_does_not_hide_that_a_restart_deletes_the_data(cli, make_project, content):
+    cli(shop := make_project(text=""), "up --port 0 --ephemeral")
+    (state := shop / ".pykbroker" / "broker.json").unlink()
+    if content:
+        state.write_text(content)
+    assert "--yes" in cli(shop, "restart", 2)
+
+
 def test_it_survives_a_move_and_a_kill(cli, make_project, tmp_path):
     first = cli.json(shop := make_project(text=""), "up --port 0")
     assert port_of(first["bootstrap_servers"]) in kept_ports.PORTS

@@ -45,8 +45,7 @@ class Machine:
 
     def identity(self, checkout):
         """Returns what must stay while commands run elsewhere. A running broker writes to its own files."""
-        # A running broker writes a damaged state again, at a moment of its own choice.
-        if state := eventually(Folder(None, str(checkout)).state, lambda state: state is None or state.run_id):
+        if state := Folder(None, str(checkout)).state():
             return state.run_id, sorted(path.name for path in checkout.glob(".pykbroker/data/*-0"))
         return contents(checkout / ".pykbroker")
 
@@ -78,7 +77,7 @@ class Machine:
             file.write_text(f"[topics.orders]\npartitions = {self.random.randint(1, 3)}\n")
 
     def kill(self, here):
-        if (state := Folder(None, str(here)).state()) and state.pid:  # a damaged state has no pid
+        if state := Folder(None, str(here)).state():
             os.kill(state.pid, signal.SIGKILL)
             eventually(lambda: not Folder(None, str(here)).is_running())
 

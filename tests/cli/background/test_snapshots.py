@@ -3,6 +3,7 @@
 import errno
 import json
 import os
+import re
 import shutil
 from copy import deepcopy
 from itertools import count, cycle
@@ -15,6 +16,7 @@ import pytest
 from pykbroker import system
 from pykbroker.broker.log.directory import log_dir
 from pykbroker.cli.background.folder import Folder
+from pykbroker.cli.background.snapshots import store
 from pykbroker.protocol.messages.metadata import MetadataRequest
 from tests.cli.background.conftest import contents, http
 from tests.support.golden_data import golden_path
@@ -201,8 +203,17 @@ def test_a_kill_or_a_full_disk_at_any_step_of_a_save_keeps_the_data_and_a_whole_
 
 @pytest.mark.full
 def test_a_foreground_broker_rejects_the_data_of_an_interrupted_restore(cli, shop, serve_once):
-    Folder(None, str(shop)).note_restore("unpacking the snapshot", {"again": "pykbroker snapshot restore one"})
+    Folder(None, str(shop)).note_restore("unpacking the snapshot", str(shop / "one.zip"), None)
     assert "interrupted while unpacking" in serve_once(shop).stderr
+
+
+def test_the_advice_after_an_interrupted_restore_fits_the_readers_directory(cli, shop, tmp_path):
+    folder = Folder(None, str(shop))
+    folder.note_restore("unpacking the snapshot", *(store.path_of(folder, name) for name in ("new", "old")))
+    assert "`pykbroker snapshot restore new` to finish it" in cli(shop, "status", 1)
+    shop.rename(tmp_path / "moved")
+    advice = cli(tmp_path, "status --project moved", 1)
+    assert re.findall(r"`pykbroker snapshot restore (\w+) --project \S*moved`", advice) == ["new", "old"]
 
 
 @pytest.mark.unix

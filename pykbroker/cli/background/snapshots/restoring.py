@@ -100,20 +100,21 @@ def _check(folder: Folder, snapshot: Snapshot) -> tuple[str, int]:
 
 
 def _replace_data(folder: Folder, options: Namespace, snapshot: Snapshot, directory: str, brokers: int) -> None:
-    commands = {"again": store.restore_command(folder, snapshot.path), "back": folder.unfinished().get("back")}
+    undo: str | None = folder.unfinished().get("undo")
 
     def begin() -> None:
+        nonlocal undo
         if wiping.has_data(directory) and not folder.has_unfinished_reset:
-            commands["back"] = store.restore_command(folder, _save_present(folder, options, directory, brokers))
-        if commands["back"]:
-            remark(f"`{commands['back']}` returns to the state before this restore.")
-        folder.note_restore("deleting the old data", commands)
+            undo = _save_present(folder, options, directory, brokers)
+        if undo:
+            remark(f"`{store.restore_command(folder, undo)}` returns to the state before this restore.")
+        folder.note_restore("deleting the old data", snapshot.path, undo)
 
     try:
         log_dir.prepare(directory)
         Path(directory, log_dir.MADE_BY_UP).touch()  # otherwise no later command could delete the restored data
         wiping.wipe([directory], begin)
-        folder.note_restore("unpacking the snapshot", commands)
+        folder.note_restore("unpacking the snapshot", snapshot.path, undo)
         with shown_if_slow("Unpacking the snapshot"):
             snapshot.unpack(directory)
         folder.forget_declarations()

@@ -35,6 +35,7 @@ FALSE_CLAIMS = re.compile(
 NOTHING = re.compile(r"receive[sd] nothing|has not fetched \d|fetched no(thing|ne)")
 TAG = re.compile(r"(?<=[a-z])_\d\d")
 TICK_SECONDS = 10
+FETCHES_WITHOUT_A_MEMBER = 212655776  # a seed in which a connection that fetches fits two members
 
 
 class Clients(NamedTuple):
@@ -316,7 +317,7 @@ def run(seed, brokers, clients, monkeypatch, capsys):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seeds(17))
+@pytest.mark.parametrize("seed", [*seeds(16), FETCHES_WITHOUT_A_MEMBER])
 def test_ten_histories_on_one_broker(seed, monkeypatch, capsys):
     run(seed, 1, SIMULATED, monkeypatch, capsys)
 

@@ -274,10 +274,10 @@ class _Entry:
             )
 
     def _still_has(self, read: PartitionFacts) -> bool:
-        """Returns false if a rebalance has given the partition to another member."""
+        """Returns false if a rebalance may have given the partition to another member."""
         assignments = [each.assigned for each in self._client.memberships if each.assigned is not None]
         if self._client.count > 1 or not assignments:
-            return self._client.count == 1
+            return self._client.count == 1 and not self._may_fetch_for_another()
         return (read.topic, read.partition) in assignments[-1]
 
     def _acquired(self) -> Iterator[TopicRead]:

@@ -31,7 +31,8 @@ def check_header_row(
         raise ValueError(f"{faulty.fault}. Correct it. {keep}")
     if other := _header_above(titles, table, may_be_unsplit=may_be_unsplit):
         raise _two_headers(other, header, options)
-    cell = data_cell(table)
+    # A first record with empty cells looks like a title.
+    cell = data_cell(table) or (kinds.like_data_above(header, titles[-1]) if titles else None)
     if not cell and (other := _header_below(header, records_of(table))):
         raise _two_headers(header, other, options)
     if may_be_text := may_be_text and len(header.cells) == 1:

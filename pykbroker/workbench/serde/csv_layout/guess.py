@@ -155,7 +155,7 @@ def _check_column_count(layout: Layout, others: list[Layout], options: ReadOptio
     if mark == NO_DELIMITER:  # a stray quote may have hidden the header's delimiters
         for row in (row for other in others for row in other.titles + other.table if row.problem):
             if (
-                row.line <= header.line
+                (row.line <= header.line or (row.delimiter == "\t" and "\t" in header.text))
                 and not row.is_comment
                 and (not rows or any(row.delimiter in each.text for each in rows))
             ):

@@ -18,6 +18,7 @@ _PERIOD = re.compile(r"^[<>≤≥]|\d[-–/:]\d|\d\+$|^\d\d?\.\d\d?\.\d\d")  # <
 _LITERAL = re.compile(r'(?is)[\w.+-]+@[\w-]+\.\S+|\w+://\S+|true|false|(?-i:[tf])|[\[{]\s*["{].*')
 _NUMBERED_NAME = re.compile(r"(?:[^\W\d]|[ .-]){2,}(\d\d?|256)|[a-z]\d")  # address_1, sha256, x1
 _SNAKE_CASE = re.compile(r"[a-z\d]+(?:_[a-z\d]+)+")  # md5_hash, col_100
+_HEX_ID = re.compile(r"(?i)[\da-f]{8}")  # as in a UUID, a hash or cus_45300eba
 _LABEL = re.compile(r"[^:]+:([\s,;|]|$)")
 _MAX_LENGTH = 100  # the start of a longer cell shows its kind
 
@@ -77,6 +78,12 @@ def data_cell(table: list[Cells]) -> str | None:
     return None if any(map(has_value, above_data)) else next(filter(None, above_data), None)  # a null marker
 
 
+def like_data_above(row: Cells, above: Cells) -> str | None:
+    """Returns a cell of `row` that is like the data above it, and so is hardly a name."""
+    pairs = (pair for pair in zip(row.cells, above.cells, strict=False) if all(map(is_data, pair)))
+    return next((cell for cell, other in pairs if _are_alike(cell, other, has_name=False)), None)
+
+
 def _cells_above_data(table: list[Cells]) -> list[str]:
     columns = ((cell, column(table[1:], at)) for at, cell in enumerate(table[0].cells))
     return [cell for cell, below in columns if below and all(map(kind, below))]
@@ -84,6 +91,8 @@ def _cells_above_data(table: list[Cells]) -> list[str]:
 
 def _are_alike(cell: str, value: str, *, has_name: bool) -> bool:
     """Returns whether the cell is like a value below it. `has_name` says that another cell of its row is a name."""
+    if len(cell) == len(value) and _HEX_ID.search(cell) and _HEX_ID.search(value):
+        return True
     own = kind(cell)
     if own and own != "code":
         return own == kind(value) and not (has_name and cell in ("t", "f"))  # psql's booleans are names too

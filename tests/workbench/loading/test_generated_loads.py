@@ -26,6 +26,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning"
 NOW = int(time.time() * 1000)
 CASES = 60
 COUNTS = 1, 2, 3, 6, 6, 12
+DOUBTS = "To choose, set `partitioner`", "producers may send the same keys to others"
 
 
 def sarama(key):
@@ -179,12 +180,12 @@ class Trial:
             self.case = case._replace(option="right hash" if case.option else "by_key")
             self.load(caplog)
         else:
-            self._verify(has_warned="To choose, set `partitioner`" in caplog.text)
+            self._verify(has_warned=any(warning in caplog.text for warning in DOUBTS))
 
-    def _file_hashes(self):
+    def _file_hashes(self, max_count=99):
         if not self.case.is_dump:
             return fitting(self.records, self.case.before)
-        return set().union(*(fitting(self.records, count) for count in range(1, 100)))
+        return set().union(*(fitting(self.records, count) for count in range(1, max_count + 1)))
 
     def _is_misleading(self, count):
         """Returns whether the few keys of a dump fit a wrong partition count by chance. No load can notice that."""
@@ -216,9 +217,12 @@ class Trial:
             return False
         if case.option is None and self._is_misleading(count):
             return True
-        if of_target & of_file == {case.producer}:
+        # Some large count explains a few keys by chance, so a load need not trust it.
+        if of_target & of_file == {case.producer} and case.producer in self._file_hashes(max(COUNTS)):
             return False
-        return has_warned or (case.producer not in of_file and bool(of_target & of_file))
+        # A hash that explains the target's keys and the file's numbers may be another than the producer's.
+        is_confirmed = case.option is None and case.is_dump and bool(of_target & fitting(self.records, count))
+        return has_warned or is_confirmed or (case.producer not in of_file and bool(of_target & of_file))
 
 
 def failures_of_loads(seed, folder, caplog):

@@ -166,6 +166,17 @@ def test_options_override_the_guesses(content, options, expected):
 
 
 @pytest.mark.parametrize(
+    ("content", "names"),
+    [
+        ("Year,2026\n\nregion,2025,2026\nN,10,20\nS,30,40", ["region", "2025", "2026"]),
+        ("name,p_20260101\nAnn,1767225600\nBob,1767225601", ["name", "p_20260101"]),
+    ],
+)
+def test_a_name_may_resemble_a_title_or_an_id(content, names):
+    assert [list(row) for row in rows(content, ".csv")] == [names] * 2
+
+
+@pytest.mark.parametrize(
     ("content", "suffix", "options", "message"),
     [
         (PARQUET, ".csv", {}, "a Parquet file"),
@@ -176,7 +187,7 @@ def test_options_override_the_guesses(content, options, expected):
         ("name,city\nBerg, Anna,Rome\nOtt, Tom,Oslo", ".csv", {}, "line 2 has a value in a column"),
         ("1.3.26;1.3.26;5\n2.3.26;2.3.26;6", ".csv", {}, "looks like data.* set `no_header`"),
         ("Report,2026\nid,n\na,1\nb,2", ".csv", {}, "If it is a title, set `header_row` to the line of the header"),
-        ("cus_45300eba7X,sold out\ncus_741ca3187X,2026-01-09", ".csv", {}, "line 1 may be a record"),
+        ("cus_45300eba7X,sold out\ncus_009342757X,2026-01-09", ".csv", {}, "line 1 may be a record"),
         ("ffbcbbcbbfcdec53,Ann\nd8d019b8b1ca39a5,Tom", ".csv", {}, "line 1 may be a record"),
         ("LH61,\nLH42,\nDE23,Leeds", ".csv", {}, "line 3 may be a record"),
         ('2026-01-16 23:00\t\n2026-01-17 18:00\t"Big" box\n2026-01-18 18:00\tx', ".tsv", {}, "line 2 is not valid"),

@@ -79,7 +79,9 @@ def data_cell(table: list[Cells]) -> str | None:
 
 
 def like_data_above(row: Cells, above: Cells) -> str | None:
-    """Returns a cell of `row` that is like the data above it, and so is hardly a name."""
+    """Returns a cell of `row` that is like the data above it, and so is hardly a name. `Year,2026` is a title."""
+    if not all(map(is_data, filter(None, above.cells))):
+        return None
     pairs = (pair for pair in zip(row.cells, above.cells, strict=False) if all(map(is_data, pair)))
     return next((cell for cell, other in pairs if _are_alike(cell, other, has_name=False)), None)
 
@@ -91,7 +93,7 @@ def _cells_above_data(table: list[Cells]) -> list[str]:
 
 def _are_alike(cell: str, value: str, *, has_name: bool) -> bool:
     """Returns whether the cell is like a value below it. `has_name` says that another cell of its row is a name."""
-    if len(cell) == len(value) and _HEX_ID.search(cell) and _HEX_ID.search(value):
+    if len(cell) == len(value) and _HEX_ID.search(cell) and _HEX_ID.search(value) and not _NUMERIC.fullmatch(value):
         return True
     own = kind(cell)
     if own and own != "code":

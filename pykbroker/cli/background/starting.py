@@ -268,8 +268,11 @@ def restart(folder: Folder, options: Namespace) -> None:
     if not folder.exists:
         unused = f"`pykbroker up` has not been used here: run `{folder.command('up')}`.{status.others(folder)}"
         raise Failure(foreground.rejection(folder, "restart") or unused)
+    if (confirmed := folder.state()) is not None and confirmed.pid is None:  # its data may be ephemeral
+        stop = f"`{folder.command('down')}` stops it"
+        raise Failure(f"{folder.broker_name} does not respond, and its state is unknown. Nothing was changed; {stop}.")
     # The lock is taken only after the question, so that an unanswered one does not block other commands.
-    if _is_ephemeral(confirmed := folder.state()):
+    if _is_ephemeral(confirmed):
         confirm(options, "The broker runs with --ephemeral. Delete all its data by restarting it?")
     with control.exclusively(folder) as let_others_in:
         folder, state = as_started(folder), folder.state()

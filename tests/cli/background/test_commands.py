@@ -111,6 +111,17 @@ def test_a_lost_state_file_does_not_hide_that_a_restart_deletes_the_data(cli, ma
     assert "--yes" in cli(shop, "restart", 2)
 
 
+@pytest.mark.unix
+def test_a_frozen_broker_without_a_state_file_is_not_restarted(cli, make_project):
+    pid = cli.json(shop := make_project(text=""), "up --port 0 --ephemeral")["pid"]
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        (shop / ".pykbroker" / "broker.json").unlink()
+        assert "Nothing was changed" in cli(shop, "restart", 1)
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
 def test_it_survives_a_move_and_a_kill(cli, make_project, tmp_path):
     first = cli.json(shop := make_project(text=""), "up --port 0")
     assert port_of(first["bootstrap_servers"]) in kept_ports.PORTS

@@ -221,7 +221,7 @@ class LossCheck(WriteMishap):
             facts.append(NEEDS_ALL_INPUT)
         if needs_batch:
             facts.append(NEEDS_BATCH)
-        if self.spec.nth and keeping.kind is Kind.HAS_NEXT and not self._outage.reason:
+        if self.spec.nth and keeping.kind is Kind.HAS_NEXT:
             return [_ENDED_EARLY.format(self.topic, 2 * self.seconds)], facts
         return keeping.lines, facts
 

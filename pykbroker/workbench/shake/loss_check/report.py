@@ -52,7 +52,8 @@ def conclude(tallies: Mapping[str, Tally]) -> tuple[list[str], int]:
     results = Counter(map(_result, tallies.values()))
     lines = [f"{some_tests(tests)}: {line}" for line, tests in tests_by(_reasons, tallies).items()]
     problems = [
-        f"No selected test used these {key} of [service]: {json.dumps(names, ensure_ascii=False)}. Check the spelling."
+        f"No selected test used these {key} of [service]: {json.dumps(names, ensure_ascii=False)}. Check the spelling"
+        + (", or create them before the test." if key in ("dead_letters", "retries") else ".")
         for key, names in unused_names(tallies).items()
     ]
     # A test that has failed has its own explanation.

@@ -109,6 +109,7 @@ class Run:
         self.taken(wish, self.read(offset))
 
     def taken(self, wish: AcquireRequest, fetched: FetchedRecords) -> None:
+        in_flight = [len(batch) for batch in self.partition.cached]  # each may span several of the log's batches
         rows, count = acquire(self.partition, wish, fetched, self.now)
         offsets = self.model.acquire(wish.member_id, rows, self.now)
         assert count == len(offsets)
@@ -117,7 +118,7 @@ class Run:
             assert count <= wish.max_records
         elif offsets:
             longest = max(batch.last_offset - batch.base_offset + 1 for batch in fetched.batches)
-            assert count <= wish.max_records + max(longest, 25) * 2
+            assert count <= wish.max_records + max(max(longest, 25) * 2, *in_flight, 0)
 
     def acknowledge(self) -> None:
         member = self.random.choice(MEMBERS)

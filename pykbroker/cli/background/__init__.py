@@ -4,6 +4,7 @@ commands        the options of up, down, restart, reset, snapshot, apply, status
 starting        up, restart and down
 resetting       reset; wiping deletes the data
 snapshots/      snapshot
+interruption    explains how to continue after an interrupted reset or restore
 status          status, and the report that the other commands share
 differences     shows how the broker differs from its project, and applies the project
 expiring        finds the records that a start with a shorter retention would delete

@@ -233,19 +233,6 @@ class Folder:
         note = self.read(_UNFINISHED_RESET) if is_restore else {}
         return note | {name: self.absolute(note[name]) for name in ("snapshot", "undo") if note.get(name)}
 
-    def unfinished_change(self) -> str | None:
-        """Returns why the data must not be used, if a reset or a restore was interrupted."""
-        if not self.has_unfinished_reset:
-            return None
-        if not (note := self.unfinished()).get("snapshot"):
-            reset = self.command("reset")
-            return f"a reset was interrupted, so only a part of the data is left. Run `{reset}` to finish it"
-        from pykbroker.cli.background.snapshots.store import restore_command
-
-        again, undo = restore_command(self, note["snapshot"]), note.get("undo")
-        back = f", or `{restore_command(self, undo)}` to return to the state before it" if undo else ""
-        return f"a restore was interrupted while {note.get('step')}. Run `{again}` to finish it{back}"
-
     def withdraw(self) -> None:
         with suppress(FileNotFoundError):  # the folder has been moved or deleted
             os.unlink(self.file(_STATE))

@@ -16,6 +16,7 @@ from pykbroker.broker.log.directory import log_dir
 from pykbroker.broker.node.shared_server import StartError
 from pykbroker.cli.background import last_stop, private, remembered
 from pykbroker.cli.background.folder import DECLARED, REPAIR_INTERVAL, Folder, State, hash_of
+from pykbroker.cli.background.interruption import unfinished_change
 from pykbroker.cli.background.last_stop import Cause
 from pykbroker.cli.serve.config import Start
 from pykbroker.cli.serve.directories import is_broker_data
@@ -82,7 +83,7 @@ class Holder(logging.Handler):
             status, down = map(folder.command, ("status", "down"))
             raise StartError(f"{folder.broker_name} is already running: `{status}` shows it, and `{down}` stops it")
         held.callback(os.close, lock)
-        if problem := folder.unfinished_change():
+        if problem := unfinished_change(folder):
             raise StartError(problem)
         self._lock = os.fstat(lock)
         accept_stop_requests(folder.broker_lock)

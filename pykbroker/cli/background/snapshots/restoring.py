@@ -15,6 +15,7 @@ from pykbroker.broker.node.snapshot.contents import digest_of
 from pykbroker.broker.node.snapshot.file import Snapshot
 from pykbroker.cli.background import control, readiness, resetting, starting, status, wiping
 from pykbroker.cli.background.folder import Folder
+from pykbroker.cli.background.interruption import unfinished_change
 from pykbroker.cli.background.snapshots import saving, store
 from pykbroker.cli.client.screen import Failure, confirm, remark
 from pykbroker.cli.common import streams_state
@@ -122,7 +123,7 @@ def _replace_data(folder: Folder, options: Namespace, snapshot: Snapshot, direct
         folder.write(_LAST_RESTORE, {"file": folder.relative(snapshot.path), "time": snapshot.time, "digest": digest})
         folder.note_reset(is_finished=True)
     except (OSError, ConfigError, Failure, log_dir.LogDirError) as error:
-        outcome = folder.unfinished_change() or "nothing was restored"
+        outcome = unfinished_change(folder) or "nothing was restored"
         raise Failure(f"{outcome}. The cause: {saving.reason_of(error)}") from None
     store.delete_oldest(folder, snapshot.path)
 

@@ -12,6 +12,7 @@ from pykbroker.broker.log.directory import log_dir
 from pykbroker.broker.node.snapshot.file import pack
 from pykbroker.cli.background import control, starting, status, wiping
 from pykbroker.cli.background.folder import SNAPSHOTS, Folder
+from pykbroker.cli.background.interruption import unfinished_change
 from pykbroker.cli.background.snapshots import store
 from pykbroker.cli.client.screen import Failure, UsageError, confirm, remark, result
 from pykbroker.cli.common.progress import shown_if_slow
@@ -34,7 +35,7 @@ def save(folder: Folder, options: Namespace) -> None:
     with control.exclusively(folder) as let_others_in:
         if os.path.lexists(path) and not (existed or options.yes):
             raise Failure(f"another command has saved {shown(path)} meanwhile. Nothing was changed.")
-        if problem := folder.unfinished_change():
+        if problem := unfinished_change(folder):
             raise Failure(problem)
         directory, brokers = data_of(folder)
         if not wiping.has_data(directory):

@@ -189,6 +189,7 @@ def test_a_name_may_resemble_a_title_or_an_id(content, names):
         ("Report,2026\nid,n\na,1\nb,2", ".csv", {}, "If it is a title, set `header_row` to the line of the header"),
         ("cus_45300eba7X,sold out\ncus_009342757X,2026-01-09", ".csv", {}, "line 1 may be a record"),
         ("ffbcbbcbbfcdec53,Ann\nd8d019b8b1ca39a5,Tom", ".csv", {}, "line 1 may be a record"),
+        ("3c45b4bddaf26244\n2839675821757618\n692323b292135b20", ".csv", {}, "line 1 may be a record"),
         ("LH61,\nLH42,\nDE23,Leeds", ".csv", {}, "line 3 may be a record"),
         ('2026-01-16 23:00\t\n2026-01-17 18:00\t"Big" box\n2026-01-18 18:00\tx', ".tsv", {}, "line 2 is not valid"),
         ("Rent,,850\nPay,2000,", ".csv", {}, "If the file has no header, set `no_header`"),

@@ -18,7 +18,7 @@ _PERIOD = re.compile(r"^[<>≤≥]|\d[-–/:]\d|\d\+$|^\d\d?\.\d\d?\.\d\d")  # <
 _LITERAL = re.compile(r'(?is)[\w.+-]+@[\w-]+\.\S+|\w+://\S+|true|false|(?-i:[tf])|[\[{]\s*["{].*')
 _NUMBERED_NAME = re.compile(r"(?:[^\W\d]|[ .-]){2,}(\d\d?|256)|[a-z]\d")  # address_1, sha256, x1
 _SNAKE_CASE = re.compile(r"[a-z\d]+(?:_[a-z\d]+)+")  # md5_hash, col_100
-_HEX_ID = re.compile(r"(?i)[\da-f]{8}")  # as in a UUID, a hash or cus_45300eba
+_HEX_ID = re.compile(r"(?i)[\da-f]{8,}")  # as in a UUID, a hash or cus_45300eba
 _LABEL = re.compile(r"[^:]+:([\s,;|]|$)")
 _MAX_LENGTH = 100  # the start of a longer cell shows its kind
 
@@ -93,7 +93,7 @@ def _cells_above_data(table: list[Cells]) -> list[str]:
 
 def _are_alike(cell: str, value: str, *, has_name: bool) -> bool:
     """Returns whether the cell is like a value below it. `has_name` says that another cell of its row is a name."""
-    if len(cell) == len(value) and _HEX_ID.search(cell) and _HEX_ID.search(value) and not _NUMERIC.fullmatch(value):
+    if _are_hex_ids(cell, value):
         return True
     own = kind(cell)
     if own and own != "code":
@@ -107,6 +107,12 @@ def _are_alike(cell: str, value: str, *, has_name: bool) -> bool:
     if own and not (is_short and (has_name or ("_" in cell and "_" not in value))):
         return own == kind(value)
     return _shape(cell) == _shape(value)
+
+
+def _are_hex_ids(cell: str, value: str) -> bool:
+    """Returns whether both are ids of one length. A hash may be all digits, but p_20260101 above one is a name."""
+    find = _HEX_ID.fullmatch if _NUMERIC.fullmatch(value[:_MAX_LENGTH]) else _HEX_ID.search
+    return len(cell) == len(value) and bool(find(cell) and find(value))
 
 
 def _shape(cell: str) -> str:

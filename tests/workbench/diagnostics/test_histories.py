@@ -229,8 +229,8 @@ class World:
                     wrong.append(f"{front_end}: {line}")
         for event in now.events:
             named = [by_tag[tag] for tag in TAG.findall(f"{event.group} {event.topic} {event.client}")]
-            # The clock may have jumped before a real client has found its new coordinator.
-            is_late = self.clients is REAL and "that is not connected" in event.text
+            # The clock may have jumped before a real client has reconnected to its coordinator.
+            is_late = self.clients is REAL and event.rule == "dead_member"
             if not (is_late or any(event.rule in history.true_rules for history in named)):
                 wrong.append(f"the rule {event.rule}: {event.text}")
         assert not wrong, "\n".join(["These statements are false:", *wrong])

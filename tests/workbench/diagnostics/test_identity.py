@@ -16,6 +16,7 @@ from pykbroker.workbench.diagnostics.clients.model import (
     MembershipFacts,
     PartitionFacts,
 )
+from pykbroker.workbench.diagnostics.clients.origins import Origins
 
 PARTITION = ("t", 0)
 
@@ -141,3 +142,14 @@ def test_clients_that_cannot_be_told_apart_have_all_their_starts():
     part = BrokerClients(5, 0, False, None, [member("a", 1), member("b", 1), *readers], {"t": 1}, [], [])
     [entry] = account_of([part], [], inf, is_complete=True).clients
     assert (entry.reads[0].origins, entry.reads[0].at_end) == (["beginning", "end"], False)
+
+
+def test_a_member_does_not_start_at_the_end_on_a_leader_that_it_has_only_for_a_while():
+    first, second = reader(2), reader(30, 40, broker=2, listed_ends=(("t", 0, 5, 29),))
+    first.reads[0] = first.reads[0]._replace(was_empty=False, at_end=False, has_responses=True, sent_end=7)
+    second.reads[0] = second.reads[0]._replace(start=5, was_empty=False, at_beginning=False)
+    parts = [
+        BrokerClients(50, 0, False, None, each, {"t": 1}, [], []) for each in ([member("a", 1), first], [second])
+    ]
+    [client] = find_clients(each for part in parts for each in part.connections)
+    assert Origins(parts, is_complete=True).of(client, has_no_group=False)(second.reads[0]) == "offset"

@@ -22,12 +22,21 @@ class Origins:
         # certain while a broker is missing, because the client may have read from that one.
         connections = [connection for part in parts for connection in part.connections if is_complete]
         self._listed = {(each.client, each.host, *end[:3]) for each in connections for end in each.listed_ends}
-        # The connections that were sent a partition up to an offset, each with the time of its first fetch.
-        self._sent_up_to: dict[tuple[str, str, str, int, int], list[tuple[Connection, float]]] = defaultdict(list)
+        self._served: dict[tuple[str, str, str, int], list[tuple[Connection, PartitionFacts]]] = defaultdict(list)
         for each in connections:
             for read in filter(attrgetter("has_responses"), each.reads):
-                key = each.client, each.host, read.topic, read.partition, read.sent_end
-                self._sent_up_to[key].append((each, read.time))
+                self._served[each.client, each.host, read.topic, read.partition].append((each, read))
+
+    def _predecessors(self, client: Client, read: PartitionFacts) -> list[tuple[Connection, float]]:
+        """Returns the connections that were sent the records before a read, each with the time of its first fetch.
+
+        Such a connection may have continued since, because a partition can return to its leader.
+        """
+        return [
+            (each, other.time)
+            for each, other in self._served.get((*client.name, read.topic, read.partition), ())
+            if other.sent_end == read.start or (other.time < read.time and other.start < read.start < other.sent_end)
+        ]
 
     def of(self, client: Client, *, has_no_group: bool) -> Callable[[PartitionFacts], Origin]:
         """Returns a function that gives the origin of each of the client's reads."""
@@ -41,16 +50,18 @@ class Origins:
             start = read.topic, read.partition, read.start
             if start in stored:
                 return "committed"
+            if read.at_end and (*client.name, *start) in self._listed and is_new(read):
+                return "end"
+            return "beginning" if read.at_beginning else "offset"
+
+        def is_new(read: PartitionFacts) -> bool:
             # Some consumers list the end all the time, to compute their lag. One that starts asks its group first.
             # Without a group, it lists the end only before its first fetch.
             # An earlier connection of this client that has read up to here since then has already used that request.
-            asked_at = (listed_at if has_no_group else looked_up_at).get(start[:2], inf)
-            earlier = self._sent_up_to.get((*client.name, *start), ())
+            asked_at = (listed_at if has_no_group else looked_up_at).get((read.topic, read.partition), inf)
+            earlier = self._predecessors(client, read)
             own = (time for each, time in earlier if id(each) in working or (each.closed_at or inf) <= read.time)
             has_asked = asked_at <= read.time and not any(asked_at <= time < read.time for time in own)
-            is_new = has_asked or not (self.has_unseen_reads or earlier)
-            if read.at_end and is_new and (*client.name, *start) in self._listed:
-                return "end"
-            return "beginning" if read.at_beginning else "offset"
+            return has_asked or not (self.has_unseen_reads or earlier)
 
         return origin_of

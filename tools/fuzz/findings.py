@@ -36,7 +36,10 @@ def stopwatch(what: str) -> Iterator[None]:
 
 
 def limit_memory(mebibytes: int) -> None:
-    """Limits further growth of the address space, so that an excessive allocation raises MemoryError."""
-    pages = int(Path("/proc/self/statm").read_text().split()[0])
+    """Limits further growth of the writable memory, so that an excessive allocation raises MemoryError.
+
+    A limit on the address space would also count the 64 MiB that glibc reserves for each thread.
+    """
+    pages = int(Path("/proc/self/statm").read_text().split()[5])
     limit = pages * resource.getpagesize() + mebibytes * 1024 * 1024
-    resource.setrlimit(resource.RLIMIT_AS, (limit, limit))
+    resource.setrlimit(resource.RLIMIT_DATA, (limit, limit))

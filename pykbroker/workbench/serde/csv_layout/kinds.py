@@ -111,8 +111,10 @@ def _are_alike(cell: str, value: str, *, has_name: bool) -> bool:
 
 def _are_hex_ids(cell: str, value: str) -> bool:
     """Returns whether both are ids of one length. A hash may be all digits, but p_20260101 above one is a name."""
+    if len(cell) != len(value):
+        return False
     find = _HEX_ID.fullmatch if _NUMERIC.fullmatch(value[:_MAX_LENGTH]) else _HEX_ID.search
-    return len(cell) == len(value) and bool(find(cell) and find(value))
+    return bool(find(cell) and find(value))
 
 
 def _shape(cell: str) -> str:

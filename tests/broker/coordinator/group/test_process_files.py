@@ -1,6 +1,7 @@
 import os
 import shutil
 import time
+import tracemalloc
 
 import pytest
 
@@ -119,3 +120,18 @@ def test_only_old_files_are_pruned(file, holders):
     FILES.prune()
     assert not file.exists()
     assert FILES.read([OTHER])
+
+
+def test_pruning_takes_no_memory_for_each_file_of_other_clusters(file):
+    for number in range(2000):
+        (other := file.with_name(str(number))).touch()
+        if number % 2:
+            os.utime(other, (0, time.time() - MAX_AGE_SECONDS - 60))
+    tracemalloc.start()
+    try:
+        FILES.prune()
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert peak < 200_000  # a list of the entries takes more than a megabyte
+    assert set(os.listdir(file.parent)) == {file.name, *map(str, range(0, 2000, 2))}

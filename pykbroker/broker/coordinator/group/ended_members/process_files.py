@@ -58,8 +58,9 @@ class ProcessFiles:
     @staticmethod
     def prune() -> None:
         """Deletes the files that any cluster has left over."""
-        with suppress(OSError):  # write() logs a folder that cannot be used
-            for entry in list(real_os.scandir(members_folder())):
+        # write() logs a folder that cannot be used.
+        with suppress(OSError), real_os.scandir(members_folder()) as entries:
+            for entry in entries:  # one at a time, because two days of tests can leave many thousands
                 with suppress(OSError):  # another broker has deleted it
                     if entry.stat(follow_symlinks=False).st_mtime < time.time() - MAX_AGE_SECONDS:
                         real_os.unlink(entry.path)

@@ -153,3 +153,11 @@ def test_a_member_does_not_start_at_the_end_on_a_leader_that_it_has_only_for_a_w
     ]
     [client] = find_clients(each for part in parts for each in part.connections)
     assert Origins(parts, is_complete=True).of(client, has_no_group=False)(second.reads[0]) == "offset"
+
+
+def test_another_consumer_with_the_same_client_id_does_not_hide_a_start_at_the_end():
+    first, second = reader(2), reader(30, listed_ends=(("t", 0, 5, 29), ("t", 0, 7, 40)))  # then it computes its lag
+    first.reads[0] = first.reads[0]._replace(was_empty=False, at_end=False, has_responses=True, sent_end=7)
+    second.reads[0] = second.reads[0]._replace(start=5, was_empty=False, at_beginning=False)
+    origins = Origins([BrokerClients(50, 0, False, None, [first, second], {"t": 1}, [], [])], is_complete=True)
+    assert origins.of(identity.Client([second]), has_no_group=True)(second.reads[0]) == "end"

@@ -27,15 +27,16 @@ class Origins:
             for read in filter(attrgetter("has_responses"), each.reads):
                 self._served[each.client, each.host, read.topic, read.partition].append((each, read))
 
-    def _predecessors(self, client: Client, read: PartitionFacts) -> list[tuple[Connection, float]]:
+    def _predecessors(self, client: Client, read: PartitionFacts, broker: int) -> list[tuple[Connection, float]]:
         """Returns the connections that were sent the records before a read, each with the time of its first fetch.
 
-        Such a connection may have continued since, because a partition can return to its leader.
+        A connection to another broker may have continued since, because a partition can return to its leader.
         """
         return [
             (each, other.time)
             for each, other in self._served.get((*client.name, read.topic, read.partition), ())
-            if other.sent_end == read.start or (other.time < read.time and other.start < read.start < other.sent_end)
+            if other.sent_end == read.start
+            or (each.broker != broker and other.time < read.time and other.start < read.start < other.sent_end)
         ]
 
     def of(self, client: Client, *, has_no_group: bool) -> Callable[[PartitionFacts], Origin]:
@@ -43,6 +44,7 @@ class Origins:
         listings = (end for each in (*client.working, *client.others) for end in each.listed_ends)
         listed_at = {end[:2]: end[3] for end in sorted(listings, key=lambda end: end[3])}
         working = set(map(id, client.working))
+        brokers = {id(read): each.broker for each in client.working for read in each.reads}
         stored = {row[:3] for each in client.memberships for row in each.stored}
         looked_up_at = {row[:2]: row[3] for each in reversed(list(client.memberships)) for row in each.stored}
 
@@ -59,7 +61,7 @@ class Origins:
             # Without a group, it lists the end only before its first fetch.
             # An earlier connection of this client that has read up to here since then has already used that request.
             asked_at = (listed_at if has_no_group else looked_up_at).get((read.topic, read.partition), inf)
-            earlier = self._predecessors(client, read)
+            earlier = self._predecessors(client, read, brokers[id(read)])
             own = (time for each, time in earlier if id(each) in working or (each.closed_at or inf) <= read.time)
             has_asked = asked_at <= read.time and not any(asked_at <= time < read.time for time in own)
             return has_asked or not (self.has_unseen_reads or earlier)

@@ -176,6 +176,11 @@ def test_a_name_may_resemble_a_title_or_an_id(content, names):
     assert [list(row) for row in rows(content, ".csv")] == [names] * 2
 
 
+@pytest.mark.parametrize("content", ["Sales report,\nid,city", "Sales report\n\nRegion,Seller", "Region,Seller"])
+def test_a_report_may_have_no_records(content):
+    assert rows(content, ".csv") == []
+
+
 @pytest.mark.parametrize(
     ("content", "suffix", "options", "message"),
     [
@@ -191,6 +196,11 @@ def test_a_name_may_resemble_a_title_or_an_id(content, names):
         ("ffbcbbcbbfcdec53,Ann\nd8d019b8b1ca39a5,Tom", ".csv", {}, "line 1 may be a record"),
         ("3c45b4bddaf26244\n2839675821757618\n692323b292135b20", ".csv", {}, "line 1 may be a record"),
         ("LH61,\nLH42,\nDE23,Leeds", ".csv", {}, "line 3 may be a record"),
+        ("Year,2026\nname,city\nann,Bonn", ".csv", {}, "'2026' looks like data.* If it is a title"),
+        ("ann,2026-01-05\nbob,\ncy,", ".csv", {}, "line 1 may be a record"),
+        ("Ann,\nBob,\nCy,Leeds", ".csv", {}, "line 3 may be a record, because it is the last row"),
+        ("cus_45300eba,\ncus_741ca318,Leeds", ".csv", {}, "line 2 may be a record"),
+        ("080442957X,Dune\n0306406152,Emma\n0140449132,Ulysses", ".csv", {}, "line 1 may be a record"),
         ('2026-01-16 23:00\t\n2026-01-17 18:00\t"Big" box\n2026-01-18 18:00\tx', ".tsv", {}, "line 2 is not valid"),
         ("Rent,,850\nPay,2000,", ".csv", {}, "If the file has no header, set `no_header`"),
         ("1,2", ".csv", {"no_header": True}, "`no_header` needs `column_names`, or a `schema`"),

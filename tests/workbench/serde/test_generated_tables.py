@@ -167,6 +167,19 @@ def test_many_tables_are_read_exactly_or_rejected(seed):
     check_tables(f"full {seed}", 15_000)
 
 
+@pytest.mark.parametrize("seed", seeds(2))
+def test_a_title_with_a_date_does_not_become_the_header_of_two_columns(seed):
+    r = random.Random(seed)
+    for _ in range(100):
+        title = r.choice(["Year", "Date", "Report date"]), r.choice(["2026", "2026-03", "2026-03-01", "1.3.26"])
+        names = r.choice(["name", "Student", "word"]), r.choice(["city", "Ort", "status"])
+        rows = [(r.choice(["Ann", "bob"]), r.choice(["Leeds", "absent", ""])) for _ in range(r.randint(1, 5))]
+        data = "\n".join(map(r.choice(",;\t").join, [title, names, *rows])).encode()
+        with pytest.raises(ValueError, match="--header-row"):
+            read(data, ".csv")
+        assert read(data, ".csv", header_row=2) == [dict(zip(names, row, strict=True)) for row in rows]
+
+
 def json_value(r, depth=0):
     if depth == 0 or (depth < 3 and r.random() < 0.3):
         values = [json_value(r, depth + 1) for _ in range(r.randrange(4))]

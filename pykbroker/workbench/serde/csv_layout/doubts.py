@@ -35,14 +35,21 @@ def check_header_row(
     cell = data_cell(table) or (kinds.like_data_above(header, titles[-1]) if titles else None)
     if not cell and (other := _header_below(header, records_of(table))):
         raise _two_headers(header, other, options)
+    cell = cell or kinds.date_above_words(table)
     if may_be_text := may_be_text and len(header.cells) == 1:
         keep += f". For plain values, set {options.setting('input', 'lines')}"
     else:
         keep += f". If it is a title, set {options.name('header_row')} to the line of the header"
-    if cell or may_be_text:
-        naming = f"{no_header_advice(options)} and {options.name('column_names')}"
-        sign = f"{cell[:40]!r} looks like data" if cell else "the file looks like plain text"
-        raise ValueError(f"line {header.line} may be a record, because {sign}. {naming}. {keep}")
+    if cell:
+        sign = f"{cell[:40]!r} looks like data"
+    elif may_be_text:
+        sign = "the file looks like plain text"
+    elif titles and not (records_of(table) or header.follows_blank or has_clear_header(table)):
+        sign = "it is the last row"
+    else:
+        return
+    naming = f"{no_header_advice(options)} and {options.name('column_names')}"
+    raise ValueError(f"line {header.line} may be a record, because {sign}. {naming}. {keep}")
 
 
 def check_names(table: list[Cells], options: ReadOptions, *, is_named: bool) -> None:

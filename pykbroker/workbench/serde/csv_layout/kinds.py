@@ -18,7 +18,7 @@ _PERIOD = re.compile(r"^[<>≤≥]|\d[-–/:]\d|\d\+$|^\d\d?\.\d\d?\.\d\d")  # <
 _LITERAL = re.compile(r'(?is)[\w.+-]+@[\w-]+\.\S+|\w+://\S+|true|false|(?-i:[tf])|[\[{]\s*["{].*')
 _NUMBERED_NAME = re.compile(r"(?:[^\W\d]|[ .-]){2,}(\d\d?|256)|[a-z]\d")  # address_1, sha256, x1
 _SNAKE_CASE = re.compile(r"[a-z\d]+(?:_[a-z\d]+)+")  # md5_hash, col_100
-_HEX_ID = re.compile(r"(?i)[\da-f]{8,}")  # as in a UUID, a hash or cus_45300eba
+_HEX_ID = re.compile(r"(?i)[\da-f]{8}")  # as in a UUID, a hash or cus_45300eba
 _LABEL = re.compile(r"[^:]+:([\s,;|]|$)")
 _MAX_LENGTH = 100  # the start of a longer cell shows its kind
 
@@ -86,6 +86,13 @@ def like_data_above(row: Cells, above: Cells) -> str | None:
     return next((cell for cell, other in pairs if _are_alike(cell, other, has_name=False)), None)
 
 
+def date_above_words(table: list[Cells]) -> str | None:
+    """Returns the date of a first row such as `Year,2026` if no data is below it. It may be a title or a record."""
+    cells = table[0].cells
+    is_pair = len(cells) == 2 and kind(cells[1]) in ("year", "period")
+    return cells[1] if is_pair and not any(map(kind, column(table[1:], 1))) else None
+
+
 def _cells_above_data(table: list[Cells]) -> list[str]:
     columns = ((cell, column(table[1:], at)) for at, cell in enumerate(table[0].cells))
     return [cell for cell, below in columns if below and all(map(kind, below))]
@@ -111,10 +118,9 @@ def _are_alike(cell: str, value: str, *, has_name: bool) -> bool:
 
 def _are_hex_ids(cell: str, value: str) -> bool:
     """Returns whether both are ids of one length. A hash may be all digits, but p_20260101 above one is a name."""
-    if len(cell) != len(value):
+    if len(cell) != len(value) or ("_" in cell) != ("_" in value):
         return False
-    find = _HEX_ID.fullmatch if _NUMERIC.fullmatch(value[:_MAX_LENGTH]) else _HEX_ID.search
-    return bool(find(cell) and find(value))
+    return bool(_HEX_ID.search(cell) and _HEX_ID.search(value))
 
 
 def _shape(cell: str) -> str:

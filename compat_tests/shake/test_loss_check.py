@@ -99,7 +99,7 @@ def test_the_replay_shows_the_same_requests_and_passes_after_the_fix(project: Pa
 def test_a_service_holds_only_with_evidence_or_a_declaration(project: Path) -> None:
     output = check_as_named(project, "test_keeping.py")
     assert "20 tests, 0 lost, 13 not proven, 7 held" in output
-    assert "the test ended while the service could still retry its write to bills" in output
+    assert "the test may have ended while the service could still retry its write to bills" in output
     assert "went back" not in output
     assert 'add this line to [service]:  after_failure = "waits"\n' in output
 

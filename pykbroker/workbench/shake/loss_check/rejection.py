@@ -50,7 +50,7 @@ _CHECK_SECONDS = 0.1
 _BATCH_MISSED = "the test or the service did not wait while the broker gathered a batch. Let both wait 2 s for input"
 _NOT_WAITING = "the test was not in one of the kit's waits at the rejection, so it may have closed the service"
 _ENDED_EARLY = (
-    "the test ended while the service could still retry its write to {}. Let it wait longer, as with "
+    "the test may have ended while the service could still retry its write to {}. Wait for the service, as with "
     "wait_until_consumed(..., timeout={:g})"
 )
 

@@ -268,15 +268,14 @@ def restart(folder: Folder, options: Namespace) -> None:
     if not folder.exists:
         unused = f"`pykbroker up` has not been used here: run `{folder.command('up')}`.{status.others(folder)}"
         raise Failure(foreground.rejection(folder, "restart") or unused)
-    if (confirmed := folder.state()) is not None and confirmed.pid is None:  # its data may be ephemeral
-        stop = f"`{folder.command('down')}` stops it"
-        raise Failure(f"{folder.broker_name} does not respond, and its state is unknown. Nothing was changed; {stop}.")
     # The lock is taken only after the question, so that an unanswered one does not block other commands.
-    if _is_ephemeral(confirmed):
+    if is_confirmed := _is_ephemeral(state := folder.state()):
         confirm(options, "The broker runs with --ephemeral. Delete all its data by restarting it?")
+    elif is_confirmed := state is not None and state.pid is None:
+        confirm(options, "The broker does not respond. Restart it, and delete its data if it runs with --ephemeral?")
     with control.exclusively(folder) as let_others_in:
         folder, state = as_started(folder), folder.state()
-        if _is_ephemeral(state) and not (options.yes or _is_ephemeral(confirmed)):
+        if _is_ephemeral(state) and not (options.yes or is_confirmed):
             raise Failure("another command has started the broker with --ephemeral meanwhile. Nothing was changed.")
         known, environ = last_start(folder)
         stored, _ = remembered.load(folder)

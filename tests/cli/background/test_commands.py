@@ -112,12 +112,12 @@ def test_a_lost_state_file_does_not_hide_that_a_restart_deletes_the_data(cli, ma
 
 
 @pytest.mark.unix
-def test_a_frozen_broker_without_a_state_file_is_not_restarted(cli, make_project):
+def test_a_frozen_broker_without_a_state_file_is_not_restarted_unasked(cli, make_project):
     pid = cli.json(shop := make_project(text=""), "up --port 0 --ephemeral")["pid"]
     os.kill(pid, signal.SIGSTOP)
     try:
         (shop / ".pykbroker" / "broker.json").unlink()
-        assert "Nothing was changed" in cli(shop, "restart", 1)
+        assert "delete its data if it runs with --ephemeral? Add --yes" in cli(shop, "restart", 2)
     finally:
         os.kill(pid, signal.SIGCONT)
 

@@ -113,13 +113,14 @@ def _forget_members(folder: str) -> None:
     from pykbroker.broker.log.files import Files
     from pykbroker.system.runtime import members_folder, members_prefix
 
-    with suppress(OSError, LogDirError):  # most brokers have no such files, and another one prunes those that stay
-        names = os.listdir(members := members_folder())
+    # Most brokers have no such files, and another one prunes those that stay.
+    with suppress(OSError, LogDirError), os.scandir(members_folder()) as files:
         nodes = [folder, *(entry.path for entry in os.scandir(folder) if entry.is_dir())]
         if known := next(filter(None, (read_meta_properties(Files(), node) for node in nodes)), None):
-            for name in names:
-                if name.startswith(members_prefix(known.cluster_id)):
-                    os.unlink(os.path.join(members, name))
+            prefix = members_prefix(known.cluster_id)
+            for file in files:
+                if file.name.startswith(prefix):
+                    os.unlink(file.path)
 
 
 def shown(path: str) -> str:

@@ -170,6 +170,9 @@ def test_options_override_the_guesses(content, options, expected):
     [
         ("Year,2026\n\nregion,2025,2026\nN,10,20\nS,30,40", ["region", "2025", "2026"]),
         ("name,p_20260101\nAnn,1767225600\nBob,1767225601", ["name", "p_20260101"]),
+        ("gene,SRR12345678\nTP53,0.123456789\nBRCA1,0.987654321", ["gene", "SRR12345678"]),
+        ("region,2026\nNorth,1200 EUR\nSouth,3400 EUR", ["region", "2026"]),
+        ("name,2026-01-05\nAnn,\nBob,", ["name", "2026-01-05"]),
     ],
 )
 def test_a_name_may_resemble_a_title_or_an_id(content, names):
@@ -197,7 +200,6 @@ def test_a_report_may_have_no_records(content):
         ("3c45b4bddaf26244\n2839675821757618\n692323b292135b20", ".csv", {}, "line 1 may be a record"),
         ("LH61,\nLH42,\nDE23,Leeds", ".csv", {}, "line 3 may be a record"),
         ("Year,2026\nname,city\nann,Bonn", ".csv", {}, "'2026' looks like data.* If it is a title"),
-        ("ann,2026-01-05\nbob,\ncy,", ".csv", {}, "line 1 may be a record"),
         ("Ann,\nBob,\nCy,Leeds", ".csv", {}, "line 3 may be a record, because it is the last row"),
         ("cus_45300eba,\ncus_741ca318,Leeds", ".csv", {}, "line 2 may be a record"),
         ("080442957X,Dune\n0306406152,Emma\n0140449132,Ulysses", ".csv", {}, "line 1 may be a record"),

@@ -19,6 +19,7 @@ _LITERAL = re.compile(r'(?is)[\w.+-]+@[\w-]+\.\S+|\w+://\S+|true|false|(?-i:[tf]
 _NUMBERED_NAME = re.compile(r"(?:[^\W\d]|[ .-]){2,}(\d\d?|256)|[a-z]\d")  # address_1, sha256, x1
 _SNAKE_CASE = re.compile(r"[a-z\d]+(?:_[a-z\d]+)+")  # md5_hash, col_100
 _HEX_ID = re.compile(r"(?i)[\da-f]{8}")  # as in a UUID, a hash or cus_45300eba
+_PUNCTUATION = re.compile(r"[\W_]")
 _LABEL = re.compile(r"[^:]+:([\s,;|]|$)")
 _MAX_LENGTH = 100  # the start of a longer cell shows its kind
 
@@ -87,10 +88,11 @@ def like_data_above(row: Cells, above: Cells) -> str | None:
 
 
 def date_above_words(table: list[Cells]) -> str | None:
-    """Returns the date of a first row such as `Year,2026` if no data is below it. It may be a title or a record."""
+    """Returns the date of a first row such as `Year,2026` if only words are below it. It may be a title."""
     cells = table[0].cells
     is_pair = len(cells) == 2 and kind(cells[1]) in ("year", "period")
-    return cells[1] if is_pair and not any(map(kind, column(table[1:], 1))) else None
+    below = column(table[1:], 1)
+    return cells[1] if is_pair and below and not any(kind(each) or _DIGITS.search(each) for each in below) else None
 
 
 def _cells_above_data(table: list[Cells]) -> list[str]:
@@ -117,8 +119,8 @@ def _are_alike(cell: str, value: str, *, has_name: bool) -> bool:
 
 
 def _are_hex_ids(cell: str, value: str) -> bool:
-    """Returns whether both are ids of one length. A hash may be all digits, but p_20260101 above one is a name."""
-    if len(cell) != len(value) or ("_" in cell) != ("_" in value):
+    """Returns whether both are ids of one form. A hash may be all digits, but p_20260101 above one is a name."""
+    if len(cell) != len(value) or _PUNCTUATION.findall(cell) != _PUNCTUATION.findall(value):
         return False
     return bool(_HEX_ID.search(cell) and _HEX_ID.search(value))
 

@@ -109,6 +109,8 @@ class Services(Protocol):
     @property
     def cluster_id(self) -> str: ...
     @property
+    def is_stopping(self) -> bool: ...
+    @property
     def starts_with_all_brokers(self) -> bool:
         """Whether `--brokers N` or a kit runs this broker, and so starts all brokers of the cluster together."""
 

@@ -190,12 +190,13 @@ def _build_response(
     topics: list[MetadataResponseTopic],
     rejected: list[MetadataResponseTopic],
 ) -> MetadataResponse:
+    registered = nodes(broker, ctx, image)
+    listed = [node for node in registered if not node.is_fenced]
+    if not listed and broker.is_stopping:
+        # Kafka lists no broker here. librdkafka 2.16 then forgets its last one, and may miss the restart.
+        listed = [node for node in registered if node.id == broker.node_id]
     response = MetadataResponse(
-        brokers=[
-            MetadataResponseBroker(node.id, node.host, node.port, node.rack)
-            for node in nodes(broker, ctx, image)
-            if not node.is_fenced
-        ],
+        brokers=[MetadataResponseBroker(node.id, node.host, node.port, node.rack) for node in listed],
         cluster_id=broker.cluster_id,
         controller_id=advertised_controller(broker, image),
         topics=rejected + topics,

@@ -117,3 +117,11 @@ def test_after_the_run_only_a_loss_keeps_writes_rejected_and_the_input_follows_l
     assert outage.on_proof(Seen(6, 0), proof) is Effect.END_RUN
     assert outage.on_write(7, RUM) == (proof is LOSS)
     assert (outage.holds_input(7.9), outage.holds_input(8)) == (True, False)
+
+
+def test_a_retry_during_the_search_for_a_proof_does_not_end_the_run_before_the_probe():
+    outage = outage_after(0, 1.5, 4.5)
+    assert tick(outage, 10.5) is Effect.FIND_PROOF
+    assert outage.on_write(10.52, TEA)
+    assert outage.on_proof(Seen(10.5, 0), Proof(lacks_commit=True)) is None
+    assert (tick(outage, 10.6), outage.phase) == (None, Phase.PROBING)

@@ -143,7 +143,7 @@ class Outage:
                 self._release_input(Phase.OFFERING, now, _DELIVERY_SECONDS)
             return None
         reason = why_over(activity, wait)
-        if reason == RETRYING and self.phase is Phase.REJECTING and not (self._is_inferred or self._spec.nth):
+        if self._needs_probe(reason):
             self._was_probed = True
             self._release_input(Phase.PROBING, now, self._longest_pause + FIRST_PAUSE * wait)
             return None
@@ -165,12 +165,17 @@ class Outage:
         # may be in its backoff, and so may one that has yet to divert the rest of its batch.
         is_open = proof.requests or ((self._was_probed or self._spec.pace == "batch") and proof.lacks_commit)
         reason = why_over(activity, wait)
+        if self._needs_probe(reason):  # A retry has arrived since the tick.
+            return None
         since_healing = activity._replace(age=min(activity.age, seen.now - self._healed_at))
         if not reason or (is_open and seen.has_connections and may_react(since_healing, wait)):
             return None
         self.phase, self.reason = Phase.LOST if proof.requests else Phase.OVER, reason
         self._held_until = min(self._held_until, seen.now + _CLOSE_SECONDS)
         return Effect.END_RUN
+
+    def _needs_probe(self, reason: str | None) -> bool:
+        return reason == RETRYING and self.phase is Phase.REJECTING and not (self._is_inferred or self._spec.nth)
 
     def _release_input(self, phase: Phase, now: float, seconds: float) -> None:
         self.phase, self._held_until, self._deadline = phase, -inf, now + seconds

@@ -52,6 +52,7 @@ class MemoryCluster:
         self.clock = ManualClock()
         self.config = BrokerConfig({name.replace("_", "."): value for name, value in settings.items()})
         self.node_id = NODE_ID
+        self.is_stopping = False
         self.logs = LogManager([str(folder / "data")], clock=self.clock, files=UnsyncedFiles())
         self.cluster_id = self.logs.open(node_id=NODE_ID, cluster_id=None, new_cluster_id=lambda: str(Uuid.random()))
         self._publisher = MetadataPublisher(self.cluster_id)

@@ -172,7 +172,7 @@ def test_a_title_with_a_date_does_not_become_the_header_of_two_columns(seed):
     r = random.Random(seed)
     for _ in range(100):
         title = r.choice(["Year", "Date", "Report date"]), r.choice(["2026", "2026-03", "2026-03-01", "1.3.26"])
-        names = r.choice(["name", "Student", "word"]), r.choice(["city", "Ort", "status"])
+        names = r.sample([r.choice(["name", "City", "order_id"]), r.choice(["Student", "Ort", "status"])], 2)
         rows = [(r.choice(["Ann", "bob"]), r.choice(["Leeds", "absent", ""])) for _ in range(r.randint(1, 5))]
         data = "\n".join(map(r.choice(",;\t").join, [title, names, *rows])).encode()
         with pytest.raises(ValueError, match="--header-row"):

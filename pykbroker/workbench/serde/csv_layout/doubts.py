@@ -35,7 +35,7 @@ def check_header_row(
     cell = data_cell(table) or (kinds.like_data_above(header, titles[-1]) if titles else None)
     if not cell and (other := _header_below(header, records_of(table))):
         raise _two_headers(header, other, options)
-    cell = cell or kinds.date_above_words(table)
+    cell = cell or kinds.date_above_names(table)
     if may_be_text := may_be_text and len(header.cells) == 1:
         keep += f". For plain values, set {options.setting('input', 'lines')}"
     else:

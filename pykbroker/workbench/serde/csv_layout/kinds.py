@@ -87,12 +87,12 @@ def like_data_above(row: Cells, above: Cells) -> str | None:
     return next((cell for cell, other in pairs if _are_alike(cell, other, has_name=False)), None)
 
 
-def date_above_words(table: list[Cells]) -> str | None:
-    """Returns the date of a first row such as `Year,2026` if only words are below it. It may be a title."""
-    cells = table[0].cells
+def date_above_names(table: list[Cells]) -> str | None:
+    """Returns the date of a first row such as `Year,2026` if the next row has only words, and a usual column name."""
+    cells, below = table[0].cells, [cell for row in table[1:2] for cell in row.cells]
     is_pair = len(cells) == 2 and kind(cells[1]) in ("year", "period")
-    below = column(table[1:], 1)
-    return cells[1] if is_pair and below and not any(kind(each) or _DIGITS.search(each) for each in below) else None
+    has_names = any(map(_USUAL_NAME.fullmatch, below)) and not any(map(_DIGITS.search, below))
+    return cells[1] if is_pair and has_names else None
 
 
 def _cells_above_data(table: list[Cells]) -> list[str]:

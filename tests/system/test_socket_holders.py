@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 from pykbroker.system import socket_holders
-from pykbroker.system.socket_holders import Holder, PsutilSearch, find_holders, has_ended, is_replaced
+from pykbroker.system.socket_holders import Holder, PsutilSearch, WindowsSearch, find_holders, has_ended, is_replaced
 from tests.support.waiting import eventually
 
 
@@ -41,6 +41,23 @@ def test_closed_connection_has_no_holder(monkeypatch):
     closed = SimpleNamespace(laddr=client, raddr=server, status=psutil.CONN_TIME_WAIT)
     monkeypatch.setattr(psutil.Process, "net_connections", lambda *_: [closed])
     assert not holders_of(("127.0.0.1", 1, "127.0.0.1", 2))
+
+
+def test_search_on_windows_reads_the_table_of_connections_once(monkeypatch):
+    """Each read blocks the broker, and a client that is not found would need one for each process."""
+    server, *clients = (SimpleNamespace(ip="127.0.0.1", port=port) for port in (1, 2, 3))
+    rows = [
+        SimpleNamespace(laddr=client, raddr=server, status=psutil.CONN_ESTABLISHED, pid=pid)
+        for client, pid in zip(clients, (os.getpid(), None), strict=True)
+    ]
+    reads = []
+    monkeypatch.setattr(socket_holders, "Search", WindowsSearch)
+    monkeypatch.setattr(psutil, "net_connections", lambda kind: reads.append(kind) or rows)
+    monkeypatch.setattr(psutil.Process, "net_connections", lambda *_: pytest.fail("read the table again"))
+    own, *others = [("127.0.0.1", 1, "127.0.0.1", port) for port in (2, 3, 4)]
+    found = find_holders([own, *others], [], lambda _: True)
+    assert {addresses: [each.pid for each in family] for addresses, family in found.items()} == {own: [os.getpid()]}
+    assert reads == ["tcp"]
 
 
 def test_check_on_windows_does_not_list_all_processes(monkeypatch):

@@ -173,6 +173,8 @@ def test_options_override_the_guesses(content, options, expected):
         ("gene,SRR12345678\nTP53,0.123456789\nBRCA1,0.987654321", ["gene", "SRR12345678"]),
         ("region,2026\nNorth,1200 EUR\nSouth,3400 EUR", ["region", "2026"]),
         ("name,2026-01-05\nAnn,\nBob,", ["name", "2026-01-05"]),
+        ("channel,2026-01\nEmail,\nPhone,12", ["channel", "2026-01"]),
+        ("country,2023\nde,up\nfr,down", ["country", "2023"]),
     ],
 )
 def test_a_name_may_resemble_a_title_or_an_id(content, names):

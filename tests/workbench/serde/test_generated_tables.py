@@ -172,8 +172,10 @@ def test_a_title_with_a_date_does_not_become_the_header_of_two_columns(seed):
     r = random.Random(seed)
     for _ in range(100):
         title = r.choice(["Year", "Date", "Report date"]), r.choice(["2026", "2026-03", "2026-03-01", "1.3.26"])
-        names = r.sample([r.choice(["name", "City", "order_id"]), r.choice(["Student", "Ort", "status"])], 2)
-        rows = [(r.choice(["Ann", "bob"]), r.choice(["Leeds", "absent", ""])) for _ in range(r.randint(1, 5))]
+        # Above numbers, any word is a name. Above words, only a usual name shows the header.
+        firsts, values = r.choice([(["region", "Shop"], ["10", "2.5"]), (["name", "City", "order_id"], ["Leeds", ""])])
+        names = r.choice(firsts), r.choice(["Student", "sales", "address1"])
+        rows = [(r.choice(["Ann", "bob"]), r.choice(values)) for _ in range(r.randint(1, 5))]
         data = "\n".join(map(r.choice(",;\t").join, [title, names, *rows])).encode()
         with pytest.raises(ValueError, match="--header-row"):
             read(data, ".csv")

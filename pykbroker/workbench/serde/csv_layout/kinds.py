@@ -88,11 +88,11 @@ def like_data_above(row: Cells, above: Cells) -> str | None:
 
 
 def date_above_names(table: list[Cells]) -> str | None:
-    """Returns the date of a first row such as `Year,2026` if the next row has only words, and a usual column name."""
+    """Returns the date of a first row such as `Year,2026` if the next row looks like a header."""
     cells, below = table[0].cells, [cell for row in table[1:2] for cell in row.cells]
     is_pair = len(cells) == 2 and kind(cells[1]) in ("year", "period")
-    has_names = any(map(_USUAL_NAME.fullmatch, below)) and not any(map(_DIGITS.search, below))
-    return cells[1] if is_pair and has_names else None
+    has_words = all(has_value(cell) and (_is_numbered_name(cell) or not _DIGITS.search(cell)) for cell in below)
+    return cells[1] if is_pair and has_words and has_clear_header(table[1:]) else None
 
 
 def _cells_above_data(table: list[Cells]) -> list[str]:

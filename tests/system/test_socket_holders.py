@@ -54,6 +54,7 @@ def test_search_on_windows_reads_the_table_of_connections_once(monkeypatch):
     monkeypatch.setattr(socket_holders, "Search", WindowsSearch)
     monkeypatch.setattr(psutil, "net_connections", lambda kind: reads.append(kind) or rows)
     monkeypatch.setattr(psutil.Process, "net_connections", lambda *_: pytest.fail("read the table again"))
+    monkeypatch.setattr(psutil.Process, "name", lambda _: "python")  # Wine lacks the system call for it
     own, *others = [("127.0.0.1", 1, "127.0.0.1", port) for port in (2, 3, 4)]
     found = find_holders([own, *others], [], lambda _: True)
     assert {addresses: [each.pid for each in family] for addresses, family in found.items()} == {own: [os.getpid()]}

@@ -156,7 +156,10 @@ class CoordinatorContext[S: Shard]:
                 self._activate()
                 return False
         except (KafkaError, MalformedFrame) as error:
-            logger.error("Failed to load the coordinator from %s: %s", self.tp, error)
+            if isinstance(error, KafkaError) and error.code == ErrorCode.NOT_LEADER_OR_FOLLOWER:  # as at a shutdown
+                logger.info("Stopped loading the coordinator from %s: %s", self.tp, error)
+            else:
+                logger.error("Failed to load the coordinator from %s: %s", self.tp, error)
         except Exception:
             logger.exception("Failed to load the coordinator from %s", self.tp)
         else:

@@ -273,6 +273,15 @@ def test_read_error_fails_the_load(error: BaseException, caplog: pytest.LogCaptu
     assert caught.value.code == E.NOT_COORDINATOR
 
 
+@pytest.mark.parametrize(("code", "level"), [(E.NOT_LEADER_OR_FOLLOWER, "INFO"), (E.KAFKA_STORAGE_ERROR, "ERROR")])
+def test_losing_the_leadership_during_a_load_is_no_error(code: E, level: str, caplog: pytest.LogCaptureFixture) -> None:
+    play = GroupPlay()
+    play.log.fail_reads.append(KafkaError(code))
+    with caplog.at_level(logging.INFO):
+        open_context(play).load_step()
+    assert [record.levelname for record in caplog.records if code.name in record.getMessage()] == [level]
+
+
 def test_a_damaged_record_fails_the_load() -> None:
     play = GroupPlay()
     play.log.append_raw(TP, build_batch([(b"\0\2", b"\0\3", (), 1)]))

@@ -173,7 +173,7 @@ def test_options_override_the_guesses(content, options, expected):
         ("gene,SRR12345678\nTP53,0.123456789\nBRCA1,0.987654321", ["gene", "SRR12345678"]),
         ("region,2026\nNorth,1200 EUR\nSouth,3400 EUR", ["region", "2026"]),
         ("name,2026-01-05\nAnn,\nBob,", ["name", "2026-01-05"]),
-        ("channel,2026-01\nEmail,\nPhone,12", ["channel", "2026-01"]),
+        ("Date,Sales 2026\n2026-01-01,n/a\n2026-01-02,12", ["Date", "Sales 2026"]),
         ("country,2023\nde,up\nfr,down", ["country", "2023"]),
     ],
 )

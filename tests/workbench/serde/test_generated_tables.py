@@ -167,19 +167,35 @@ def test_many_tables_are_read_exactly_or_rejected(seed):
     check_tables(f"full {seed}", 15_000)
 
 
+def two_columns(r, names, values):
+    rows = [(r.choice(["Ann", "Bob", "AT"]), r.choice(values)) for _ in range(r.randint(1, 5))]
+    return [names, *rows], [dict(zip(names, row, strict=True)) for row in rows]
+
+
+def joined(r, rows):
+    return "\n".join(map(r.choice(",;\t").join, rows)).encode()
+
+
 @pytest.mark.parametrize("seed", seeds(2))
 def test_a_title_with_a_date_does_not_become_the_header_of_two_columns(seed):
-    r = random.Random(seed)
-    for _ in range(100):
-        title = r.choice(["Year", "Date", "Report date"]), r.choice(["2026", "2026-03", "2026-03-01", "1.3.26"])
-        # Above numbers, any word is a name. Above words, only a usual name shows the header.
-        firsts, values = r.choice([(["region", "Shop"], ["10", "2.5"]), (["name", "City", "order_id"], ["Leeds", ""])])
-        names = r.choice(firsts), r.choice(["Student", "sales", "address1"])
-        rows = [(r.choice(["Ann", "bob"]), r.choice(values)) for _ in range(r.randint(1, 5))]
-        data = "\n".join(map(r.choice(",;\t").join, [title, names, *rows])).encode()
+    r, dates = random.Random(seed), ["2026-03", "2026-03-01", "1.3.26", "03/01/2026"]
+    for _ in range(150):
+        labels, values = r.choice([(["Year", "Date", "day"], [*dates, "2026", "Q1 2026"]), (["Sales report"], dates)])
+        names = r.choice(["region", "Shop", "name", "order_id"]), r.choice(["Student", "Pending", "Q1 Sales", "PM10"])
+        rows, records = two_columns(r, names, r.sample(["10", "2.5", "10 EUR", "closed", "Leeds", ""], 2))
+        data = joined(r, [(r.choice(labels), r.choice(values)), *rows])
         with pytest.raises(ValueError, match="--header-row"):
             read(data, ".csv")
-        assert read(data, ".csv", header_row=2) == [dict(zip(names, row, strict=True)) for row in rows]
+        assert read(data, ".csv", header_row=2) == records
+
+
+@pytest.mark.parametrize("seed", seeds(2))
+def test_a_year_or_a_date_may_name_the_second_of_two_columns(seed):
+    r = random.Random(seed)
+    for _ in range(100):
+        names = r.choice([("country", "2023"), ("name", "2026-01-05"), ("product", "2026-01"), ("group", "18-64")])
+        rows, records = two_columns(r, names, r.sample(["12.5", "7", "..", ":", "absent", "B2", "n/a", ""], 2))
+        assert read(joined(r, rows), ".csv") == records
 
 
 def json_value(r, depth=0):

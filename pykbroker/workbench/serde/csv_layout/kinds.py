@@ -7,6 +7,7 @@ from pykbroker.workbench.serde.csv_cells import Cells
 from pykbroker.workbench.serde.options import FIRST_YEAR
 
 _YEAR = re.compile(r"\b(?:19|20)\d\d\b")
+_DATED = re.compile(rf"{_YEAR.pattern}|^\d\d?[./]\d\d?[./]\d\d")  # March 2026, 1.3.26
 _USUAL_NAME = re.compile(
     r"(?i)(.*[ _])?(id|name)|key|value|e-?mail|date|day|item|product|city|amount|price|count|quantity|qty|score|age"
 )
@@ -66,7 +67,7 @@ def data_cell(table: list[Cells]) -> str | None:
     # A single year may be an amount, as in `Rent,2000`.
     has_years = len(list(filter(_YEAR.fullmatch, cells))) > 1 or _is_only_lower_case(table)
     has_name = any(has_value(cell) and not kind(cell) for cell in _cells_above_data(table))
-    has_name = has_name or any(map(_USUAL_NAME.fullmatch, cells))
+    has_name = has_name or _has_usual_name(cells)
     for at, cell in enumerate(cells):
         if (own := kind(cell)) or _DIGITS.search(cell):
             below = column(rows, at)
@@ -88,11 +89,22 @@ def like_data_above(row: Cells, above: Cells) -> str | None:
 
 
 def date_above_names(table: list[Cells]) -> str | None:
-    """Returns the date of a first row such as `Year,2026` if the next row looks like a header."""
-    cells, below = table[0].cells, [cell for row in table[1:2] for cell in row.cells]
-    is_pair = len(cells) == 2 and kind(cells[1]) in ("year", "period")
-    has_words = all(has_value(cell) and (_is_numbered_name(cell) or not _DIGITS.search(cell)) for cell in below)
-    return cells[1] if is_pair and has_words and has_clear_header(table[1:]) else None
+    """Returns the date of a first row such as `Date,2026-03-01`, which may be a title unless data follows it."""
+    cells, rows = table[0].cells, table[1:]
+    if len(cells) != 2 or not rows or has_value(data_cell(rows) or ""):
+        return None
+    # A year or a range often names a column, and so does a date beside a usual name.
+    is_date = kind(cells[1]) == "period" and _DATED.search(cells[1]) and not _has_usual_name(cells)
+    is_above_names = kind(cells[1]) in ("year", "period") and _has_usual_name(rows[0].cells)
+    return cells[1] if is_date or is_above_names or _is_labelled_date(cells) else None
+
+
+def _is_labelled_date(cells: list[str]) -> bool:
+    return len(cells) == 2 and cells[0].lower() in ("date", "day", "year") and bool(_DATED.search(cells[1]))
+
+
+def _has_usual_name(cells: list[str]) -> bool:
+    return any(map(_USUAL_NAME.fullmatch, cells)) and not _is_labelled_date(cells)
 
 
 def _cells_above_data(table: list[Cells]) -> list[str]:
@@ -150,7 +162,7 @@ def has_clear_header(table: list[Cells]) -> bool:
     if not table or data_cell(table):
         return False
     is_lower_case = len(table) > 1 and _is_only_lower_case(table)
-    return is_lower_case or any(map(_USUAL_NAME.fullmatch, table[0].cells)) or bool(names_above_data(table))
+    return is_lower_case or _has_usual_name(table[0].cells) or bool(names_above_data(table))
 
 
 def _is_only_lower_case(table: list[Cells]) -> bool:
@@ -162,7 +174,7 @@ def likeness_to_names(row: Cells) -> tuple[bool, ...]:
     """Orders rows by how much they look like a header."""
     cells = list(filter(None, row.cells))
     has_one_style = len({cell[0].isupper() for cell in cells}) == 1
-    return not is_title(row), any(map(_USUAL_NAME.fullmatch, cells)), "".join(cells).islower(), has_one_style
+    return not is_title(row), _has_usual_name(cells), "".join(cells).islower(), has_one_style
 
 
 def is_label(row: Cells) -> bool:

@@ -175,6 +175,7 @@ def test_options_override_the_guesses(content, options, expected):
         ("name,2026-01-05\nAnn,\nBob,", ["name", "2026-01-05"]),
         ("Date,Sales 2026\n2026-01-01,n/a\n2026-01-02,12", ["Date", "Sales 2026"]),
         ("country,2023\nde,up\nfr,down", ["country", "2023"]),
+        ("Day,Menu 2026\nMonday,Pasta\nTuesday,Soup", ["Day", "Menu 2026"]),
     ],
 )
 def test_a_name_may_resemble_a_title_or_an_id(content, names):

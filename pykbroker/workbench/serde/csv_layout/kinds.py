@@ -2,17 +2,16 @@
 
 import re
 
-from pykbroker.workbench.serde.cells.words import NULLS
+from pykbroker.workbench.serde.cells.words import NULLS, month_of
 from pykbroker.workbench.serde.csv_cells import Cells
 from pykbroker.workbench.serde.options import FIRST_YEAR
 
 _YEAR = re.compile(r"\b(?:19|20)\d\d\b")
-_DATED = re.compile(rf"{_YEAR.pattern}|^\d\d?[./]\d\d?[./]\d\d")  # March 2026, 1.3.26
-_USUAL_NAME = re.compile(
-    r"(?i)(.*[ _])?(id|name)|key|value|e-?mail|date|day|item|product|city|amount|price|count|quantity|qty|score|age"
-)
+_ID_NAME = re.compile(r"(?i)(.*[ _])?(id|name)|key|value")
+_OTHER_NAME = re.compile(r"(?i)e-?mail|date|day|item|product|city|amount|price|count|quantity|qty|score|age")
 _NO_VALUE = NULLS | {"", "-", "?", "unknown", "missing", "pending", "tbd"}
 _DIGITS = re.compile(r"\d+")
+_WORD = re.compile(r"[^\W\d_]+")
 # A number, a date or a time in digits, or an amount such as ($5) or 5.00 EUR.
 _NUMERIC = re.compile(r"[-+]?\d[\d.,:/ TZ+-]*([eE][-+]\d+)?|\W*\d[\W\d]*|\W*\w{0,3}\W*\d[\d,.]*[.,]\d\d\W*\w{0,3}")
 _PERIOD = re.compile(r"^[<>≤≥]|\d[-–/:]\d|\d\+$|^\d\d?\.\d\d?\.\d\d")  # <18, 18-64, 65+, 2026-01, 12:00, 1.3.26
@@ -91,20 +90,29 @@ def like_data_above(row: Cells, above: Cells) -> str | None:
 def date_above_names(table: list[Cells]) -> str | None:
     """Returns the date of a first row such as `Date,2026-03-01`, which may be a title unless data follows it."""
     cells, rows = table[0].cells, table[1:]
-    if len(cells) != 2 or not rows or has_value(data_cell(rows) or ""):
+    if len(cells) < 2 or any(cells[2:]) or not rows or has_value(data_cell(rows) or ""):
         return None
-    # A year or a range often names a column, and so does a date beside a usual name.
-    is_date = kind(cells[1]) == "period" and _DATED.search(cells[1]) and not _has_usual_name(cells)
-    is_above_names = kind(cells[1]) in ("year", "period") and _has_usual_name(rows[0].cells)
-    return cells[1] if is_date or is_above_names or _is_labelled_date(cells) else None
+    label, date = cells[:2]
+    # A year or a range often names a column, and so does a date beside `name`.
+    is_dated = _is_date(date) or (label.lower() in ("date", "day", "year") and kind(date) == "year")
+    is_above_names = kind(date) in ("year", "period") and _has_usual_name(rows[0].cells)
+    return date if is_above_names or (is_dated and not _ID_NAME.fullmatch(label)) else None
 
 
-def _is_labelled_date(cells: list[str]) -> bool:
-    return len(cells) == 2 and cells[0].lower() in ("date", "day", "year") and bool(_DATED.search(cells[1]))
+def _is_date(cell: str) -> bool:
+    """Returns whether a cell is like 2026-03, 1.3.26, 1-Mar or Q1 2026, unlike 2026, 18-64 or Sales 2026."""
+    cell = cell[:_MAX_LENGTH]
+    numbers, words, has_year = _DIGITS.findall(cell), _WORD.findall(cell), bool(_YEAR.search(cell))
+    if numbers and words and all(month_of(word) or (word == "Q" and has_year) for word in words):
+        return True
+    return kind(cell) == "period" and (has_year or len(numbers) > 2)
 
 
 def _has_usual_name(cells: list[str]) -> bool:
-    return any(map(_USUAL_NAME.fullmatch, cells)) and not _is_labelled_date(cells)
+    """Returns whether a cell is a usual column name. Beside a date, most of those may be the label of a title."""
+    if any(map(_ID_NAME.fullmatch, cells)):
+        return True
+    return any(map(_OTHER_NAME.fullmatch, cells)) and not any(map(_is_date, cells))
 
 
 def _cells_above_data(table: list[Cells]) -> list[str]:

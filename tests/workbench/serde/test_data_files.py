@@ -175,6 +175,8 @@ def test_options_override_the_guesses(content, options, expected):
         ("name,2026-01-05\nAnn,\nBob,", ["name", "2026-01-05"]),
         ("Date,Sales 2026\n2026-01-01,n/a\n2026-01-02,12", ["Date", "Sales 2026"]),
         ("country,2023\nde,up\nfr,down", ["country", "2023"]),
+        ("Country,2026-01\nAlbania,NA\nAustria,3.4", ["Country", "2026-01"]),
+        ("Acme,Sales,Secret\n\nProduct,2026-01,2026-02\nTea,10,12\nMilk,3,4", ["Product", "2026-01", "2026-02"]),
         ("Day,Menu 2026\nMonday,Pasta\nTuesday,Soup", ["Day", "Menu 2026"]),
     ],
 )

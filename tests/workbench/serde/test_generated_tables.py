@@ -180,8 +180,8 @@ def joined(r, rows):
 def test_a_title_with_a_date_does_not_become_the_header_of_two_columns(seed):
     r, dates = random.Random(seed), ["2026-03", "2026-03-01", "1.3.26", "03/01/2026", "01-Mar-26", "1-Mar", "Q1 2026"]
     for _ in range(150):
-        label = r.choice(["Year", "Date", "day", "Price", "Sales report"])
-        title = label, "2026" if label == "Year" else r.choice(dates)
+        label = r.choice(["Fiscal Year", "Date", "day", "Price", "City", "Sales report"])
+        title = label, r.choice(dates + ["2026", "3/1"] * (label in ("Fiscal Year", "Date")))
         names = r.choice(["region", "Shop", "name", "order_id"]), r.choice(["Student", "Pending", "Q1 Sales", "PM10"])
         rows, records = two_columns(r, names, r.sample(["10", "2.5", "10 EUR", "closed", "Leeds", ""], 2))
         padding = [""] * r.choice([0, 0, 2])
@@ -195,7 +195,7 @@ def test_a_title_with_a_date_does_not_become_the_header_of_two_columns(seed):
 def test_a_year_or_a_date_may_name_the_second_of_two_columns(seed):
     r = random.Random(seed)
     for _ in range(100):
-        names = r.choice([("country", "2023"), ("name", "2026-01-05"), ("order_id", "1-Mar"), ("group", "18-64")])
+        names = r.choice([("country", "2023"), ("name", "2026-01-05"), ("order_id", "Jan-26"), ("group", "18-64")])
         rows, records = two_columns(r, names, r.sample(["12.5", "7", "..", ":", "absent", "B2", "n/a", ""], 2))
         assert read(joined(r, rows), ".csv") == records
 

@@ -8,7 +8,9 @@ from pykbroker.workbench.serde.options import FIRST_YEAR
 
 _YEAR = re.compile(r"\b(?:19|20)\d\d\b")
 _ID_NAME = re.compile(r"(?i)(.*[ _])?(id|name)|key|value")
-_OTHER_NAME = re.compile(r"(?i)e-?mail|date|day|item|product|city|amount|price|count|quantity|qty|score|age")
+_THING_NAME = re.compile(rf"{_ID_NAME.pattern}|e-?mail|item|product|city")
+_MEASURE_NAME = re.compile(r"(?i)date|day|amount|price|count|quantity|qty|score|age")
+_DATE_LABEL = re.compile(r"(?i)(.*[ _])?(date|day|year)")
 _NO_VALUE = NULLS | {"", "-", "?", "unknown", "missing", "pending", "tbd"}
 _DIGITS = re.compile(r"\d+")
 _WORD = re.compile(r"[^\W\d_]+")
@@ -93,10 +95,13 @@ def date_above_names(table: list[Cells]) -> str | None:
     if len(cells) < 2 or any(cells[2:]) or not rows or has_value(data_cell(rows) or ""):
         return None
     label, date = cells[:2]
-    # A year or a range often names a column, and so does a date beside `name`.
-    is_dated = _is_date(date) or (label.lower() in ("date", "day", "year") and kind(date) == "year")
-    is_above_names = kind(date) in ("year", "period") and _has_usual_name(rows[0].cells)
-    return date if is_above_names or (is_dated and not _ID_NAME.fullmatch(label)) else None
+    if kind(date) not in ("year", "period") and not _is_date(date):
+        return None
+    if _DATE_LABEL.fullmatch(label) or _has_usual_name(rows[0].cells):
+        return date
+    # A year or a range often names a column. So does a date beside `name`, or above a missing value.
+    is_above_gap = "".join(rows[0].cells[1:2]).casefold() in NULLS | {""} and column(rows, 1)
+    return date if _is_date(date) and not (_ID_NAME.fullmatch(label) or is_above_gap) else None
 
 
 def _is_date(cell: str) -> bool:
@@ -109,10 +114,10 @@ def _is_date(cell: str) -> bool:
 
 
 def _has_usual_name(cells: list[str]) -> bool:
-    """Returns whether a cell is a usual column name. Beside a date, most of those may be the label of a title."""
-    if any(map(_ID_NAME.fullmatch, cells)):
+    """Returns whether a cell is a usual column name. Beside a date, `Date` or `Price` may be a title's label."""
+    if any(map(_THING_NAME.fullmatch, cells)):
         return True
-    return any(map(_OTHER_NAME.fullmatch, cells)) and not any(map(_is_date, cells))
+    return any(map(_MEASURE_NAME.fullmatch, cells)) and not any(map(_is_date, cells))
 
 
 def _cells_above_data(table: list[Cells]) -> list[str]:

@@ -151,7 +151,8 @@ def _warn_not_created(names: list[str], error: KafkaError) -> None:
     """Logs a single warning for all the topics that could not be created, because clients retry often."""
     shown = ", ".join(names[:_NAMES_IN_A_LINE]) + (" …" if len(names) > _NAMES_IN_A_LINE else "")
     advice = ""
-    if error.code == ErrorCode.INVALID_REPLICATION_FACTOR:
+    # Kafka has the same error code if all brokers are fenced, as during a shutdown. No factor helps then.
+    if error.code == ErrorCode.INVALID_REPLICATION_FACTOR and "currently fenced" not in str(error):
         from pykbroker.broker.controller_link.internal_replicas import FACTOR_SETTINGS
 
         advice = f" Lower {FACTOR_SETTINGS.get(names[0], 'default.replication.factor')}, or start more brokers"

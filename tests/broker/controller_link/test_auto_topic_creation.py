@@ -1,10 +1,13 @@
 """Tests automatic topic creation: topic settings, concurrent requests and controller errors."""
 
+import random
+
 import pytest
 import trio
 import trio.testing
 
 from pykbroker.broker.config.broker_config import BrokerConfig
+from pykbroker.broker.controller.replica_placement import place
 from pykbroker.broker.controller_link.auto_topic_creation import AutoTopicCreation
 from pykbroker.broker.pending import Pending
 from pykbroker.broker.raft.quorum.quorum_view import QuorumView
@@ -230,6 +233,16 @@ async def test_too_few_brokers_are_logged_with_the_setting(
     link.answer.complete(CreateTopicsResponse(topics=[rejected]))
     await creation(link).create(CONTEXT, [name])
     assert f"Too few. Lower {setting}," in caplog.text
+
+
+async def test_no_lower_factor_is_advised_if_all_brokers_are_fenced(
+    link: Link, caplog: pytest.LogCaptureFixture
+) -> None:
+    with pytest.raises(KafkaError) as raised:
+        place([], 1, 1, random.Random(0))
+    link.answer.fail(raised.value)
+    await creation(link).create(CONTEXT, ["__consumer_offsets"])
+    assert caplog.messages == [f"Topics not created: __consumer_offsets: {raised.value}"]
 
 
 async def test_controller_error_is_logged_and_creation_can_be_retried(

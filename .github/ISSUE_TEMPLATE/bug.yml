@@ -26,7 +26,7 @@ body:
     attributes:
       label: Client
       description: Name the client library or tool and its version, or write "none".
-      placeholder: confluent-kafka 2.16.2 on Python 3.15
+      placeholder: confluent-kafka 2.17.0 on Python 3.15
     validations:
       required: true
   - type: textarea

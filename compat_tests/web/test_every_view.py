@@ -124,6 +124,13 @@ def test_chosen_theme_survives_a_reload(page, busy):
     expect(page.locator("body")).to_have_css("background-color", "rgb(19, 20, 22)")
 
 
+def test_page_reports_a_connection_that_is_lost_within_a_response(page, broker):
+    page.goto(f"{broker.url}/#topics")
+    expect(page.get_by_role("heading", name="Topics")).to_be_visible()
+    page.evaluate("() => { Response.prototype.text = () => Promise.reject(new TypeError('Failed to fetch')); }")
+    expect(page.get_by_text("Cannot reach pykbroker")).to_be_visible()
+
+
 def test_page_asks_for_the_token_and_reports_a_stopped_broker(page):
     with served("--http-token", "s3cret") as broker:
         page.goto(f"{broker.url}/#events?token=wrong")

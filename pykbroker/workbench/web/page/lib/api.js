@@ -15,21 +15,23 @@ export function queryOf(parameters = {}) {
   return given.length ? `?${new URLSearchParams(given.map(([name, value]) => [name, text(value)]))}` : "";
 }
 
-export async function request(path, { type = "application/json", ...options } = {}) {
+async function request(path, { type = "application/json", ...options } = {}) {
   // fetch() rejects some characters in a header. No token has them, so the broker gets a wrong one.
   const token = sessionStorage.getItem("token")?.replace(/[^!-~]/gu, encodeURIComponent);
   const headers = { "Content-Type": type, ...(token && { Authorization: `Bearer ${token}` }) };
-  const response = await fetch(`api/${path}`, { ...options, headers }).catch((error) => {
-    throw error.name === "AbortError" ? error : failure("Cannot reach pykbroker. Is it still running?", 0);
-  });
+  const response = await fetch(`api/${path}`, { ...options, headers }).catch(lostConnection);
   if (response.ok) return response;
   const isOurs = response.headers.get("Content-Type") === "application/json";
   const ofProxy = `A proxy in front of pykbroker responded with HTTP status ${response.status}. See the proxy's log.`;
-  throw failure(isOurs ? (await response.json()).message : ofProxy, response.status);
+  throw failure(isOurs ? (await resultOf(response)).message : ofProxy, response.status);
 }
 
 export async function get(path, parameters, signal) {
   return resultOf(await request(path + queryOf(parameters), { signal }));
+}
+
+export async function getBlob(path, parameters) {
+  return (await request(path + queryOf(parameters))).blob().catch(lostConnection);
 }
 
 export async function post(path, body = {}, signal) {
@@ -67,5 +69,10 @@ function read(file, method) {
   });
 }
 
-const resultOf = async (response) => parseJson(await response.text());
+// The connection can be lost before the response, or within its body.
+function lostConnection(error) {
+  throw error.name === "AbortError" ? error : failure("Cannot reach pykbroker. Is it still running?", 0);
+}
+
+const resultOf = async (response) => parseJson(await response.text().catch(lostConnection));
 const failure = (message, status) => Object.assign(new Error(message), { status });

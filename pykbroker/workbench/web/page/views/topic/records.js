@@ -1,6 +1,6 @@
 // The search for records, their table, and an opened record.
 
-import { queryOf, request } from "../../lib/api.js";
+import { getBlob } from "../../lib/api.js";
 import { h, prose } from "../../lib/dom.js";
 import { about, bytes, clock, count, number, plural, schemaFormat } from "../../lib/format.js";
 import {
@@ -134,7 +134,7 @@ function detail(view, { name: topic, loss_warning }, finder, { transaction }) {
     const names = finder.groups.filter((one) => (one.offset > offset) === isPast).map((one) => one.group);
     return names.length > 0 && [words, some(names, groupLink, 20)];
   };
-  const stored = async () => (await request(`records/value${queryOf({ topic, partition, offset })}`)).blob();
+  const stored = () => getBlob("records/value", { topic, partition, offset });
   const saveValue = async () => download(`${topic}-${partition}-${offset}.bin`, await stored());
   async function wholeValue() {
     // The broker does not decode a value that is cut.

@@ -102,16 +102,19 @@ def test_each_step_of_a_transaction_is_retried(kafka):
     assert len(kafka.wait_for_records("orders")) == lost.fired == 1
 
 
-def test_abort_is_fatal_for_librdkafka_if_the_first_request_was_lost(kafka):
-    """Apache Kafka 4.4 responds in the same way, because its coordinator knows of no open transaction."""
+def test_librdkafka_aborts_a_transaction_whose_first_request_was_lost(kafka):
+    """Before 2.17, it sent EndTxn at once, and got a fatal INVALID_TXN_STATE, as from Apache Kafka."""
     producer = Producer(config(kafka, transactional_id="t", metadata_recovery_strategy="none"))
     producer.init_transactions(SECONDS)
-    lost = kafka.disconnect("AddPartitionsToTxn")
+    lost = kafka.disconnect("AddPartitionsToTxn", times=3)
     producer.begin_transaction()
     producer.produce("orders", b"lost")
     lost.wait_until_fired(timeout=SECONDS)
-    with pytest.raises(KafkaException, match="FATAL,code=INVALID_TXN_STATE"):
-        producer.abort_transaction(SECONDS)
+    producer.abort_transaction(SECONDS)
+    producer.begin_transaction()
+    producer.produce("orders", b"next")
+    producer.commit_transaction(SECONDS)
+    assert [record.value for record in kafka.wait_for_records("orders")] == [b"next"]
 
 
 def test_a_commit_of_one_group_fails(kafka):

@@ -223,3 +223,30 @@ async def test_a_faulty_service_never_holds_and_a_correct_one_holds_with_a_good_
             summary,
         )
         assert "Send one more record" in summary or "Send two records" in summary, (design, feeding, summary)
+
+
+class SlowService(NamedTuple):
+    """Fetches ahead while it works on its first order, as Kafka Streams does, and stops at a rejection."""
+
+    work_seconds: float
+    has_offset: bool = True
+
+    async def serve(self, client):
+        await client.committed()  # This shows the broker its group.
+        while not (orders := await client.fetch(0)):
+            pass
+        with trio.move_on_after(self.work_seconds):
+            while True:
+                orders += await client.fetch(len(orders))
+        with pytest.raises(Rejected):
+            await client.write("bills", orders[0])
+
+
+@pytest.mark.parametrize("work_seconds", [0.1, 1, 3])
+@pytest.mark.parametrize("count", [1, 2, 3])
+async def test_a_replay_asks_for_another_record_only_if_the_test_has_none(count, work_seconds, clock):
+    async with running_kit(service := SlowService(work_seconds)) as kit:
+        await prepare_shaken_run(kit, "loss-check topic=bills")
+        await run_test(kit, service, Feeding((count,), "output", ""))
+        [line] = (await mishap_state(kit)).records
+    assert ("Send one more record" if count == 1 else "had no loss") in line

@@ -114,7 +114,7 @@ def keeping_of(
         return Keeping(Kind.WEAK_TEST, [_NEVER_COMMITS.format(*map(words.name, never_committed[0]))])
     if not (ending.has_healed and hand.records):
         if hand.has_next:
-            return Keeping(Kind.HAS_NEXT, [_NOT_CONTINUED.format(topic)])
+            return not_continued(topic)
         return Keeping(Kind.WEAK_TEST, [_NEEDS_NEXT.format(topic, words.names(hand.topics) or "its input")])
     if not (ending.has_stopped or service.after_failure == "waits"):
         return Keeping(Kind.SUSPECT, [_WAITS[0].format(topic, service.wait_seconds), *_WAITS[1:]], "waits")
@@ -123,6 +123,10 @@ def keeping_of(
     if ending.has_stopped:
         return held("the service stopped without a commit, although it had more input")
     return held("the service did not commit, as it has declared")
+
+
+def not_continued(topic: str) -> Keeping:
+    return Keeping(Kind.HAS_NEXT, [_NOT_CONTINUED.format(topic)])
 
 
 def _doubt_about_restart(run: Evidence, inputs: Sequence[Input]) -> Keeping | None:

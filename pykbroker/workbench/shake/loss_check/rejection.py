@@ -27,7 +27,14 @@ from pykbroker.workbench.shake.loss_check import (
 )
 from pykbroker.workbench.shake.loss_check.declaration import AFTER_FAILURE, evidence_of_rejection, has_alternative
 from pykbroker.workbench.shake.loss_check.ending import IDLE, MAX_WAITS, RETRYING, has_stopped_by_itself, longer_pause
-from pykbroker.workbench.shake.loss_check.keeping import Ending, Keeping, Kind, keeping_of, keeping_of_batch
+from pykbroker.workbench.shake.loss_check.keeping import (
+    Ending,
+    Keeping,
+    Kind,
+    keeping_of,
+    keeping_of_batch,
+    not_continued,
+)
 from pykbroker.workbench.shake.loss_check.outage import FIRST_PAUSE, Effect, Outage, Seen
 from pykbroker.workbench.shake.loss_check.pace import Pace
 from pykbroker.workbench.shake.loss_check.proof import Proof, deliveries_to_service, find_proof, receivers
@@ -211,6 +218,9 @@ class LossCheck(WriteMishap):
             return [_NOT_WAITING], [Fact.UNCHECKED.value]  # The longer pause may have outlasted the test's timeout.
         if slower := self._slower_run(keeping, clean):
             facts.append(f"{SLOWER_RUN}{slower.text}")
+            if clean is None and keeping.kind is Kind.WEAK_TEST:
+                # The test has a next record, which came too early. No slower run follows a replay.
+                keeping = not_continued(self.topic or "")
         at_end = self._proof(self._run_at_end or run)
         needs_batch = is_held and at_end.diverted_to and self.service.after_failure != "combines"
         facts += [*self._facts_of(keeping), (HELD_TOPIC if is_held and not needs_batch else UNPROVEN_TOPIC) + glob]

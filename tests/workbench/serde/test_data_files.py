@@ -177,6 +177,7 @@ def test_options_override_the_guesses(content, options, expected):
         ("country,2023\nde,up\nfr,down", ["country", "2023"]),
         ("Country,2026-01\nAlbania,NA\nAustria,3.4", ["Country", "2026-01"]),
         ("Acme,Sales,Secret\n\nProduct,2026-01,2026-02\nTea,10,12\nMilk,3,4", ["Product", "2026-01", "2026-02"]),
+        ("Item,Jan-26\nRent,-\nFood,300", ["Item", "Jan-26"]),
         ("Day,Menu 2026\nMonday,Pasta\nTuesday,Soup", ["Day", "Menu 2026"]),
     ],
 )

@@ -11,7 +11,8 @@ _ID_NAME = re.compile(r"(?i)(.*[ _])?(id|name)|key|value")
 _THING_NAME = re.compile(rf"{_ID_NAME.pattern}|e-?mail|item|product|city")
 _MEASURE_NAME = re.compile(r"(?i)date|day|amount|price|count|quantity|qty|score|age")
 _DATE_LABEL = re.compile(r"(?i)(.*[ _])?(date|day|year)")
-_NO_VALUE = NULLS | {"", "-", "?", "unknown", "missing", "pending", "tbd"}
+_GAPS = NULLS | {"", "-", "?"}  # unlike the words below, none of these can name a column
+_NO_VALUE = _GAPS | {"unknown", "missing", "pending", "tbd"}
 _DIGITS = re.compile(r"\d+")
 _WORD = re.compile(r"[^\W\d_]+")
 # A number, a date or a time in digits, or an amount such as ($5) or 5.00 EUR.
@@ -100,7 +101,7 @@ def date_above_names(table: list[Cells]) -> str | None:
     if _DATE_LABEL.fullmatch(label) or _has_usual_name(rows[0].cells):
         return date
     # A year or a range often names a column. So does a date beside `name`, or above a missing value.
-    is_above_gap = "".join(rows[0].cells[1:2]).casefold() in NULLS | {""} and column(rows, 1)
+    is_above_gap = "".join(rows[0].cells[1:2]).casefold() in _GAPS and column(rows, 1)
     return date if _is_date(date) and not (_ID_NAME.fullmatch(label) or is_above_gap) else None
 
 

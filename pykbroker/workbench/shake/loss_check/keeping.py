@@ -50,7 +50,7 @@ _NEEDS_NEXT = (
     "the service did not commit after a write to {} was rejected, but a later commit would lose that input. Send one "
     "more record or batch to the same partition of {}, before the test waits"
 )
-_NOT_CONTINUED = "this run had no loss, but it rejected every write to {}. Only the whole check tries the next record"
+_NOT_CONTINUED = "this run had no loss, but it rejected every write to {}. Only the whole check shows what follows"
 _WAITS = (
     "the service did not stop, commit, or repeat each rejected write to {} within {} s after the outage.",
     "To see what it does later, raise wait_seconds in [service], and the timeout of the test.",

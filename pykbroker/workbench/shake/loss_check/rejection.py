@@ -219,7 +219,7 @@ class LossCheck(WriteMishap):
         if slower := self._slower_run(keeping, clean):
             facts.append(f"{SLOWER_RUN}{slower.text}")
             if clean is None and keeping.kind is Kind.WEAK_TEST:
-                # The test has a next record, which came too early. No slower run follows a replay.
+                # The last record may only have come too early, and no slower run follows a replay.
                 keeping = not_continued(self.topic or "")
         at_end = self._proof(self._run_at_end or run)
         needs_batch = is_held and at_end.diverted_to and self.service.after_failure != "combines"

@@ -114,6 +114,16 @@ class Faults:
         self._simulation.may_have_lost |= self._world.durability is Durability.NONE
         return self._world.durability is Durability.NONE
 
+    def _could_elect_stale_voter(self, emptied: Node) -> bool:
+        """Returns whether the node's vote could elect a voter that lacks committed metadata.
+
+        A static quorum counts the vote of an empty node, also in Kafka. Such a node must return after the election.
+        """
+        voters = self._cluster.voters
+        if self._world.is_quorum_dynamic or emptied not in voters:
+            return False
+        return len({voter.controller._log.end_offset for voter in voters if voter is not emptied}) > 1
+
     def _begin(self, name: str, subject: object) -> None:
         self._simulation.counts[f"fault: {name}"] += 1
         self._simulation.note(f"FAULT {name}: {subject}")
@@ -229,7 +239,10 @@ class Faults:
         self._begin("lost disk", node)
         await node.kill()
         node.disk = node.disk.replaced()
+        returns_last = self._could_elect_stale_voter(node)
         await self._wait()
+        if returns_last:
+            await self._simulation.must_elect_controller()
         node.start()
 
     async def slow_disk(self, node: Node) -> None:
@@ -256,10 +269,15 @@ class Faults:
             node.disk = node.disk.replaced()
         else:
             node.lose_unsynced_data(self._random)
+        returns_last = is_wiped and self._could_elect_stale_voter(node)
         await self._wait()
-        for each in self._random.sample(self._cluster.nodes, len(self._cluster.nodes)):
+        first = [each for each in self._cluster.nodes if not (returns_last and each is node)]
+        for each in self._random.sample(first, len(first)):
             each.start()
             await trio.sleep(self._random.uniform(0, _MAX_START_GAP))
+        if returns_last:
+            await self._simulation.must_elect_controller()
+            node.start()
 
 
 def _describe(links: list[Link]) -> str:

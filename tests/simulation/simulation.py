@@ -209,6 +209,11 @@ class Simulation(logging.Handler):
         while self.cluster.why_unhealthy():  # noqa: ASYNC110 - no event covers all nodes
             await trio.sleep(_POLL_SECONDS)
 
+    async def must_elect_controller(self) -> None:
+        with self._must_finish("the election of a controller"):
+            while self.cluster.active_controller() is None:  # noqa: ASYNC110 - no event covers all nodes
+                await trio.sleep(_POLL_SECONDS)
+
     async def must_become_healthy(self) -> None:
         with self._must_finish("the recovery"):
             await self.until_healthy()

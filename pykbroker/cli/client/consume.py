@@ -74,16 +74,15 @@ def run(kafka: Kafka, options: Namespace) -> None:
 
 def _keys(key: bytes, types: "dict[str, TopicTypes]") -> dict[str, bytes | TypedKey]:
     """Returns -k for each topic with a key type: as it is stored, or as it is decoded if the type cannot encode."""
-    from pykbroker.workbench.serde.options import COMMAND, ReadOptions
+    from pykbroker.workbench.serde.options import COMMAND
     from pykbroker.workbench.serde.schema_records import stored_key
     from pykbroker.workbench.serde.type_codecs.windows import shown_key
 
-    reading = ReadOptions(front_end=COMMAND)
     try:
         return {
             topic: TypedKey(shown_key(own.window, key))
             if own.window and own.has_schema_id
-            else stored_key(own, key, reading)
+            else stored_key(own, key, COMMAND)
             for topic, (own, _) in types.items()
             if own
         }

@@ -23,12 +23,12 @@ from pykbroker.workbench.serde import file_records
 from pykbroker.workbench.serde.cells.column import TIMES, ColumnReader, MemberReader
 from pykbroker.workbench.serde.cells.conventions import Evidence, OptionNeeded
 from pykbroker.workbench.serde.cells.event_time import EventTimeReader
-from pykbroker.workbench.serde.cells.table import TableReader, listed
+from pykbroker.workbench.serde.cells.table import TableReader, column_advice, listed
 from pykbroker.workbench.serde.csv_layout.doubts import no_header_advice
 from pykbroker.workbench.serde.data_types import DataType
 from pykbroker.workbench.serde.framing import framed
 from pykbroker.workbench.serde.json_file import Row, bytes_of, is_json, json_value, up_to_text
-from pykbroker.workbench.serde.options import ReadOptions
+from pykbroker.workbench.serde.options import FrontEnd, ReadOptions
 from pykbroker.workbench.serde.record import NewRecord
 from pykbroker.workbench.serde.text import File, is_fence, text_lines
 from pykbroker.workbench.serde.type_codecs import Codec
@@ -135,7 +135,7 @@ class ValueEncoder:
     def _with_option(self, value: Any) -> DataError | None:
         """Returns the error that a rejected value gets as cells, if that names an option which helps."""
         options, evidence = copy(self._options), Evidence(is_point_usual=True)
-        if options.has_cell_options:
+        if options.has_cell_options or not options.front_end.has_options:
             return None
         options.has_cell_options = True
         try:
@@ -256,8 +256,9 @@ class ValueEncoder:
         return ValueError(f"{where}: {error}")
 
 
-def stored_key(declared: DataType, text: bytes, options: ReadOptions) -> bytes:
+def stored_key(declared: DataType, text: bytes, front_end: FrontEnd) -> bytes:
     """Returns the bytes of a key that a user searches for, as `produce -k` writes them. Raises ValueError."""
+    options = ReadOptions(front_end=front_end.without_options)
     return ValueEncoder(Encoder.of_type(declared), options).of_text(text, "the key")
 
 
@@ -317,11 +318,13 @@ def records_of(
     if first.delimiter:
         yield from _csv_records(chain([first], rows), key, options, for_values, for_keys, is_pipe=is_pipe)
         return
-    times = None
+    times, advice = None, ""
     if options.timestamp_field:
         member = file_records.time_field(first, options)
         field, declared = for_values.field_of(member) if for_values else (options.timestamp_field, None)
         times = EventTimeReader(member, field, declared, options, evidence)
+        if for_values and for_values.columns.fields and not declared and options.columns.get(member) != "":
+            advice = f". {column_advice(options, member)}"  # the schema lacks the field
     _check_names(options, [*fields, *options.columns, *filter(None, [key]), *(times.names if times else ())])
 
     def record(row: Row) -> NewRecord:
@@ -331,7 +334,10 @@ def records_of(
             key_bytes = for_keys.of_json_field(row, name) if for_keys else bytes_of(row.value[name], row)
         data, value, timestamp = row.raw, row.value, None
         if for_values and data is not None:  # JSON's null is a tombstone
-            data, value = for_values.read_json(value, row.place)
+            try:
+                data, value = for_values.read_json(value, row.place)
+            except ValueError as error:
+                raise ValueError(f"{error}{advice}") from None
         if times:
             name = file_records.time_field(row, options)
             stored = options.columns.get(name, name) if for_values else name
@@ -430,10 +436,7 @@ def _has_value_lines(values: ValueEncoder, first: str, count: int, options: Read
             return False
     elif not (items and all(map(values.encoder.fits, items))):
         return True
-    split, whole = (
-        options.setting("input", each) if options.front_end.syntax == "shell" else f"the extension .{each}"
-        for each in ("json", "jsonl")
-    )
+    split, whole = (options.setting("input", each) for each in ("json", "jsonl"))
     raise ValueError(f"the list can be read as a record for each item with {split}, or as one record with {whole}")
 
 

@@ -16,7 +16,7 @@ from pykbroker.workbench.schemas.example import example_of
 from pykbroker.workbench.schemas.formats import schema_class
 from pykbroker.workbench.serde.data_types import parse_type
 from pykbroker.workbench.serde.decoding import decode, encode
-from pykbroker.workbench.serde.options import ReadOptions
+from pykbroker.workbench.serde.options import KIT
 from pykbroker.workbench.serde.partitioners import MURMUR2
 from pykbroker.workbench.serde.record import Record
 from pykbroker.workbench.serde.schema_records import stored_key
@@ -113,9 +113,9 @@ def test_a_bad_key_is_not_written(text, value, problem):
 @pytest.mark.parametrize("layout", WINDOWS)
 def test_the_example_is_a_valid_key_and_an_inner_key_is_not(layout):
     declared = parse_type(f"{layout}:string")
-    assert stored_key(declared, example_of(declared.codec().schema).encode(), ReadOptions())
+    assert stored_key(declared, example_of(declared.codec().schema).encode(), KIT)
     with pytest.raises(ValueError, match=r"filter by \$key\.key"):
-        stored_key(declared, b"ann", ReadOptions())
+        stored_key(declared, b"ann", KIT)
 
 
 @pytest.mark.parametrize("text", ["window", "window:", "window:none", "window:window:long", "session:text"])

@@ -531,6 +531,6 @@ def test_an_abbreviation_that_the_zone_does_not_use_is_explained(name):
 
 def test_a_date_with_points_that_another_column_turns_around_is_an_error():
     schema, content = avro(d=DATE, e=DATE), "d;e\n02.03.2026;03/31/2026"
-    with pytest.raises(ValueError, match=r"2026-02-03 with --date-order mdy. Another column has '03/31/2026'"):
+    with pytest.raises(ValueError, match=r"Another column has '03/31/2026'.* 2026-02-03, set --date-order mdy"):
         load(schema, content)
     assert load(schema, content, date_order="mdy") == [{"d": "2026-02-03", "e": "2026-03-31"}]

@@ -108,7 +108,7 @@ REJECTED = {
         {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2},
     ),
     "line 1: the value does not fit t-value: expected record R, but got 'x'": ({"value": "x"}, "int"),
-    "line 1: a of the value has several readings: write it in ISO 8601": ({"value": {"a": 1714564800}}, MILLIS),
+    "Write it in a clear form, such as ISO 8601": ({"value": {"a": 1714564800}}, MILLIS),
 }
 
 

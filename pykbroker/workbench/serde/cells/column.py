@@ -13,7 +13,7 @@ from pykbroker.text import json_text
 from pykbroker.workbench.schemas.base import DataError
 from pykbroker.workbench.schemas.columns import ABSENT, INVALID, CellType, Column, Columns, Kind
 from pykbroker.workbench.serde.cells.context import EXPECTED, Context, Mismatch
-from pykbroker.workbench.serde.cells.conventions import Evidence
+from pykbroker.workbench.serde.cells.conventions import CellError, Evidence
 from pykbroker.workbench.serde.cells.number_reader import PLAIN_INTEGER, PLAIN_NUMBER, NumberReader
 from pykbroker.workbench.serde.cells.time_reader import ISO_MOMENT, ISO_TIME, TimeReader
 from pykbroker.workbench.serde.cells.words import BOOLEANS, NULLS
@@ -81,7 +81,7 @@ class ColumnReader:
                 if not (self.column.has("null") and text.casefold() in NULLS):
                     may_be_empty = self.column.empty is not INVALID and len(text) <= 20
                     advice = f". If it means no value, set {self._options.setting('nulls', text)}" * may_be_empty
-                    raise ValueError(f"expected {self._expected()}, but got {cell[:60]!r}{advice}") from None
+                    raise CellError(f"expected {self._expected()}, but got {cell[:60]!r}", advice) from None
                 return ABSENT if self.column.empty is ABSENT else None
         if self.column.empty is INVALID:
             advice = "Fill in the cell, or make the field optional in the schema"
@@ -113,7 +113,13 @@ class ColumnReader:
 
     def misfit(self, error: ValueError) -> DataError:
         """Returns the error with the field's name. One about a member of the cell has its whole path already."""
-        return error if isinstance(error, _MemberError) else DataError(str(error), self.field)
+        return error if isinstance(error, _MemberError) else DataError(self.explain(error), self.field)
+
+    def explain(self, error: ValueError) -> str:
+        """Returns the error's message, with advice only if the user can follow it."""
+        if isinstance(error, CellError) and not self._options.front_end.has_options:
+            return error.without_advice
+        return str(error)
 
     def _expected(self) -> str:
         forms = [
@@ -204,7 +210,7 @@ class MemberReader:
         except ValueError as error:
             if self._evidence.is_collecting:  # the other members are evidence too
                 return value
-            raise _MemberError(str(error), self._cell.field) from error
+            raise _MemberError(self._cell.explain(error), self._cell.field) from error
 
     def _read_object(self, value: dict[str, Any]) -> dict[str, Any]:
         """Reads it as the first type of object that has all its members and can read them."""
@@ -307,7 +313,7 @@ def _symbol(enum: CellType, loose: dict[str, list[str]], cell: str) -> str:
 def _json(expected: type, cell: str) -> Any:
     try:
         value = _JSON.decode(cell)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise Mismatch from None
     if not isinstance(value, expected):
         raise Mismatch

@@ -48,5 +48,5 @@ class Context:
     def allow_rounding(self, cell: str, result: object) -> None:
         """Raises ValueError unless the user has allowed storing `result` for a cell that is more precise."""
         if "rounded" not in self.units:
-            advice = f"Set {self.unit('rounded')} to store {result}"
-            raise OptionNeeded(f"{cell[:60]!r} is more precise than the field. {advice}")
+            advice = f". Set {self.unit('rounded')} to store {result}"
+            raise OptionNeeded(f"{cell[:60]!r} is more precise than the field", advice)

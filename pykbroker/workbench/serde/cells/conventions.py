@@ -11,8 +11,16 @@ from itertools import islice
 _MAX_ROWS_AHEAD = 200_000  # they are held in memory
 
 
-class OptionNeeded(ValueError):
-    """A cell can be read only with an option, which the message names."""
+class CellError(ValueError):
+    """A cell cannot be read. `advice` names an option, so a front end without options shows only `without_advice`."""
+
+    def __init__(self, problem: str, advice: str) -> None:
+        super().__init__(problem + advice)
+        self.without_advice = problem
+
+
+class OptionNeeded(CellError):
+    """A cell has the form of its type, but it can be read only with an option or after a correction."""
 
 
 class AmbiguousError(OptionNeeded):
@@ -21,7 +29,8 @@ class AmbiguousError(OptionNeeded):
     def __init__(self, cell: str, readings: Mapping[str, object], note: str = "") -> None:
         """`readings` has the meaning of the cell for each setting of an option."""
         choices = ", or ".join(f"{meaning} with {setting}" for setting, meaning in readings.items())
-        super().__init__(f"{cell[:60]!r} can be read as {choices}. {note}Set one of these options")
+        super().__init__(f"{cell[:60]!r} can be read as {choices}", f". {note}Set one of these options")
+        self.without_advice = f"{_can_be_read(cell, readings)}. Write it in a clear form, such as ISO 8601 for a time"
 
 
 class Evidence:
@@ -92,7 +101,7 @@ class Convention:
         If the column does not decide, `default` does, or else the other columns."""
         if self._given:
             if self._given not in readings:
-                advice = f"correct the file, or set {' or '.join(map(self.setting, readings))}"
+                advice = f"correct the file, or set {' or '.join(self.setting(name) for name in readings)}"
                 raise ValueError(f"{cell[:60]!r} cannot be read with {self.setting(self._given)}: {advice}")
             return readings[self._given]
         if len(readings) == 1:
@@ -100,14 +109,16 @@ class Convention:
             if only not in self._in_column:
                 self._in_column[only] = self.in_file[only] = cell
             if self._assumed and self._assumed[0] != only:
-                note = f"It is in an earlier line, and was read in a way that does not fit {cell[:60]!r}. "
-                raise self.ambiguous(*self._assumed[1:], note)
+                note = f"It is in an earlier line, and was read in a way that does not fit {cell[:60]!r}"
+                raise self.conflict(*self._assumed[1:], note, only)
             return readings[only]
         seen = self._in_column or self.in_file
         choices = [default] if default and not self._in_column else [name for name in seen if name in readings]
-        if len(choices) != 1:
+        if not choices:
+            raise self.ambiguous(cell, readings)
+        if len(choices) > 1:
             examples = " and ".join(repr(seen[name][:60]) for name in choices)
-            raise self.ambiguous(cell, readings, f"The file has both {examples}. " if choices else "")
+            raise self.conflict(cell, readings, f"The file has both {examples}")
         if not (self._assumed or self._evidence.is_collecting):
             self._assumed = choices[0], cell, readings
         return readings[choices[0]]
@@ -115,3 +126,15 @@ class Convention:
     def ambiguous(self, cell: str, readings: Mapping[str, object], note: str = "") -> AmbiguousError:
         self._evidence.is_wanted = not self.is_settled
         return AmbiguousError(cell, {self.setting(name): value for name, value in readings.items()}, note)
+
+    def conflict(self, cell: str, readings: Mapping[str, object], note: str, fitting: str = "") -> OptionNeeded:
+        """Works like ambiguous() if the option would reject another cell, unless it has the value `fitting`."""
+        self._evidence.is_wanted = not self.is_settled
+        advice = ". Correct the file"
+        if fitting in readings:
+            advice = f". If it means {readings[fitting]}, set {self.setting(fitting)}. Otherwise correct the file"
+        return OptionNeeded(f"{_can_be_read(cell, readings)}. {note}", advice)
+
+
+def _can_be_read(cell: str, readings: Mapping[str, object]) -> str:
+    return f"{cell[:60]!r} can be read as {' or '.join(map(str, readings.values()))}"

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from pykbroker.text import json_text
 from pykbroker.workbench.serde.cells.context import Context, Mismatch
-from pykbroker.workbench.serde.cells.conventions import AmbiguousError, Convention
+from pykbroker.workbench.serde.cells.conventions import AmbiguousError, CellError, Convention
 from pykbroker.workbench.serde.cells.numbers import numeral_of
 from pykbroker.workbench.serde.options import PERCENT_UNITS
 
@@ -122,10 +122,9 @@ class NumberReader:
 
     def _check_shortened(self, cell: str, text: str) -> None:
         if (match := _SHORTENED.fullmatch(text)) and len(match[1]) < int(match[2]):
-            raise ValueError(
-                f"{cell!r} is how a spreadsheet shortens a long number, so its last digits may be lost. Export the "
-                f"column with all digits, or set {self._context.unit('rounded')} to store {Decimal(text):f}"
-            )
+            problem = f"{cell!r} is how a spreadsheet shortens a long number, so its last digits may be lost"
+            rounding = f"set {self._context.unit('rounded')} to store {Decimal(text):f}"
+            raise CellError(problem, f". Export the column with all digits, or {rounding}")
 
     def _without_symbol(self, cell: str, text: str, symbol: str) -> str:
         context = self._context

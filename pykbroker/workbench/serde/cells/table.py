@@ -32,7 +32,7 @@ class TableReader:
         cells, fields = row.value, {}
         for name in self._indexes:
             if not cells[name].isdigit():
-                raise DataError(f"{cells[name][:60]!r} is not a row number. {self._choices(name, 'FIELD')}")
+                raise DataError(f"{cells[name][:60]!r} is not a row number. {column_advice(self._options, name)}")
         for reader in self.readers:
             try:
                 value = reader.read(cells[reader.name])
@@ -66,11 +66,11 @@ class TableReader:
                 self._indexes.append(name)
                 continue
             if (found := fields.get(field) or columns.other(field)) is None:
-                choices = self._choices(name, most_similar(field, fields.keys() - exact) or "FIELD")
+                choices = column_advice(options, name, most_similar(field, fields.keys() - exact))
                 raise ValueError(f"no field matches the column {name!r}; the fields are {listed(fields)}. {choices}")
             if owners.setdefault(field, name) != name:
                 problem = f"the columns {owners[field]!r} and {name!r} both match the field {field}"
-                raise ValueError(f"{problem}. {self._choices(name, 'FIELD')}")
+                raise ValueError(f"{problem}. {column_advice(options, name)}")
             if field not in fields and not found.types and name not in options.columns:
                 undeclared.append(name)
             matched[name] = field, found
@@ -79,7 +79,7 @@ class TableReader:
         if undeclared and (missing := [field for field in fields if field not in owners]):
             name = undeclared[0]
             problem = f"no field matches the column {name!r}, and no column matches {listed(missing)}"
-            choices = self._choices(name, most_similar(name, missing) or "FIELD")
+            choices = column_advice(options, name, most_similar(name, missing))
             keep = f". To keep it under its own name, set {options.setting('columns', f'{name}={name}')}"
             raise ValueError(f"{problem}. {choices}{keep * (name in matched)}")
         return matched
@@ -90,9 +90,11 @@ class TableReader:
             raise ValueError(f"the column {name!r} matches the fields {listed(candidates)}. Set {settings}")
         return candidates[0] if candidates else name
 
-    def _choices(self, name: str, field: str) -> str:
-        store, drop = (self._options.setting("columns", f"{name}={target}") for target in (field, ""))
-        return f"Set {store} to store the column in a field, or {drop} to leave it out"
+
+def column_advice(options: ReadOptions, name: str, field: str | None = None) -> str:
+    """Returns the advice for a column that has no field of its own. `field` is the likeliest one."""
+    store, drop = (options.setting("columns", f"{name}={target}") for target in (field or "FIELD", ""))
+    return f"Set {store} to store the column in a field, or {drop} to leave it out"
 
 
 def listed(names: Iterable[str]) -> str:

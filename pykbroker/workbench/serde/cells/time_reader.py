@@ -17,7 +17,7 @@ from pykbroker.workbench.schemas.base import DataError
 from pykbroker.workbench.schemas.columns import CellType, Kind
 from pykbroker.workbench.serde.cells import units
 from pykbroker.workbench.serde.cells.context import EXPECTED, Context, Mismatch
-from pykbroker.workbench.serde.cells.conventions import AmbiguousError, Convention, OptionNeeded
+from pykbroker.workbench.serde.cells.conventions import AmbiguousError, CellError, Convention, OptionNeeded
 from pykbroker.workbench.serde.cells.number_reader import NumberReader
 from pykbroker.workbench.serde.cells.times import Clock, Moment, clock_of, moment_of, rounded
 from pykbroker.workbench.serde.options import (
@@ -42,7 +42,7 @@ _FRACTION_DIGITS: Final = {"millis": 3, "micros": 6}
 _MAX_YEARS_AHEAD = 10
 
 
-class _HasTimeOfDay(DataError, OptionNeeded):
+class _HasTimeOfDay(OptionNeeded, DataError):
     """A date cannot hold the cell, but another type of the field may."""
 
 
@@ -109,8 +109,8 @@ class TimeReader:
             return moment
         thai = parse(options.month_language, "buddhist")
         if thai and not thai.has_short_year and _first_day(thai).year in units.LIKELY_YEARS:
-            by_calendar = zip(map(self._context.unit, CALENDARS), (moment, thai), strict=True)
-            raise AmbiguousError(cell, {setting: _first_day(found) for setting, found in by_calendar if found})
+            days = {each: _first_day(found) for each, found in zip(CALENDARS, (moment, thai), strict=True) if found}
+            raise AmbiguousError(cell, {self._context.unit(each): day for each, day in days.items()})
         return moment
 
     def _from_iso(self, kind: Kind, cell: str) -> str | None:
@@ -140,8 +140,8 @@ class TimeReader:
             return order.choose(cell, days)
         shown = [name for name in order.in_file if name in days]
         if len(shown) == 1 and (other := shown[0]) != "dmy" and not _DATE_WITH_POINTS.match(order.in_file[other]):
-            note = f"Another column has {order.in_file[other]!r}, and all dates must have one order. "
-            raise order.ambiguous(cell, {name: days[name] for name in ("dmy", other)}, note)
+            note = f"Another column has {order.in_file[other]!r}, and all dates must have one order"
+            raise order.conflict(cell, {name: days[name] for name in ("dmy", other)}, note, other)
         return order.choose(cell, days, None if len(shown) == 1 else "dmy")
 
     def of_number(self, cell_type: CellType, cell: str, number: Decimal) -> str | int:
@@ -167,8 +167,8 @@ class TimeReader:
         if not readings:
             if self._context.may_be_text:
                 raise Mismatch
-            advice = f"set {self._context.unit('UNIT')}, with one of {', '.join(TIME_UNITS)}"
-            raise ValueError(f"expected {EXPECTED[kind]}, but got {cell[:60]!r}. If it is a count or a code, {advice}")
+            advice = f". If it is a count or a code, set {self._context.unit('UNIT')}, with one of "
+            raise CellError(f"expected {EXPECTED[kind]}, but got {cell[:60]!r}", advice + ", ".join(TIME_UNITS))
         if is_count and (own := units.reading_in(cell_type.unit, number, first_year)):
             readings = {cell_type.unit: own} | readings
         shown = {self._context.unit(unit): _shown(cell_type, each) for unit, each in readings.items()}
@@ -177,8 +177,8 @@ class TimeReader:
         ((unit, reading),) = readings.items()
         # Any large number is a date after 1973 in some unit, so only a recent date shows the unit.
         if unit not in COMPACT_DATES if is_count else (unit in ("micros", "nanos") and reading.day.year <= 2001):
-            advice = f"If it means {reading}, set {self._context.unit(unit)}"
-            raise ValueError(f"{cell} is out of range for a {kind} in {cell_type.unit or 'millis'}. {advice}")
+            advice = f". If it means {reading}, set {self._context.unit(unit)}"
+            raise CellError(f"{cell} is out of range for a {kind} in {cell_type.unit or 'millis'}", advice)
         return self._iso(kind, cell, reading)
 
     def of_json_number(self, cell_type: CellType, text: str) -> str | int:
@@ -210,8 +210,8 @@ class TimeReader:
             return str(clock)
         if kind == "date":
             if clock._replace(zone="") != Clock() and "rounded" not in self._context.units:
-                advice = f"Set {self._context.unit('rounded')} to store {day}"
-                raise _HasTimeOfDay(f"{cell!r} has the time of day {clock}, which a date cannot hold. {advice}")
+                advice = f". Set {self._context.unit('rounded')} to store {day}"
+                raise _HasTimeOfDay(f"{cell!r} has the time of day {clock}, which a date cannot hold", advice)
             return str(day)
         if kind == "local-timestamp":
             if clock.zone:
@@ -240,8 +240,8 @@ class TimeReader:
             advice = f"If all times have one offset, set {setting('+HH:MM')} instead"
             raise ValueError(f"{problem}. Replace {name} in the file by its offset. {advice}")
         if not texts:
-            advice = f"set the zone that uses it, as in {setting('Europe/Berlin')}, or its offset"
-            raise ValueError(f"{cell!r} has the abbreviation {name}, which does not identify a time zone: {advice}")
+            advice = f": set the zone that uses it, as in {setting('Europe/Berlin')}, or its offset"
+            raise CellError(f"{cell!r} has the abbreviation {name}, which does not identify a time zone", advice)
         if len(texts) == 1:
             return texts[0]
         choices = dict(zip(("earlier", "later"), texts, strict=True))

@@ -9,14 +9,14 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from pykbroker.text import json_text
-from pykbroker.workbench.serde.cells.conventions import Evidence, OptionNeeded
+from pykbroker.workbench.serde.cells.conventions import Evidence
 from pykbroker.workbench.serde.cells.event_time import EventTimeReader
 from pykbroker.workbench.serde.damage import Damaged
 from pykbroker.workbench.serde.dumps.formats import Fields, handwritten_problem
 from pykbroker.workbench.serde.dumps.objects import Truncated, objects_in
 from pykbroker.workbench.serde.framing import Headers, part_has_schema
 from pykbroker.workbench.serde.json_bytes import bytes_from_json, bytes_to_json
-from pykbroker.workbench.serde.options import ReadOptions
+from pykbroker.workbench.serde.options import KIT, ReadOptions
 from pykbroker.workbench.serde.record import NewRecord
 from pykbroker.workbench.serde.temporary.spool import RecordSpool
 
@@ -24,8 +24,6 @@ if TYPE_CHECKING:
     from pykbroker.workbench.serde.schema_records import Encoder, ValueEncoder
 
     _LookUp = Callable[[], tuple[Encoder | None, Encoder | None]]
-
-_TIME = "such as 2026-03-31T14:00:00Z"
 
 
 def read(lines: Iterator[str], look_up: "_LookUp") -> tuple[RecordSpool, int]:
@@ -43,7 +41,7 @@ def read(lines: Iterator[str], look_up: "_LookUp") -> tuple[RecordSpool, int]:
 
 class _Reader:
     def __init__(self, look_up: "_LookUp") -> None:
-        self._look_up, self._options = look_up, ReadOptions()
+        self._look_up, self._options = look_up, ReadOptions(front_end=KIT.without_options)
         self._times = EventTimeReader("timestamp", "timestamp", None, self._options, Evidence(is_point_usual=True))
 
     @cached_property
@@ -76,20 +74,13 @@ class _Reader:
         is_encoded = isinstance(value, str) and part_has_schema(data, headers, is_key=is_key)
         if data is None or is_encoded or _is_base64(value) or (encoder := self._encoders[is_key]) is None:
             return data
-        try:
-            return encoder.of_json(value, f"{name} does not fit {encoder.encoder.subject}")
-        except ValueError as error:
-            # The error names an option for reading tables, which these records do not have.
-            if (misfit := error.__context__) and isinstance(misfit.__cause__, OptionNeeded):
-                place = " of ".join(filter(None, [getattr(misfit, "path", ""), name]))
-                raise ValueError(f"{place} has several readings: write it in ISO 8601, {_TIME}") from None
-            raise
+        return encoder.of_json(value, f"{name} does not fit {encoder.encoder.subject}")
 
     def _timestamp(self, value: Any) -> int | None:
         try:
             return None if value is None else self._times.timestamp(value, "")
         except ValueError:
-            expected = f"milliseconds since 1970, such as 1774965600000, or a time {_TIME}"
+            expected = "milliseconds since 1970, such as 1774965600000, or a time such as 2026-03-31T14:00:00Z"
             raise ValueError(f"the timestamp must be {expected}, not {_text(value)}") from None
 
 

@@ -26,7 +26,7 @@ from pykbroker.workbench.admin.records.search import MAX_STEP_WORK, NoSuchTopic,
 from pykbroker.workbench.admin.schemas import has_registry
 from pykbroker.workbench.serde import saved_topic
 from pykbroker.workbench.serde.filtering.notice import Notice
-from pykbroker.workbench.serde.options import ReadOptions
+from pykbroker.workbench.serde.options import PAGE
 from pykbroker.workbench.serde.position import OffsetChanges
 from pykbroker.workbench.serde.record import SentBytes
 from pykbroker.workbench.serde.saved_schema import SavedSchema
@@ -179,7 +179,7 @@ async def _with_key(cluster: Cluster, search: Search, key: bytes | None, given: 
     def encode() -> bytes:
         from pykbroker.workbench.serde.schema_records import stored_key
 
-        return stored_key(declared, key, ReadOptions())
+        return stored_key(declared, key, PAGE)
 
     return search._replace(key=await in_thread(encode))
 

@@ -89,7 +89,7 @@ def _run(options: Namespace) -> int:
             return MISUSED
     try:
         answer = ask(options.data_dir, options.command, *options.brokers)
-    except FileNotFoundError, ConnectionRefusedError:
+    except (FileNotFoundError, ConnectionRefusedError):
         print(
             f"pykbroker cluster: no supervisor runs on {options.data_dir}: {_no_supervisor_advice()}", file=sys.stderr
         )

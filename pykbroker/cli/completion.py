@@ -113,7 +113,7 @@ def _names(kind: str, options: Namespace) -> list[str]:
 
     try:
         names = _fetch_names(kind, options)
-    except Failure, OSError:
+    except (Failure, OSError):
         return []
     # Any client can name a group, so names that could mean something to a shell are not offered.
     return [name for name in names if re.fullmatch(r"[\w.][\w .:@/+-]*", name)]

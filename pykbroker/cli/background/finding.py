@@ -128,7 +128,7 @@ def stop_command(broker: BrokerProcess) -> str:
     try:
         folder = find_folder(broker.folder or False)
         found = orphan_of(folder) or folder.state()
-    except ConfigError, OSError:  # `down` would fail with the same error
+    except (ConfigError, OSError):  # `down` would fail with the same error
         found = None
     if found is None or found.pid != broker.pid:
         return broker.kill_command

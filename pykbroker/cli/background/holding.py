@@ -162,7 +162,7 @@ class Holder(logging.Handler):
                 await trio.lowlevel.wait_readable(self._pulse)
             try:
                 self._pulse.accept()[0].close()
-            except BlockingIOError, ConnectionError:
+            except (BlockingIOError, ConnectionError):
                 self._repair()
             except OSError:  # no file descriptor is free
                 await trio.sleep(REPAIR_INTERVAL)

@@ -43,7 +43,7 @@ def load(checkout: str) -> Project | None:
         settings = {name: with_moved_paths(text, old, folder.parent) for name, text in fields["settings"].items()}
         path = Path(folder.absolute(fields["name"]))
         project = Project(path, fields["kafka_version"], None, settings, {}, ports=dict(fields["ports"]))
-    except OSError, LookupError, TypeError, ValueError, AttributeError:
+    except (OSError, LookupError, TypeError, ValueError, AttributeError):
         raise ConfigError(
             f"cannot read the last project's settings in {shown(folder.file(LAST_PROJECT))}. "
             f"`{folder.command('up --forget')}` starts without them"

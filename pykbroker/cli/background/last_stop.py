@@ -48,7 +48,7 @@ def failure_of(folder: Folder, pid: int) -> FailedStart | None:
     try:
         fields = folder.read(_FILE)
         failure = FailedStart(*(fields[name] for name in FailedStart._fields))
-    except OSError, KeyError:  # the file is missing or damaged, or is about another stop
+    except (OSError, KeyError):  # the file is missing or damaged, or is about another stop
         return None
     return failure if failure.pid == pid else None
 
@@ -66,7 +66,7 @@ def load(folder: Folder) -> LastStop | None:
         if (state := folder.last_state()) is None:
             fields = folder.read(_FILE)
             return LastStop(Cause(fields["cause"]), fields["message"])
-    except OSError, KeyError, ValueError:  # the file is missing or damaged
+    except (OSError, KeyError, ValueError):  # the file is missing or damaged
         return None
     if state.identity and list(state.identity) != identity_of(folder.parent):
         return None  # this is the copy of a running broker's folder

@@ -180,7 +180,7 @@ def _still_has_ports(old: str, folder: Folder, ports: Sequence[int]) -> bool:
         return False
     try:
         return not set(ports).isdisjoint(_from_fields(folder.read(original)).ports)
-    except OSError, ValueError:  # another user's project, for example, which may have the ports
+    except (OSError, ValueError):  # another user's project, for example, which may have the ports
         return True
 
 

@@ -209,7 +209,7 @@ def _first_or_later_start(
 
     try:
         return control.start(folder, wanted, ["--upgrade-features"] * options.upgrade_features, share, os.environ)
-    except Failure, KeyboardInterrupt:
+    except (Failure, KeyboardInterrupt):
         if is_first and not folder.is_running():
             folder.discard()
         raise

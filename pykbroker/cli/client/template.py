@@ -50,7 +50,7 @@ def _header(wanted: bytes, records: list["Record"]) -> Iterable[bytes]:
 def _date(record: "Record") -> bytes:
     try:
         return datetime.fromtimestamp(record.timestamp / 1000).astimezone().isoformat("T", "milliseconds").encode()
-    except ValueError, OverflowError, OSError:  # a producer may set any number as the timestamp
+    except (ValueError, OverflowError, OSError):  # a producer may set any number as the timestamp
         return b"%d" % record.timestamp
 
 

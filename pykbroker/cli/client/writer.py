@@ -119,7 +119,7 @@ class Writer:
                 if (room := room - size) < 0:
                     yield run, None
                     run, room = [], run_bytes
-        except Failure, ValueError:
+        except (Failure, ValueError):
             yield run, None  # the records before an invalid one are written
             raise
         yield run, None

@@ -122,7 +122,7 @@ def _readable(client: Client, kind: str, subject: str) -> dict[str, Any]:
     """Returns the subject's "config" or "mode", or nothing if the user may check schemas but not read that."""
     try:
         return _setting(client, kind, subject)
-    except RegistryError, Failure:
+    except (RegistryError, Failure):
         return {}
 
 

@@ -197,7 +197,7 @@ class Client:
             )
         try:
             body = json.loads(response.body)
-        except ValueError, RecursionError:
+        except (ValueError, RecursionError):
             raise self._foreign(f"HTTP {status}, no JSON", status) from None
         if status < 300:
             return body
@@ -212,7 +212,7 @@ class Client:
         """Describes an error response, which may come from a gateway and so may not be JSON."""
         try:
             body = json.loads(response.body)
-        except ValueError, RecursionError:
+        except (ValueError, RecursionError):
             body = None
         message = body.get("message") if isinstance(body, dict) else None
         if not isinstance(message, str):

@@ -25,7 +25,7 @@ def is_cluster_at(written: str, options: Namespace, kafka: Kafka | None) -> bool
             other.security = kafka.security  # shares the OAuth token
             other.request_timeout = options.timeout
             theirs = other.fetch_metadata(None)
-    except UsageError, ClientError:
+    except (UsageError, ClientError):
         return False
     return is_same(kafka.metadata(), theirs)
 

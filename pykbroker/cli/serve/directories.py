@@ -159,7 +159,7 @@ def projects_of(directory: str) -> list[str]:
     try:
         with open(os.path.join(directory, PROJECTS), "rb") as file:
             return [os.fsdecode(line) for line in file.read().splitlines()]
-    except FileNotFoundError, NotADirectoryError:
+    except (FileNotFoundError, NotADirectoryError):
         return []
 
 

@@ -253,7 +253,7 @@ def _run(
                 return await supervisor.run(*companions)
 
             code = trio.run(supervise, clock=LoopClock())
-    except ConfigError, StartError:
+    except (ConfigError, StartError):
         raise
     except Exception as error:
         LOG.critical("The supervisor stops because of an error", exc_info=error)

@@ -107,7 +107,7 @@ class Exchange:
         try:
             position = decode_request_header(self.head).body_position
             return request_class(self.key).decode(self.head, self.version, position)[0]
-        except MalformedFrame, KafkaError:
+        except (MalformedFrame, KafkaError):
             return None
 
     @property

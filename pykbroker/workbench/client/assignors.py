@@ -112,6 +112,6 @@ def _previous_assignment(user_data: bytes) -> list[TopicPartition]:
             for _ in range(count):
                 number, at = read_int32(user_data, at)
                 partitions.append(TopicPartition(topic, number))
-    except MalformedFrame, KafkaError:
+    except (MalformedFrame, KafkaError):
         return []
     return partitions

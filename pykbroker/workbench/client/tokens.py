@@ -128,7 +128,7 @@ class ClientCredentials(NamedTuple):
         response = self._exchange_with_retries(sleep)
         try:
             body = json.loads(response.body)
-        except ValueError, RecursionError:
+        except (ValueError, RecursionError):
             body = None
         fields = body if isinstance(body, dict) else {}
         if response.status >= 300 or (fields.keys() & {"error", "errorCode"} and "access_token" not in fields):

@@ -81,6 +81,6 @@ def parse(value: bytes | None) -> Order | None:
     """Returns the order in a record's value, or None if it is not one. Any client can write anything to a topic."""
     try:
         order = json.loads(value or b"")
-    except ValueError, RecursionError:
+    except (ValueError, RecursionError):
         return None
     return order if isinstance(order, dict) and isinstance(order.get("id"), int) else None

@@ -46,7 +46,7 @@ class Batch:
     def first_records(self, limit: int) -> list[RecordPrefix]:
         try:
             data = bytes(decompress(self.header.codec, self.payload, _MAX_DECOMPRESSED_BYTES)) if self.payload else b""
-        except MalformedFrame, KafkaError:  # The batch is damaged, or too large to decompress.
+        except (MalformedFrame, KafkaError):  # The batch is damaged, or too large to decompress.
             return []
         return list(islice(iterate_prefixes(self.header, data, _VALUE_PREFIX_BYTES), limit))
 
@@ -80,7 +80,7 @@ def _read(sampled: SampledResponse, topics: TopicsImage) -> list[Batch]:
         for batch in islice(_batches(sampled.sampled_request, topics), _MAX_BATCHES):
             batches.append(batch)
     # Only the start of the request was copied, so the remaining batches are missing.
-    except MalformedFrame, KafkaError:
+    except (MalformedFrame, KafkaError):
         return batches
     return batches
 

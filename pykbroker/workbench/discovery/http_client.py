@@ -76,7 +76,7 @@ def _date(text: str) -> float | None:
     try:
         date = parsedate_to_datetime(str(text))
         return date.replace(tzinfo=date.tzinfo or UTC).timestamp()
-    except ValueError, OverflowError:
+    except (ValueError, OverflowError):
         return None
 
 
@@ -147,7 +147,7 @@ class Connection:
         except IncompleteRead:
             self.close()
             raise ConnectionResetError("the connection was closed during the response") from None
-        except HTTPException, ValueError:
+        except (HTTPException, ValueError):
             self.close()
             raise InvalidResponse("invalid HTTP") from None
 
@@ -213,10 +213,10 @@ class Client:
             ):
                 self._check(response, expected)
                 yield response
-        except ConnectionResetError, IncompleteRead:  # http.client reports both as an HTTPException
+        except (ConnectionResetError, IncompleteRead):  # http.client reports both as an HTTPException
             cause = "The broker has died, or this is not its --http-port"
             raise RequestFailed(f"{self._url} does not respond: it has closed the connection. {cause}") from None
-        except HTTPException, ValueError, LookupError, TypeError:
+        except (HTTPException, ValueError, LookupError, TypeError):
             raise RequestFailed(f"{self._url} responded, but is not the --http-port of a pykbroker") from None
         except OSError as error:
             kind = RequestTimedOut if isinstance(error, TimeoutError) else RequestFailed

@@ -31,7 +31,7 @@ def _why_foreign(content: bytes) -> str | None:
     try:
         if not (names := list(document.parse(text))):
             return None
-    except document.Mistake, RecursionError:  # a project file with a syntax error must still be reported
+    except (document.Mistake, RecursionError):  # a project file with a syntax error must still be reported
         names = re.findall(_FIRST_WORD, text)
     if not PROJECT_KEYS.keys().isdisjoint(names):
         return None

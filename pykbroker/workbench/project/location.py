@@ -146,7 +146,7 @@ def _named(name: str, start: str | None, source: str) -> str:
         path = os.path.join(path, FILE_NAME)
     try:
         os.lstat(path)
-    except FileNotFoundError, ValueError:
+    except (FileNotFoundError, ValueError):
         raise ConfigError(f"{source}the project file {path} does not exist") from None
     except OSError as error:
         raise ConfigError(f"{source}cannot read the project file {path}: {error.strerror}") from None

@@ -78,5 +78,5 @@ def hazards(state: State, schema: Schema, previous: Version | None) -> list[str]
         return []
     try:
         return schema.hazards(state.parser.stored(previous))[:MAX_PROBLEMS]
-    except RegistryError, SchemaError:  # with the level NONE, a schema may follow one that cannot be compared
+    except (RegistryError, SchemaError):  # with the level NONE, a schema may follow one that cannot be compared
         return []

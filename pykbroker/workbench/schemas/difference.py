@@ -27,7 +27,7 @@ def lines_of(schema_type: str, text: str) -> list[str]:
         return text.splitlines()
     try:
         return _layout(json_text.decoder().decode(text))
-    except ValueError, RecursionError:
+    except (ValueError, RecursionError):
         return text.splitlines()
 
 

@@ -27,6 +27,6 @@ def example_of(schema: Schema, message: str | None = None) -> str | None:
         shown = schema.decode(schema.encode(value, message=message), as_json=True)
         text = json_text.dumps(shown, is_spaced=True)
         schema.encode(json_text.loads(text), message=message)
-    except NoExample, DataError:
+    except (NoExample, DataError):
         return None
     return text.decode() if len(text) <= MAX_EXAMPLE_BYTES else None

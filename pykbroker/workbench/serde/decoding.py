@@ -216,7 +216,7 @@ def _by_type(
 def _fits_frame(frame: Frame, lookup: Lookup) -> bool:
     try:
         lookup(frame.key).decode(frame.payload)
-    except LookupError, ValueError:
+    except (LookupError, ValueError):
         return False
     return True
 
@@ -251,5 +251,5 @@ def without_schema(data: bytes, *, as_json: bool = True) -> Decoded:
         return Decoded(text, TEXT)
     try:
         return Decoded(json_text.loads(data) if as_json else json.loads(data), PLAIN_JSON)
-    except ValueError, RecursionError:
+    except (ValueError, RecursionError):
         return Decoded(text, TEXT)

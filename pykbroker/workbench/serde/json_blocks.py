@@ -25,7 +25,7 @@ def record_blocks(file: File, key: str | None, decoder: JSONDecoder) -> Iterator
     while data := file.read(_BLOCK_BYTES) + file.readline(MAX_PIECE):
         try:
             records = _records(data, first, key, decoder)
-        except ValueError, KeyError, RecursionError:
+        except (ValueError, KeyError, RecursionError):
             records = None
         # An object that is alone in its file is a JSON document, which loses its white space.
         yield None if first == 1 and len(records or ()) < 2 else records

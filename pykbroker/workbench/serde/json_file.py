@@ -201,6 +201,6 @@ def json_problem(error: json.JSONDecodeError) -> str:
 def is_json(line: str) -> bool:
     try:
         _DECODER.decode(line)
-    except ValueError, RecursionError:
+    except (ValueError, RecursionError):
         return False
     return True

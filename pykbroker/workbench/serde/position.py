@@ -63,7 +63,7 @@ def parse(
         return Position("time", max(0, round(now * 1000) - age))
     try:
         return Position("time", max(0, round(_moment(word, now, zone, warn).timestamp() * 1000)))
-    except ValueError, OverflowError, OSError:
+    except (ValueError, OverflowError, OSError):
         raise ValueError(f"{text!r} is not a position: give {FORMS}") from None
 
 

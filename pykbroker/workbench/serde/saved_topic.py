@@ -301,7 +301,7 @@ def _syntax_problem(line: str) -> str | None:
         _decode(line)
     except json.JSONDecodeError as error:
         return damage.substitute(line.encode(errors="replace")) or json_problem(error)
-    except ValueError, RecursionError:
+    except (ValueError, RecursionError):
         return "its JSON is too large to parse"
     return None
 
@@ -310,7 +310,7 @@ def _json(line: str) -> Any:
     """Parses a line as JSON. Returns None if it is not JSON."""
     try:
         value, end = _raw_decode(text := line.strip(" \t\r\n"))  # decode() skips white space more slowly
-    except ValueError, RecursionError:
+    except (ValueError, RecursionError):
         return None
     return value if end == len(text) else None
 
@@ -318,7 +318,7 @@ def _json(line: str) -> Any:
 def _record(fields: Any, line: int) -> NewRecord:
     try:
         return _new_record(line, **fields)
-    except TypeError, ValueError:
+    except (TypeError, ValueError):
         is_head = isinstance(fields, dict) and fields.get("format") == FORMAT
         cause = ", but the start of another saved topic. Load each file separately" if is_head else ""
         raise ValueError(f"line {line} is not a valid record{cause}") from None

@@ -203,7 +203,7 @@ def _is_container(data: bytes) -> bool:
 def _is_json(data: bytes) -> bool:
     try:
         json_text.loads(data)
-    except ValueError, RecursionError:
+    except (ValueError, RecursionError):
         return False
     return b"\0" not in data
 
@@ -230,5 +230,5 @@ def _normalized(data: bytes) -> bytes | None:
     """Returns JSON in one spelling, or None for other data."""
     try:
         return None if b"\0" in data else json_text.dumps(json_text.loads(data))
-    except ValueError, RecursionError:
+    except (ValueError, RecursionError):
         return None

@@ -142,7 +142,7 @@ def _read_headers(log: "UnifiedLog", tally: "Tally", end: int) -> int:
         data = read_region(regions[0]._replace(length=min(regions[0].length, _COUNT_READ_BYTES)))
         headers = [header for header in headers_of(data) if offset < header.next_offset <= end]
         aborted = log.aborted_transactions(offset, headers[-1].next_offset) if headers else []
-    except KafkaError, OSError, CorruptIndex:  # the count stays an upper bound; fetches report the error
+    except (KafkaError, OSError, CorruptIndex):  # the count stays an upper bound; fetches report the error
         return 0
     tally.take(headers, [(transaction.producer_id, transaction.first_offset) for transaction in aborted])
     return len(headers)
@@ -164,5 +164,5 @@ def _start_of_batch(log: "UnifiedLog", offset: int) -> bytes:
     try:
         _, regions, _ = log.read(offset, 1, upper_bound=log.high_watermark, min_one_batch=True)
         return read_region(regions[0]._replace(length=min(regions[0].length, MAX_MARKER_BYTES))) if regions else b""
-    except KafkaError, OSError:  # a batch that cannot be read counts as records; fetches report the error
+    except (KafkaError, OSError):  # a batch that cannot be read counts as records; fetches report the error
         return b""

@@ -60,7 +60,7 @@ def started_after_failure(folder: Folder, start_again: Callable[[], object] | No
     """Starts the broker again if the block fails and leaves whole data."""
     try:
         yield
-    except Failure, OSError:
+    except (Failure, OSError):
         if start_again is not None and not folder.has_unfinished_reset:
             try:
                 start_again()

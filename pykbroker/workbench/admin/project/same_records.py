@@ -114,7 +114,7 @@ async def has_same_records(cluster: Cluster, identity: str, records: StartRecord
 
     try:
         return await trio.to_thread.run_sync(compare)
-    except ProjectError, CorruptBatch:  # the file does not fit the topic or its schemas, or the topic is damaged
+    except (ProjectError, CorruptBatch):  # the file does not fit the topic or its schemas, or the topic is damaged
         return False
 
 

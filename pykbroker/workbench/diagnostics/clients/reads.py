@@ -120,7 +120,7 @@ class ReadCounter:
                 return offset + 1, readable_end
             self._bytes_left -= size
             headers = headers_of(b"".join(map(read_region, longer.segments))[:size])
-        except KafkaError, OSError, CorruptIndex:  # the figure stays a range; fetches report the error
+        except (KafkaError, OSError, CorruptIndex):  # the figure stays a range; fetches report the error
             headers = []
         return (headers[-1].next_offset,) * 2 if headers else (offset + 1, readable_end)
 

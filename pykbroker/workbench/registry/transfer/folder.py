@@ -69,5 +69,5 @@ def _parsed(text: str) -> Any:
     """Returns None if the text is not JSON."""
     try:
         return json.loads(text)
-    except ValueError, RecursionError:
+    except (ValueError, RecursionError):
         return None

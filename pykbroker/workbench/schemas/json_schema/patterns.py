@@ -81,7 +81,7 @@ class Pattern:
             return bool(_compile(self.source).search(text, concurrent=False, timeout=budget.backtracking_seconds))
         except ValueError as error:
             raise TooComplex(f"the pattern {show(self.source)} is not supported ({error})") from None
-        except TimeoutError, MemoryError:
+        except (TimeoutError, MemoryError):
             raise TooComplex(f"the pattern {show(self.source)} takes too much time or memory") from None
         finally:
             budget.backtracking_seconds -= time.thread_time() - started_at

@@ -313,7 +313,7 @@ def _symbol(enum: CellType, loose: dict[str, list[str]], cell: str) -> str:
 def _json(expected: type, cell: str) -> Any:
     try:
         value = _JSON.decode(cell)
-    except ValueError, RecursionError:
+    except (ValueError, RecursionError):
         raise Mismatch from None
     if not isinstance(value, expected):
         raise Mismatch

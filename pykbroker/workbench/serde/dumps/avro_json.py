@@ -65,7 +65,7 @@ class Dialect(NamedTuple):
             if self.has_go_types:
                 return _of_go(node, shown)
             return shown.encode("latin-1") if isinstance(shown, str) else shown
-        except TypeError, ValueError:
+        except (TypeError, ValueError):
             raise mismatch(node, shown) from None
 
     def _only_branch(self, union: Union, shown: Any) -> Node:

@@ -92,7 +92,7 @@ def _unmarked_value(data: bytes, shown: Shown, encoder: "Encoder") -> Any:
         return data.decode()
     try:
         value = json_text.loads(data)
-    except ValueError, RecursionError:
+    except (ValueError, RecursionError):
         return None
     # A topic with a schema may also have text that no serializer wrote, such as a dead letter.
     return value if isinstance(value, dict | list) or encoder.fits(value) else None

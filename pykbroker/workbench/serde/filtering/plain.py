@@ -32,7 +32,7 @@ def parse_fields(data: bytes) -> Any:
     try:
         text = data.decode()
         fields, end = _parse(text)
-    except ValueError, InvalidOperation, RecursionError:
+    except (ValueError, InvalidOperation, RecursionError):
         return None
     return fields if end == len(text) or not text[end:].strip(" \t\r\n") else None
 

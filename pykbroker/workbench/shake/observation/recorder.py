@@ -406,7 +406,7 @@ def _delivered_end(node: Node, partition: TopicPartition, start: int, records: b
         try:
             read = replica.log.read(start, len(records), upper_bound=replica.log.log_end_offset, min_one_batch=True)
             ends = batch_ends(b"".join(map(read_region, read.segments)))
-        except KafkaError, OSError:  # The records were deleted after they were fetched.
+        except (KafkaError, OSError):  # The records were deleted after they were fetched.
             return None
     return ends[-1][1] if ends else None
 

@@ -113,7 +113,7 @@ class Flow:
                     parts.clear()
                 parts.append(part)
                 token = part.token
-        except BrokerUnavailable, trio.TooSlowError:
+        except (BrokerUnavailable, trio.TooSlowError):
             parts.clear()
         else:
             self._tokens[number] = token

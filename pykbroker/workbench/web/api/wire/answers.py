@@ -22,7 +22,7 @@ def embedded(kind: type[Message], data: bytes) -> tuple[Any, int] | None:
     version = min(int.from_bytes(data[:2], signed=True), kind.MAX_VERSION)
     try:
         return kind.decode(data, version, 2)[0], version
-    except MalformedFrame, KafkaError:
+    except (MalformedFrame, KafkaError):
         return None
 
 

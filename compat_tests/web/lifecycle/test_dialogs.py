@@ -50,6 +50,12 @@ def test_running_upload_has_no_cancel_and_keeps_its_error(page, broker):
     expect(dialog).to_have_count(0)
 
 
+def test_an_upload_shows_the_names_that_it_took_and_the_skipped_rows(page, broker):
+    press(choose_file(page, broker, "named", "a.csv", b"# export\nid,<b>name\n1,Ann\nid,<b>name\n"), "Produce")
+    text = "Produced 1 record. Column names from line 2: id, <b>name. Skipped 1 comment and 1 repeated header."
+    expect(page.get_by_text(text)).to_be_visible()
+
+
 @pytest.mark.full
 def test_long_upload_shows_its_progress(page):
     with served("--brokers", "2") as cluster:

@@ -17,14 +17,18 @@ from pykbroker.cli.client.screen import Failure, UsageError, remark
 from pykbroker.cli.client.writer import ValueRun
 from pykbroker.cli.schemas.types import rules_of
 from pykbroker.system.terminal import is_input_typed
+from pykbroker.text import words
 from pykbroker.workbench.loading.content import Rows
 from pykbroker.workbench.serde import partitioners
+from pykbroker.workbench.serde.csv_layout.summary import TableSummary
 from pykbroker.workbench.serde.data_types import TopicTypes, WriteRules, parse_type
 from pykbroker.workbench.serde.encoders import Choice, OptionError, encoders_for_rows
 from pykbroker.workbench.serde.framing import frame_of
 from pykbroker.workbench.serde.input_file import InputFormat, InputReader, with_common_fields
 from pykbroker.workbench.serde.options import COMMAND, ReadOptions
 from pykbroker.workbench.serde.record import NewRecord
+
+_MAX_SHOWN_NAMES = 20
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
@@ -48,7 +52,18 @@ def run(kafka: Kafka, options: Namespace) -> None:
             is_streamed=not file.is_regular,
         )
         writer = _Topic(kafka, options, rules, records).fill(rows, options.file)
+    if reader.table:
+        _show_table(reader.table)
     writer.report(options)
+
+
+def _show_table(table: TableSummary) -> None:
+    if table.names:
+        shown, others = ", ".join(map(words.name, table.names[:_MAX_SHOWN_NAMES])), table.names[_MAX_SHOWN_NAMES:]
+        remark(f"Column names from line {table.header_row}: {shown}{f' and {len(others)} more' if others else ''}")
+    counts = {"comment": table.comments, "repeated header": table.repeated_headers}
+    if skipped := [words.count(count, kind) for kind, count in counts.items() if count]:
+        remark(f"Skipped {words.listed(skipped)}.")
 
 
 class _Records:

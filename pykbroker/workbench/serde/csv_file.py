@@ -14,15 +14,17 @@ from itertools import chain, count, islice
 from json.encoder import encode_basestring
 
 from pykbroker.workbench.serde.csv_cells import Cells, split_rows
-from pykbroker.workbench.serde.csv_layout.footer import FooterCheck
-from pykbroker.workbench.serde.csv_layout.guess import (
+from pykbroker.workbench.serde.csv_layout.delimiter import (
     Layout,
-    guess_layout,
+    find_layout,
     layout_advice,
     reject_conflict,
     title_advice,
 )
-from pykbroker.workbench.serde.csv_layout.header import extent, is_spaced_comment
+from pykbroker.workbench.serde.csv_layout.footer import without_footer
+from pykbroker.workbench.serde.csv_layout.header import is_spaced_comment
+from pykbroker.workbench.serde.csv_layout.shape import extent
+from pykbroker.workbench.serde.csv_layout.summary import OnTable, TableSummary
 from pykbroker.workbench.serde.damage import Damaged, zeros_from
 from pykbroker.workbench.serde.json_file import Row, new_row
 from pykbroker.workbench.serde.options import ReadOptions
@@ -39,10 +41,11 @@ def csv_rows(
     known: Collection[str] = (),
     *,
     needs_raw: bool = True,
+    on_table: OnTable | None = None,
 ) -> Iterator[Row]:
     """Yields the rows below the header. The header should have `key`, and may have the schema's fields, `known`.
 
-    Raises ValueError. Without `needs_raw`, the rows have no JSON text.
+    Raises ValueError. Without `needs_raw`, the rows have no JSON text. `on_table` is called after the last row.
     """
     first = next(lines, "")
     declared = _SEP_LINE.fullmatch(first)
@@ -52,7 +55,7 @@ def csv_rows(
     lines = islice(lines, min(first_line - 1, sys.maxsize), None)
     last_line = min(options.last_row or sys.maxsize, sys.maxsize)
     head = _sample(islice(lines, max(0, last_line - first_line + 1)))
-    layout = guess_layout(head, first_line, delimiter, suffix, key, known, options)
+    layout = find_layout(head, first_line, delimiter, suffix, key, known, options)
     if options.header_row and (layout is None or layout.table[0].line != first_line):
         expected = "record" if options.no_header else "column names"
         raise ValueError(f"line {first_line} has no {expected}: correct {options.name('header_row')}")
@@ -70,26 +73,20 @@ def csv_rows(
         header = header._replace(cells=["", *header.cells])
     table = _Table(header, layout, options, has_schema=bool(known or options.columns))
     template = ""  # all rows have the same names, and filling in the values is much faster than json.dumps
-    repetition = None if options.no_header else header.text
-    footers, previous = FooterCheck(layout.records, len(table.names), options), None
     names, width, is_simple = table.names, len(table.names), not table.unnamed
-    probe = min(1, width - 1)  # a footer has no value in this column, unless an empty row precedes it
-    for row in rows:
-        line, cells, text, delimiter, follows_blank, problem, is_comment = row
-        if (is_comment or cells == header.cells or text == repetition) and table.skips(row):
-            continue
-        is_odd = follows_blank or len(cells) <= probe or text[0] == "(" or (not cells[probe] and ":" in cells[0])
-        if (is_odd or (not probe and previous and not previous.cells[0])) and not (options.last_row or problem):
-            footers.check(row, previous)
-        previous, raw = row, None
+    rows = table.records(rows)
+    for row in rows if options.last_row else without_footer(rows, layout.records, width, options):
+        line, cells, _, delimiter, _, problem, _ = row
+        raw = None
         is_full = is_simple and len(cells) == width and not problem
         fields = dict(zip(names, cells)) if is_full else table.fields(row)  # noqa: B905 (a keyword makes zip slow)
         if needs_raw:
             template = template or _template(fields)
             raw = (template % tuple(map(encode_basestring, fields.values()))).encode()
         yield new_row((line, fields, raw, None, delimiter))
-    if previous:
-        footers.check_end(previous)
+    if on_table:
+        is_confirmed = layout.is_named or options.header_row or options.no_header
+        on_table(TableSummary(header.line, [] if is_confirmed else names, table.comments, table.repeated_headers))
 
 
 def _is_typed(lines: list[str], delimiter: str, header: Cells | None) -> bool:
@@ -145,8 +142,21 @@ class _Table:
         # pandas and R write the index as a first column without a name. Its field is named "".
         has_index = any(row.cells and row.cells[0] for row in layout.table[1:])
         self.unnamed = [column for column, name in enumerate(names) if not name and (column or not has_index)]
+        self.comments, self.repeated_headers = sum(row.is_comment for row in layout.titles), 0
 
-    def skips(self, row: Cells) -> bool:
+    def records(self, rows: Iterable[Cells]) -> Iterator[Cells]:
+        """Yields the rows that are neither comments nor repetitions of the header, and counts the others."""
+        names, repetition = self._header.cells, None if self._options.no_header else self._header.text
+        for row in rows:
+            is_repeated = row.cells == names or row.text == repetition
+            if not ((is_repeated or row.is_comment) and self._skips(row)):
+                yield row
+            elif is_repeated:
+                self.repeated_headers += 1
+            else:
+                self.comments += 1
+
+    def _skips(self, row: Cells) -> bool:
         """Returns whether to leave out a row that starts like a comment, or repeats the header."""
         reject_conflict(row)
         size, width = len(row.cells), len(self.names)

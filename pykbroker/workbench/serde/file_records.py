@@ -8,6 +8,7 @@ from json import JSONDecoder
 from pykbroker.text.json_text import RepeatedNames, checking_decoder, verbatim_decoder
 from pykbroker.workbench.schemas.columns import folded
 from pykbroker.workbench.serde import damage
+from pykbroker.workbench.serde.csv_layout.summary import OnTable
 from pykbroker.workbench.serde.json_blocks import record_blocks
 from pykbroker.workbench.serde.json_file import Row, bytes_of, is_json, json_lines, json_rows, up_to_text
 from pykbroker.workbench.serde.options import ReadOptions
@@ -28,6 +29,7 @@ def records_of(
     *,
     is_pipe: bool = False,
     has_tombstones: bool = False,
+    on_table: OnTable | None = None,
 ) -> Iterator[NewRecord]:
     """Yields a record for each row, with the field `key` as its key. See rows_in(). Raises OSError, ValueError."""
     decoder = None if options.timestamp_field else checking_decoder() if key is None else verbatim_decoder()
@@ -46,7 +48,9 @@ def records_of(
                 return
         file.seek(start)
     lines = text_lines(file, options)
-    rows = rows_in(lines, suffix, key, options, decoder=decoder, is_pipe=is_pipe, has_tombstones=has_tombstones)
+    rows = rows_in(
+        lines, suffix, key, options, decoder=decoder, is_pipe=is_pipe, has_tombstones=has_tombstones, on_table=on_table
+    )
     if options.timestamp_field:
         yield from _with_timestamps(rows, key, options, is_pipe=is_pipe)
         return
@@ -87,12 +91,13 @@ def rows_in(
     is_pipe: bool = False,
     needs_raw: bool = True,
     has_tombstones: bool = False,
+    on_table: OnTable | None = None,
 ) -> Iterator[Row]:
     """Returns the rows of a file. If `suffix` names no format, the first line decides. Raises OSError, ValueError.
 
     The names `key` and `fields` help to find the header. If `is_pipe` is true, a first line with a JSON object does not
     wait for the second. Without `needs_raw`, CSV rows have no `raw`. With `has_tombstones`, a blank line among
-    JSON lines is null. `decoder` replaces the exact one for JSON lines.
+    JSON lines is null. `decoder` replaces the exact one for JSON lines. `on_table` is called after the last CSV row.
     """
     if "json" in suffix and options.implies_csv:
         option = next(name for name in ("no_header", "header_row", "last_row", "delimiter") if getattr(options, name))
@@ -107,7 +112,8 @@ def rows_in(
     if "json" not in suffix and not (may_be_json and first.startswith(("{", "["))):
         from pykbroker.workbench.serde.csv_file import csv_rows  # JSON is read sooner without it
 
-        return csv_rows(lines, suffix, key or options.timestamp_field, options, fields, needs_raw=needs_raw)
+        key = key or options.timestamp_field
+        return csv_rows(lines, suffix, key, options, fields, needs_raw=needs_raw, on_table=on_table)
     if separator := _key_separator(first):
         advice = f"Set {options.setting('input', 'lines')} to write each line as a value"
         if options.front_end.has_line_options:

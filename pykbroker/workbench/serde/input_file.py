@@ -11,11 +11,13 @@ import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 from pykbroker.workbench.schemas.columns import folded
 from pykbroker.workbench.serde import damage, file_records, saved_topic
+from pykbroker.workbench.serde.csv_layout.summary import TableSummary
 from pykbroker.workbench.serde.dumps import recognition as dumps
 from pykbroker.workbench.serde.framing import MAX_LIKELY_ID, part_has_schema, schema_id
 from pykbroker.workbench.serde.options import ReadOptions
@@ -62,7 +64,9 @@ def separator_of(text: str) -> bytes:
 
 
 class InputReader:
-    """`values` and `keys` have the schemas, if any. The constructor and all methods raise ValueError."""
+    """`values` and `keys` have the schemas, if any. The constructor and all methods raise ValueError.
+
+    `table` is set when a CSV file has been read to its end."""
 
     def __init__(
         self, form: InputFormat, options: ReadOptions, values: "Encoder | None" = None, keys: "Encoder | None" = None
@@ -81,6 +85,7 @@ class InputReader:
         self._names_field = bool(form.key_field or options.timestamp_field)
         self._is_examined = False
         self.has_schemas = bool(values or keys)
+        self.table: TableSummary | None = None
 
     def _check_binary_options(self) -> None:
         form, options, values = self._form, self._options, self._values and self._values.encoder
@@ -179,17 +184,16 @@ class InputReader:
         form, options, head = self._form, self._options, file.peek(1)
         suffix, field, is_pipe, record = self._suffix(head), form.key_field, form.is_pipe and not form.input, None
         self._examine(file)
+        read = file_records.records_of
         if self.has_schemas:
             from pykbroker.workbench.serde import schema_records
 
             values, keys = (each.encoder if each else None for each in (self._values, self._keys))
-            records = schema_records.records_of(
-                file, suffix, field, options, values, keys, is_pipe=is_pipe, has_tombstones=form.has_tombstones
-            )
-        else:
-            records = file_records.records_of(
-                file, suffix, field, options, is_pipe=is_pipe, has_tombstones=form.has_tombstones
-            )
+            read = partial(schema_records.records_of, values=values, keys=keys)
+        on_table = partial(setattr, self, "table")
+        records = read(
+            file, suffix, field, options, is_pipe=is_pipe, has_tombstones=form.has_tombstones, on_table=on_table
+        )
         try:
             for record in records:
                 yield record
@@ -276,10 +280,10 @@ class InputReader:
         if is_decided or self._suffix(head) == form.suffix:
             return
         from pykbroker.workbench.serde.csv_cells import split_rows
-        from pykbroker.workbench.serde.csv_layout.kinds import has_clear_header
+        from pykbroker.workbench.serde.csv_layout.shape import has_names
 
         lines = io.StringIO(head.decode("utf-16", "replace"), newline="")
-        if form.suffix != ".txt" or not has_clear_header(list(islice(split_rows(lines, "\t"), _HEADER_ROWS))):
+        if form.suffix != ".txt" or not has_names(list(islice(split_rows(lines, "\t"), _HEADER_ROWS))):
             choices = " or ".join(options.setting("input", name) for name in ("tsv", "lines"))
             raise ValueError(f"line 1 may be the header of a table with tabs, or a value: set {choices}")
 

@@ -25,6 +25,7 @@ from pykbroker.workbench.serde.cells.conventions import Evidence, OptionNeeded
 from pykbroker.workbench.serde.cells.event_time import EventTimeReader
 from pykbroker.workbench.serde.cells.table import TableReader, column_advice, listed
 from pykbroker.workbench.serde.csv_layout.doubts import no_header_advice
+from pykbroker.workbench.serde.csv_layout.summary import OnTable
 from pykbroker.workbench.serde.data_types import DataType
 from pykbroker.workbench.serde.framing import framed
 from pykbroker.workbench.serde.json_file import Row, bytes_of, is_json, json_value, up_to_text
@@ -272,6 +273,7 @@ def records_of(
     *,
     is_pipe: bool = False,
     has_tombstones: bool = False,
+    on_table: OnTable | None = None,
 ) -> Iterator[NewRecord]:
     """Yields a record for each row, with the field `key` as its key. Raises OSError, ValueError.
 
@@ -312,6 +314,7 @@ def records_of(
         fields=fields,
         needs_raw=not for_values,
         has_tombstones=has_tombstones,
+        on_table=on_table,
     )
     if (first := next(rows, None)) is None:
         return

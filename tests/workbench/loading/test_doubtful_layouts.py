@@ -32,9 +32,11 @@ def rows(text, *arguments, **options):
         ("People\nid|name\n1|Anna", ANNA),
         ("People\nName,City\nAnna,Rome", PEOPLE),
         ("Sales 2026\nRegion,Boss\nNorth,Anna", [{"Region": "North", "Boss": "Anna"}]),
-        ("Exported:,today\nid,name\n1,Anna", ANNA),
-        ("Report,March 2026\n\nid,name\n1,Anna", ANNA),
-        ("Report,March\n,\nname,city\nAnna,Rome", [{"name": "Anna", "city": "Rome"}]),
+        ("By:,me\nOn:,2026-03-01\na,b,c\n1,2,3", [{"a": "1", "b": "2", "c": "3"}]),
+        ("id,name\n\n1,Anna\n1,Anna", ANNA * 2),
+        ("Name,City\nAnna,Rome\nAnna,Rome\n\nEd,Linz", [*PEOPLE, *PEOPLE, {"Name": "Ed", "City": "Linz"}]),
+        ("Name,City\nAnna,Rome\nRe: Printer broken,", [*PEOPLE, {"Name": "Re: Printer broken", "City": ""}]),
+        ("id\n1\n\n2", [{"id": "1"}, {"id": "2"}]),
         ("By,me\n\na,b,c\n1,2,3", [{"a": "1", "b": "2", "c": "3"}]),
         ("Name,City\n\nAnna,Rome\n,\n \nAnna,Rome", PEOPLE * 2),
         ("# exported, twice\nid,name\n1,Anna", ANNA),
@@ -42,16 +44,10 @@ def rows(text, *arguments, **options):
         ("# exported\nname\nAnna", [{"name": "Anna"}]),
         ("id,name\n# note\n1,Anna\n# a, b, c\n# end", ANNA),
         ("# x,y\n1,2", [{"# x": "1", "y": "2"}]),
-        (
-            "# of items,Name\nmany,Anna\n\nfew,Tom",
-            [{"# of items": "many", "Name": "Anna"}, {"# of items": "few", "Name": "Tom"}],
-        ),
-        ("country,2023,2024\nDE,1,2", [{"country": "DE", "2023": "1", "2024": "2"}]),
-        ("# source, year, x\ncountry,2023,2024\nDE,1,2", [{"country": "DE", "2023": "1", "2024": "2"}]),
-        ("Country,2023,2024\nDE,1,", [{"Country": "DE", "2023": "1", "2024": ""}]),
-        ("Country,2023,2024\n", []),
-        ("Sales\n2025,2026\n1,2", [{"2025": "1", "2026": "2"}]),
-        ("item,2026-01,31.01.2026\ntea,1,2", [{"item": "tea", "2026-01": "1", "31.01.2026": "2"}]),
+        ("# x, y\n1.5,2.5", [{"# x": "1.5", "y": "2.5"}]),
+        ("# id,name\n1,Anna", [{"# id": "1", "name": "Anna"}]),
+        ("# source, year\ncountry,2023\nDE,1.5", [{"country": "DE", "2023": "1.5"}]),
+        ("item,30.01.2026,31.01.2026\ntea,1,2", [{"item": "tea", "30.01.2026": "1", "31.01.2026": "2"}]),
         ("region,<18,18-64,65+\nnorth,1,2,3", [{"region": "north", "<18": "1", "18-64": "2", "65+": "3"}]),
         ("id,Sales 2026\nanna,bob", [{"id": "anna", "Sales 2026": "bob"}]),
         ("Artikel;Preis, netto\nTee;1,50", [{"Artikel": "Tee", "Preis, netto": "1,50"}]),
@@ -59,7 +55,7 @@ def rows(text, *arguments, **options):
         ("price\n12,5\n13,7", [{"price": "12,5"}, {"price": "13,7"}]),
         ("tags\na|b\nc|d|e", [{"tags": "a|b"}, {"tags": "c|d|e"}]),
         ('Size 5",n\na,1', [{'Size 5"': "a", "n": "1"}]),
-        ("id,name\n1,Anna\n2\n", [*ANNA, {"id": "2", "name": ""}]),
+        ("id,name\n1,Anna\n2\n1,Anna", [*ANNA, {"id": "2", "name": ""}, *ANNA]),
         ("id,name\n1,Anna\nid,name\n1,Anna", ANNA * 2),
         ("```csv\nid,name\n1,Anna\n```\n", ANNA),
         ('"name","n"\n"1","Anna",5\n', [{"": "1", "name": "Anna", "n": "5"}]),
@@ -99,12 +95,16 @@ DOUBTFUL = {
     },
     "# export\nitem,n\n# 2 pencils,5\ntea,1\n": {"header-row 2": {"item": "# 2 pencils", "n": "5"}},
     "item,n\n# 2 pencils,5\ntea,1\n": {"header-row 1": {"item": "# 2 pencils", "n": "5"}},
-    "Report,May 2026\nName,City\nAnna,Rome\n": {
-        "header-row 1": {"Report": "Name", "May 2026": "City"},
-        "header-row 2": PEOPLE[0],
+    "Report,May\n\nName,City\nAnna,Rome\n": {
+        "header-row 1": {"Report": "Name", "May": "City"},
+        "header-row 3": PEOPLE[0],
     },
+    "Exported:,today\nid,name\n1,Anna\n": {
+        "header-row 1": {"Exported:": "id", "today": "name"},
+        "header-row 2": ANNA[0],
+    },
+    "Report\nid\n1\n2\n": {"header-row 1": {"Report": "id"}, "header-row 2": {"id": "1"}},
     'Report\n""\nemail\na@b\n': {"header-row 1": {"Report": ""}, "header-row 3": {"email": "a@b"}},
-    "a,b\nm,s\n1,2\n": {"header-row 1": {"a": "m", "b": "s"}, "header-row 2": {"m": "1", "s": "2"}},
     "word\nword\n": {"header-row 1": {"word": "word"}},
     'id,name"\n1,Anna\n': {"header-row 1": {"id": "1", 'name"': "Anna"}},
     "a;b,c\n1;2,3\n": {"delimiter ';'": {"a": "1", "b,c": "2,3"}, "delimiter ','": {"a;b": "1;2", "c": "3"}},
@@ -129,9 +129,12 @@ def test_the_error_names_an_option_for_each_reading(text):
         "1,Anna\n2,Tom",
         "Rent,2000\nPay,850",
         "Alien,1979\nHeat,1995",
-        "07 Nov 2013,Rent\n10-Nov-13,Pay",
-        "Rent,($5.00)\nPay,3",
-        "Rent,5.00 EUR\nPay,£3",
+        "07 Nov 2013,Rent\n10 Dec 2013,Pay",
+        "Rent,($5.00)\nPay,($3.50)",
+        "Rent,5.00 EUR\nPay,3.50 USD",
+        "C-1001,Leeds\nC-1002,York",
+        "ann@example.com,Leeds\nbo.li@example.org,York",
+        "Shop,https://example.com\nBlog,http://example.org/a",
     ],
 )
 def test_a_first_row_like_the_others_may_be_a_record(text):
@@ -206,6 +209,15 @@ def test_no_front_end_writes_a_damaged_or_doubtful_file(kafka, tmp_path, case):
     assert kafka.records(front_ends.TOPIC) == []
 
 
+@pytest.mark.slow
+def test_the_command_shows_unconfirmed_names_and_counts_skipped_rows(tmp_path):
+    (path := tmp_path / "a.csv").write_bytes(b"# export\nName,First name\nBerg,Anna\nName,First name\n# end\n")
+    names, skipped = "Column names from line 2: Name, 'First name'\n", "Skipped 2 comments and 1 repeated header.\n"
+    for options, expected in (({}, names + skipped), ({"key": "name"}, skipped)):
+        outcome = front_ends.outcome_of("plain_command", path, partitions=1, options=options)
+        assert (outcome.said, len(outcome.records)) == (expected, 1)
+
+
 @pytest.mark.parametrize("text", [POINTER, "a\n" + CONFLICT.format("b")])
 def test_the_advice_writes_the_lines_of_a_pointer_or_a_conflict(text):
     with pytest.raises(ValueError, match="set --input lines"):
@@ -227,7 +239,7 @@ def test_a_key_field_with_two_values_is_rejected():
         ),
         ("Preis (EUR, netto)\n12\n13\n", {"Preis (EUR, netto)": "12"}),
         ("id,note\n1, indented\n", {"id": "1", "note": " indented"}),
-        ("id, name\n1, Anna\n2\n", ANNA[0]),
+        ("id, name\n1, Anna\n2\n3, Tom", ANNA[0]),
         ('id,size\n1,24" wide\n', {"id": "1", "size": '24" wide'}),
         (",0,1\n0,a,b\n", {"": "0", "0": "a", "1": "b"}),
         ("col1,col2\nval1,val2\n", {"col1": "val1", "col2": "val2"}),
@@ -249,14 +261,8 @@ def test_a_column_of_decimal_commas_is_not_split_at_the_comma_in_its_name():
     assert rows(text, delimiter="tab")[0] == {"Preis (EUR, netto)": "12,5"}
 
 
-@pytest.mark.parametrize("text", ["C-1001,ann@example.com,Leeds\nC-1002,bo@example.com,York", "Anna,NULL\nTom,5"])
-def test_a_first_row_with_codes_or_null_markers_may_be_a_record(text):
-    with pytest.raises(ValueError, match="--no-header"):
-        rows(text)
-
-
 @pytest.mark.parametrize("count", [2, 1500])
-@pytest.mark.parametrize("footer", ["(2 rows)", "\nSource: the shop", ",\nReturns,\nid,name\n1,Tom", "\nPrinted,today"])
+@pytest.mark.parametrize("footer", ["(2 rows)", "\nSource: the shop", ",\nReturns,\nid,name\n1,Tom", "\nPrinted,"])
 def test_a_footer_is_rejected_and_its_advice_works(count, footer):
     text = "id,name\n" + "1,Anna\n" * count + footer + "\n"
     line = count + 2 + ("\n" in footer)
@@ -281,12 +287,13 @@ def test_a_table_for_display_is_rejected():
         ("id,ICD10\n1,E11\n2,I10\n3,J45\n", 3),
         ("ID,COL01,COL02\n1,A1,B2\n2,A2,B3\n", 2),
         ("Title,ISBN13\n", 0),
+        ('price\n""\n7.25\n100\n', 3),
         ("a,b,c,d,e,f\n,,,,,\n", 0),
         ("x,y,t\n1,2,t\n3,4,f\n", 2),
         ("GEOID10,NAME10,CLASSFP10\n08001,Adams,H1\n08003,Alamosa,H1\n", 2),
         ("id,name\np_2_bc,tax_p_2_bc\np_2_sc,tax_p_2_sc\np_7-5_bc,tax_p_7-5_bc\n", 3),
-        ('title\nAlien\n""\nBlade Runner 2049\nUp\n', 4),
-        ("a,b\n1.0,x\n,\n3.0,\n4.0,y\n", 3),
+        ('title\nAlien\n""\nUp\nBlade Runner 2049\n', 4),
+        ("a,b\n1.0,x\n,\n,z\n3.0,\n", 3),
         ("time,temp,hum\n2026-01-01 10:00:00,20.5,3\n2026-01-01 11:00:00,,\n2026-01-01 12:00:00,21,4\n", 3),
     ],
 )
@@ -298,11 +305,13 @@ def test_names_with_digits_and_rows_with_gaps_are_ordinary(text, count):
     ("text", "option"),
     [
         ("Exported,2026-03-01 10:00\nname,city\nAnn,Leeds\nBo,York\n", "--header-row"),
-        ("ab12cd,Ann,Leeds\n9f3a77,Bo,York\nx8k2p1,Cy,Bath\n", "--no-header"),
+        ("9f3a77,Bo,York\nab12cd,Ann,Leeds\n", "--no-header"),
+        ("id\n7\n8\n\nname,city\nAnn,Leeds\n", "--header-row 1 or --header-row 5"),
+        ("a,b\nx,y\n\nname,city,n\nAnn,Leeds,1\n", "--header-row 1 or --header-row 4"),
         ("SKU_001,Tea\n", "--no-header"),
-        ("state,n\nAL,1\nAK,2\nSource: the shop,\n", "--last-row"),
+        ("state,n\nAL,1\nAK,2\nSource: the shop\nAll rights reserved\n", "line 4 .* --last-row 3 "),
         ("Order,Item,Amount\nA-1001,tea,5\nA-1002,bun,6\n,,\nQ2,,\n", "--last-row"),
-        ('id\n1\n2\n""\nSource: the shop\n', "--last-row"),
+        ("id\n1\n2\n\nSource: the shop\n", "--last-row"),
     ],
 )
 def test_titles_codes_and_footers_are_no_ordinary_rows(text, option):

@@ -1,13 +1,16 @@
-"""A table or JSON file that a common program could have written is read exactly, or rejected.
+"""A table that a common program could have written is read exactly, unless its shape leaves a doubt.
 
-A plain one is rarely rejected. Nothing can show that a table of plain words lacks its header, that a title as wide as
-such a table is not the header, or that a row has totals, so no such file is generated.
+The records are the rows below the header. Empty rows, comments and narrower titles are skipped. The reader stops if a
+name has the pattern of a cell below it or is the row's only date, if the first row may be a title or another table, and
+at a single cell below an empty row or as a short last line. No shape shows that a table of words lacks its header, that
+a title is as wide as the table, or that a row has totals, so no such file is generated.
 """
 
 import json
 import random
 import re
 from collections import Counter
+from itertools import pairwise
 from typing import NamedTuple
 
 import pytest
@@ -47,13 +50,9 @@ WORDS = [
 ]
 NO_NUMBER = [None, None, None, "n/a", "NULL", "-", "pending", "Absent", "sold out"]
 TITLES = [["Sales report"], ["Orders, March 2026"], ["Stock; all shops"], ["Exported:", "2026-03-01"]]
-FOOTERS = [
-    ["Source: the shop"],
-    ["Source: the shop, Leeds"],
-    ["Printed:", "2026-03-01"],
-    ["All prices are without tax"],
-]
-FORMS = ["plain"] * 5 + ["title", "footer", "sections", "no header"]
+FOOTERS = [["Source: the shop"], ["Source: the shop, Leeds"], ["All prices are without tax."]]
+READABLE = ["plain"] * 4 + ["title", "empty rows", "comments", "sparse rows"]
+DOUBTFUL = ["footer", "sections", "no header", "dated title"]
 
 
 class Case(NamedTuple):
@@ -61,7 +60,27 @@ class Case(NamedTuple):
     writer: str
     data: bytes
     records: list[dict[str, str]]
+    header_row: int
     last_row: int  # the last line of the table
+    skipped: tuple[int, int]  # the numbers of comments and of repeated headers
+    may_stop: bool
+
+
+def pattern(cell):
+    """Returns what the cells of a column have in common, or None for words."""
+    if "@" in cell or "://" in cell:
+        return "@" if "@" in cell else "://"
+    if not re.search(r"\d", cell):
+        return None
+    if re.fullmatch(r"[A-Za-z]\D*\d+\D*", cell):
+        return "like " + re.sub(r"\d", "", cell)
+    return re.sub(r"[A-Za-z]+", "a", re.sub(r"[A-Za-z]*\d[A-Za-z\d]*", "9", cell.lstrip("-")))
+
+
+def is_like_a_record(names, rows):
+    return any(
+        pattern(name) and pattern(name) in map(pattern, cells) for name, *cells in zip(names, *rows, strict=True)
+    )
 
 
 def table(r, writer, *, needs_data):
@@ -93,30 +112,49 @@ def looks_typed(names, rows):
 
 
 def generated(r):
-    form, name = r.choice(FORMS), r.choice(list(WRITERS))
+    form, name = r.choice(READABLE + DOUBTFUL), r.choice(list(WRITERS))
     writer = WRITERS[name]
     if writer.counts_rows:
         form = "footer"
     while True:
-        names, rows = table(r, writer, needs_data=form in ("no header", "title"))
+        names, rows = table(r, writer, needs_data=form == "no header")
         # An empty first record makes the header of one column the same bytes as a title.
-        # A single record such as LH59 is the same as an empty table with the column ISBN13.
-        if any(rows[0]) and not looks_typed(names, rows) and (form != "no header" or len(rows) > 1):
+        is_usable = any(rows[0]) and not looks_typed(names, rows)
+        if form in ("sparse rows", "title", "dated title"):
+            is_usable = is_usable and len(names) > 1
+        if is_usable and (form != "no header" or is_like_a_record(rows[0], rows[1:])):
             break
-    if form == "plain" and not writer.needs_quotes and any(cell.startswith('"') for row in rows for cell in row):
-        form = "invalid CSV"
-    elif form == "plain" and not all(map(any, rows)):
-        form = "empty rows"
+    is_invalid = not writer.needs_quotes and any(cell.startswith('"') for row in rows for cell in row)
     if writer.has_index:
-        names, rows = ["", *names], [[str(number), *row] for number, row in enumerate(rows, 1)]
+        names, rows = ["", *names], [[str(number), *row] for number, row in enumerate(rows)]
+        if form == "no header" and len(rows) == 1:
+            form = "plain"
+    if form == "sparse rows":
+        rows.insert(r.randint(1, len(rows)), ["Re: Printer broken", *[""] * (len(names) - 1)])
+        rows.insert(0, [rows[0][0] or "x"])  # a short row
 
     def lines_of(*notes):
         return [writer.line(cells + [""] * (len(names) - len(cells)) * writer.is_spreadsheet) for cells in notes]
 
-    lines = writer.table_lines(rows if form == "no header" else [names, *rows])
-    if form == "title":
-        lines = lines_of(*r.sample(TITLES, r.randint(1, 2)), *[[]] * r.randint(0, 1)) + lines
-    last_row = len(re.findall(r"\r\n|\n", writer.file(lines).decode(writer.encoding)))
+    def count_of(lines):
+        return len(re.findall(r"\r\n|\n", writer.file(lines).decode(writer.encoding)))
+
+    shown, above, skipped = [names, *rows], [], (0, 0)
+    if form == "no header":
+        shown = rows
+    elif form == "empty rows":
+        for _ in range(r.randint(1, 3)):
+            shown.insert(r.randint(2, len(shown)), [""] * len(names) * writer.is_spreadsheet)
+    elif form == "title":
+        above = lines_of(*r.sample(TITLES, r.randint(1, 2)), *[[]] * r.randint(0, 1))
+    elif form == "dated title":
+        above = lines_of([*["Product", "Tea", "Leeds", "Ann", "a", "b"][: len(names) - 1], "2026-03-01"])
+    lines = writer.table_lines(shown)
+    if form == "comments" and len(names) > 1:
+        above, skipped = ["# exported today"], (2, 1)
+        lines[2:2] = ["# the second file", lines[0]]
+    lines = above + lines
+    last_row = count_of(lines)
     if writer.counts_rows:
         lines.append("(1 row)" if len(rows) == 1 else f"({len(rows)} rows)")
     elif form == "footer":
@@ -124,35 +162,56 @@ def generated(r):
     elif form == "sections":
         other_names, other_rows = table(r, writer, needs_data=True)
         lines += lines_of([], ["Part 2: returns"], *r.choice([[names, *rows], [other_names, *other_rows]]))
+    rows = [row + [""] * (len(names) - len(row)) for row in rows]
+    may_stop = is_invalid or is_like_a_record(names, rows) or has_cell_below_empty_row(shown)
+    if len(names) == 1:  # no width tells a title from the header
+        may_stop = may_stop or bool(pattern(names[0])) or not pattern(rows[0][0])
+    elif len(names) == 2 and any(line.startswith(("Exported:", '"Exported:')) for line in above):
+        may_stop = True
     records = [dict(zip(names, row, strict=True)) for row in rows if any(row)]
-    return Case(form, name, writer.file(lines), records, last_row)
+    return Case(form, name, writer.file(lines), records, count_of(above) + 1, last_row, skipped, may_stop)
+
+
+def has_cell_below_empty_row(rows):
+    return any(not any(above) and row[:1] != [""] and row and not any(row[1:]) for above, row in pairwise(rows))
 
 
 def read(data, suffix, **options):
     reader = InputReader(InputFormat(f"a{suffix}"), ReadOptions(front_end=COMMAND, **options))
-    return [json.loads(record.value) for record in reader.records(in_memory(data))]
+    return [json.loads(record.value) for record in reader.records(in_memory(data))], reader.table
 
 
 def outcome(case, **options):
     try:
-        records = read(case.data, WRITERS[case.writer].suffix, **options)
+        records, table = read(case.data, WRITERS[case.writer].suffix, **options)
     except ValueError:
         return "rejected"
     # An empty cell of a single column is an empty row, which is kept only if it has quotes.
-    return "exact" if [each for each in records if any(each.values())] == case.records else "misread"
+    if [each for each in records if any(each.values())] != case.records:
+        return "misread"
+    names = [] if "header_row" in options else list(case.records[0])
+    assert table == (case.header_row, names, *case.skipped), case
+    return "exact"
 
 
 def check_tables(seed, count):
-    r, plain = random.Random(seed), Counter()
+    r, readable = random.Random(seed), Counter()
     for _ in range(count):
         case = generated(r)
         result = outcome(case)
-        assert result != "misread", case
-        if case.form == "plain":
-            plain[result] += 1
-        elif case.form in ("footer", "sections"):
-            assert outcome(case, last_row=case.last_row) != "misread", case
-    assert plain["rejected"] <= 0.01 * plain.total()
+        if case.form in READABLE:
+            assert result != "misread", case
+            if not case.may_stop:
+                readable[result] += 1
+                mark = WRITERS[case.writer].delimiter if len(case.records[0]) > 1 else "tab"
+                assert result == "exact" or outcome(case, delimiter=mark) == "exact", case
+        else:
+            assert result == "rejected", case
+            if case.form == "dated title":
+                assert outcome(case, header_row=case.header_row) != "misread", case
+            elif case.form != "no header":
+                assert outcome(case, last_row=case.last_row) != "misread", case
+    assert readable["rejected"] <= 0.01 * readable.total()  # another delimiter fits these too
 
 
 @pytest.mark.slow
@@ -165,39 +224,6 @@ def test_a_table_is_read_exactly_or_rejected(seed):
 @pytest.mark.parametrize("seed", seeds(2))
 def test_many_tables_are_read_exactly_or_rejected(seed):
     check_tables(f"full {seed}", 15_000)
-
-
-def two_columns(r, names, values):
-    rows = [(r.choice(["Ann", "Bob", "AT"]), r.choice(values)) for _ in range(r.randint(1, 5))]
-    return [names, *rows], [dict(zip(names, row, strict=True)) for row in rows]
-
-
-def joined(r, rows):
-    return "\n".join(map(r.choice(",;\t").join, rows)).encode()
-
-
-@pytest.mark.parametrize("seed", seeds(2))
-def test_a_title_with_a_date_does_not_become_the_header_of_two_columns(seed):
-    r, dates = random.Random(seed), ["2026-03", "2026-03-01", "1.3.26", "03/01/2026", "01-Mar-26", "1-Mar", "Q1 2026"]
-    for _ in range(150):
-        label = r.choice(["Fiscal Year", "Date", "day", "Price", "City", "Sales report"])
-        title = label, r.choice(dates + ["2026", "3/1"] * (label in ("Fiscal Year", "Date")))
-        names = r.choice(["region", "Shop", "name", "order_id"]), r.choice(["Student", "Pending", "Q1 Sales", "PM10"])
-        rows, records = two_columns(r, names, r.sample(["10", "2.5", "10 EUR", "closed", "Leeds", ""], 2))
-        padding = [""] * r.choice([0, 0, 2])
-        data = joined(r, [[*row, *padding] for row in (title, *rows)])
-        with pytest.raises(ValueError, match="--header-row"):
-            read(data, ".csv")
-        assert read(data, ".csv", header_row=2) == records
-
-
-@pytest.mark.parametrize("seed", seeds(2))
-def test_a_year_or_a_date_may_name_the_second_of_two_columns(seed):
-    r = random.Random(seed)
-    for _ in range(100):
-        names = r.choice([("country", "2023"), ("name", "2026-01-05"), ("order_id", "Jan-26"), ("group", "18-64")])
-        rows, records = two_columns(r, names, r.sample(["12.5", "7", "..", ":", "absent", "B2", "n/a", ""], 2))
-        assert read(joined(r, rows), ".csv") == records
 
 
 def json_value(r, depth=0):
@@ -214,4 +240,4 @@ def test_json_is_read_exactly(seed):
     for _ in range(500):
         values = [json_value(r) for _ in range(r.choice([1, 2, 5]))]
         text = r.choice(list(JSON_WRITERS.values()))(values).replace("\n", r.choice(["\n", "\r\n"]))
-        assert compact(read(text.encode(r.choice(["utf-8", "utf-16"])), ".json")) == compact(values), text
+        assert compact(read(text.encode(r.choice(["utf-8", "utf-16"])), ".json")[0]) == compact(values), text

@@ -96,7 +96,7 @@ def test_a_saved_topic_is_not_encoded_again(api):
         content = api.call("save", topic="saved")
         return api.call("records/produce_file", topic="saved", name="a", content=content, schema=number, details=True)
 
-    assert upload() == {"records": 1, "warnings": []}
+    assert upload().items() >= {"records": 1, "warnings": []}.items()
     assert decoded(api, "saved") == [(None, 5)] * 2
 
 

@@ -154,7 +154,9 @@ def test_an_upload_reports_guesses_and_options_override_them(cluster, topic):
     file = {"topic": topic, "name": "a.csv", "content": binary("Title\nname;a,b\nИван;1,5\n".encode("cp1251"))}
     assert "CSV UTF-8" in rejection(cluster, "records/produce_file", **file)
     options = {"delimiter": ";", "header_row": 2, "encoding": "cp1251"}
-    assert cluster.call("records/produce_file", **file, **options, details=True) == {"records": 1, "warnings": []}
+    table = {"header_row": 2, "names": [], "comments": 0, "repeated_headers": 0}
+    details = cluster.call("records/produce_file", **file, **options, details=True)
+    assert details == {"records": 1, "warnings": [], "table": table}
     assert '{"name":"Иван","a,b":"1,5"}' in values(cluster, topic)
     assert "unknown `encoding`" in rejection(cluster, "records/produce_file", **file, encoding="hex")
     file["content"] = binary(b"1,Anna")

@@ -26,6 +26,7 @@ from pykbroker.workbench.loading.content import Content, Rows, SavedRecords
 from pykbroker.workbench.loading.limits import RecordRejected
 from pykbroker.workbench.loading.options import LoadOptions
 from pykbroker.workbench.serde import input_file, saved_topic
+from pykbroker.workbench.serde.csv_layout.summary import TableSummary
 from pykbroker.workbench.serde.data_types import WriteRules
 from pykbroker.workbench.serde.dumps.recognition import likely_tool, tool_of
 from pykbroker.workbench.serde.encoders import Choice, Encoders, encoders_for_records, encoders_for_rows, type_encoders
@@ -48,10 +49,11 @@ _MAX_RECORD_BYTES = 200_000_000  # total size of all records, which can exceed t
 
 
 class Produced(NamedTuple):
-    """`warnings` has the notices about a saved topic or a dump."""
+    """`warnings` has the notices about a saved topic or a dump. `table` is null unless the file is CSV."""
 
     records: int
     warnings: list[str]
+    table: TableSummary | None
 
 
 class UploadProgress(NamedTuple):
@@ -213,7 +215,7 @@ async def produce_file(
     `delimiter` and `header_row` (a line number from 1) are detected if they are null. A code page needs `encoding`.
     `last_row` reads all CSV rows up to that line, and no others.
     Warnings about a load are listed in the response header Pykbroker-Warnings, as JSON.
-    With `details`, the body has them too.
+    With `details`, the body has them too, and for CSV the names that were taken and the number of skipped rows.
     With `no_header`, the first CSV row is a record too, and `column_names` or the schema's fields name the columns.
 
     `schema`, `key_schema`, `message`, `key_message`, `raw` and `key_raw` are as in /api/records/produce. The project's
@@ -260,11 +262,11 @@ async def produce_file(
     choices, rules = LoadOptions(now, no_schemas, keep_ids, by_key, partitioner), rules_of(cluster, topic)
     with cluster.part(_Running).upload(topic, name) as progress:
         read = partial(_read, upload, _Schemas(cluster, topic), rules, choices, warnings.append, progress)
-        checked = await in_waiting_thread(read)
+        checked, table = await in_waiting_thread(read)
         own = _Topic(cluster, topic, may_compress=isinstance(checked, SavedRecords), partitioner=partitioner)
         own.progress = progress
         written = await own.fill(checked, warnings.append)
-    return with_warnings(Produced(written, warnings) if details else written, warnings)
+    return with_warnings(Produced(written, warnings, table) if details else written, warnings)
 
 
 def _read(
@@ -274,7 +276,7 @@ def _read(
     choices: LoadOptions,
     warn: Callable[[str], object],
     progress: _Progress,
-) -> Content:
+) -> tuple[Content, TableSummary | None]:
     name, content, options = upload.name, upload.content, upload.options
     if upload.input not in (None, _RECORDS, *input_file.FORMATS):
         formats = ", ".join((*input_file.FORMATS, _RECORDS))
@@ -285,16 +287,16 @@ def _read(
         encoders = encoders_for_rows(schemas, rules, upload.values, upload.keys, options, has_keys=bool(upload.key))
     with _naming(name):
         if kind is None:
-            form = input_file.InputFormat(name, upload.input, upload.key)
-            saved, stream = None, input_file.InputReader(form, options, *encoders).records(in_memory(content))
+            reader = input_file.InputReader(input_file.InputFormat(name, upload.input, upload.key), options, *encoders)
+            saved, stream = None, reader.records(in_memory(content))
         else:
             saved, stream = _whole_records(upload, kind, schemas, rules, choices, warn)
         records = list(_within_limits(progress.counting(stream), upload.max_records, "load" if saved else "produce"))
     if not records:
         raise ValueError(f"{name} holds no records{'' if content.strip() else ': it is empty'}")
     if saved:
-        return SavedRecords(saved._replace(records=records), choices, rules, PAGE, warn)
-    return Rows(records, rules, PAGE, has_event_time=bool(options.timestamp_field))
+        return SavedRecords(saved._replace(records=records), choices, rules, PAGE, warn), None
+    return Rows(records, rules, PAGE, has_event_time=bool(options.timestamp_field)), reader.table
 
 
 @contextmanager

@@ -10,6 +10,7 @@ import { indented } from "./content.js";
 const AS_TYPED = "Sent as typed, in UTF-8. The browser turns every line break into LF.";
 const NO_SCHEMAS = "The topic's schemas could not be loaded. Only a type from the project file is applied. ";
 const DATE_ORDERS = [["dmy", "Day first (dmy)"], ["mdy", "Month first (mdy)"], ["ymd", "Year first (ymd)"]];
+const MAX_SHOWN_NAMES = 20;
 const PROGRESS_PAUSE = 500;
 const guessed = { placeholder: "Auto-detect" };
 const SWITCHES = {
@@ -153,10 +154,20 @@ export async function produceFile(view, { name, loss_warning }) {
       ...values.parameters(), ...((key.trim() || form.input === "records") && keys.parameters(Boolean(key.trim()))),
       ...(!cells.hidden && cellOptions(form)),
     };
-    const { records, warnings } = await postFile(body, file, progress);
-    report(`Produced ${count(records, "record")}`, warnings.map((text) => `${file.name}: ${text}.`));
+    const { records, warnings, table } = await postFile(body, file, progress);
+    const done = [`Produced ${count(records, "record")}`, ...(table ? tableNotes(table) : [])].join(". ");
+    report(done, warnings.map((text) => `${file.name}: ${text}.`));
     view.refresh();
   });
+}
+
+function tableNotes({ header_row, names, comments, repeated_headers }) {
+  const others = names.length > MAX_SHOWN_NAMES ? ` and ${names.length - MAX_SHOWN_NAMES} more` : "";
+  const skipped = [comments && count(comments, "comment"), repeated_headers && count(repeated_headers, "repeated header")];
+  return [
+    names.length && `Column names from line ${header_row}: ${names.slice(0, MAX_SHOWN_NAMES).join(", ")}${others}`,
+    skipped.some(Boolean) && `Skipped ${skipped.filter(Boolean).join(" and ")}`,
+  ].filter(Boolean);
 }
 
 // An upload cannot be cancelled, because that would leave a part of the file in the topic.

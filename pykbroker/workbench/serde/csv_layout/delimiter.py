@@ -13,8 +13,8 @@ from pykbroker.workbench.schemas.columns import plain_name
 from pykbroker.workbench.serde import damage
 from pykbroker.workbench.serde.csv_cells import NO_DELIMITER, Cells, split_rows
 from pykbroker.workbench.serde.csv_layout.doubts import check_header_row, check_names, no_header_advice
-from pykbroker.workbench.serde.csv_layout.header import extent, header_position, names_any, records_of
-from pykbroker.workbench.serde.csv_layout.kinds import data_cell, has_clear_header, names_above_data
+from pykbroker.workbench.serde.csv_layout.header import header_position, names_any, records_of
+from pykbroker.workbench.serde.csv_layout.shape import data_cell, extent, has_names
 from pykbroker.workbench.serde.options import ReadOptions
 
 _SAMPLE_ROWS = 100
@@ -50,7 +50,7 @@ class Layout(NamedTuple):
         return self.delimiter != "\t" and not re.search(rf"(?<!\d){mark}(?! )|{mark}(?![\d ])", self.table[0].outline)
 
 
-def guess_layout(
+def find_layout(
     head: list[str],
     first_line: int,
     delimiter: str | None,
@@ -59,7 +59,7 @@ def guess_layout(
     known: Collection[str],
     options: ReadOptions,
 ) -> Layout | None:
-    """Guesses the layout, or returns None without rows. If `options` sets a header row, `head` starts with it.
+    """Returns the layout, or None without rows. If `options` sets a header row, `head` starts with it.
 
     `known` has the names of a schema's fields. Raises ValueError."""
     fields = set(map(plain_name, [*known, *options.columns]))
@@ -84,11 +84,11 @@ def guess_layout(
         row = max((row for row in rows if row.problem), key=lambda row: len(row.cells))  # the likeliest delimiter
         raise ValueError(f"{row.fault}. {layout_advice(row.delimiter, options)}")
     if not (options.header_row or options.no_header):
+        check_names(layout.table, options)
         if not layout.is_named:
             may_be_text = not (delimiter or key or fields) and suffix not in (".csv", ".tsv")
             is_sure = delimiter or (suffix, layout.delimiter) == (".tsv", "\t")
             check_header_row(layout.titles, layout.table, options, may_be_unsplit=not is_sure, may_be_text=may_be_text)
-        check_names(layout.table, options, is_named=layout.is_named)
     if not (delimiter or options.has_given_names or layout.is_named):
         _check_column_count(layout, [each for each in layouts if suffix != ".tsv" or each.delimiter == "\t"], options)
     return layout
@@ -124,7 +124,7 @@ def _is_table(layout: Layout) -> bool:
         return bool(split) or not (rows and (layout.is_punctuation or layout.delimiter not in header.text))
     if len(titles[-1].cells) > 1 or not rows:
         return len(titles[-1].cells) > 1 or (header.follows_blank and len(titles) == 1 and not header.is_spaced)
-    if has_clear_header(layout.table):
+    if has_names(layout.table):
         return bool(split)
     is_list = layout.faults[0] or (_has_decimals(layout) and data_cell(layout.table))
     return 2 * split > len(rows) and (header.follows_blank or not is_list)
@@ -144,9 +144,9 @@ def _contains(outer: Layout, inner: Layout) -> bool:
     if outer.is_punctuation and inner.delimiter in above[0].outline:  # a title such as `Orders, March;;`
         return False
     is_split = not any(row.line == line and len(row.cells) < 2 for row in outer.table)
-    if is_split and (len(above) > 2 or not outer.is_punctuation or has_clear_header(outer.table)):
+    if is_split and (len(above) > 2 or not outer.is_punctuation or has_names(outer.table)):
         return True
-    return bool(names_above_data([row for row in above if len(row.cells) > 1] or above[:1]))
+    return has_names([row for row in above if len(row.cells) > 1] or above[:1])
 
 
 def _check_column_count(layout: Layout, others: list[Layout], options: ReadOptions) -> None:
@@ -163,7 +163,7 @@ def _check_column_count(layout: Layout, others: list[Layout], options: ReadOptio
         return
     unsplit = sum(len(row.cells) == 1 and not row.problem for row in rows)
     is_cut = header.cells[0].count("(") > header.cells[0].count(")") or (header.is_spaced and _has_decimals(layout))
-    is_prose = unsplit and header.is_spaced and mark != "|" and not names_above_data(layout.table)
+    is_prose = unsplit and header.is_spaced and mark != "|" and not has_names(layout.table)
     if mark != "\t" and (is_cut or is_prose or 2 * unsplit > len(rows) + 1):
         split, unused = options.setting("delimiter", mark), options.setting("delimiter", "tab")
         raise ValueError(f"line {header.line} may have several cells. Set {split}, or {unused} for only one column")

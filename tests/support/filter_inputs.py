@@ -12,7 +12,24 @@ _STRINGS = ['"A"', r'"\u0041"', '"a"', '"7"', '"07"', '""', '"é"', r'"\u00e9"',
 _STRINGS += ['"2026-03-01"', '"2026-03-01T01:00:00+01:00"']
 _OTHERS = ["true", "false", "null", "NaN", "-Infinity", "07", '"\0"', '"\n"']  # the last five are not JSON
 _NAMES = st.sampled_from(['"a"', '"a"', r'"\u0061"', '"b"', '"A"', '"0"', '"id"'])
-_LITERALS = ["7", "7.0", '"7"', "0", "0.1", "9007199254740993", "1e400", "inf", "nan", "A", "a", "é", "A*", "None"]
+_LITERALS = [
+    "7",
+    "7.0",
+    '"7"',
+    '"07"',
+    '"true"',
+    "0",
+    "0.1",
+    "9007199254740993",
+    "1e400",
+    "inf",
+    "nan",
+    "A",
+    "a",
+    "é",
+    "A*",
+    "None",
+]
 _LITERALS += ['""', "2026-03-01", "2026-03-01T00:00:00Z", "TRUE", """'{"a":7}'"""]
 _FIELDS = ["a", "a", "b", "id", "a.a", "a.b", "a[0]", "a.0", "a[*]", "[*].a", "$value", "$key", "$key.a", "$headers.a"]
 
@@ -55,5 +72,6 @@ _conditions = st.tuples(
     st.sampled_from(_LITERALS),
 ).map(" ".join)
 
+valid_scalars = st.sampled_from([*_NUMBERS[:-3], *_STRINGS, *_OTHERS[:3]])
 filters = st.lists(_conditions, min_size=1, max_size=2).map(" and ".join)
 records = st.tuples(_parts, _parts, _headers)  # the key, the value and the headers

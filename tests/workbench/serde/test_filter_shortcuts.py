@@ -1,5 +1,6 @@
 """Each shortcut of the field filter gives the results and the notices of the general path."""
 
+import json
 from collections import OrderedDict
 
 import pytest
@@ -71,3 +72,16 @@ def test_ordinary_json_does_not_use_the_general_decoder(monkeypatch):
     monkeypatch.delattr(plain, "without_schema")
     value = b'{"a": {"b": 1.10}}\n'
     assert FieldFilter("a.b = 1.1").matches((7).to_bytes(8), value, [("h", b"x")], lookup, TopicTypes(key=LONG))
+
+
+@pytest.mark.slow
+@settings(max_examples=300)
+@given(filter_inputs.valid_scalars, st.data())
+def test_a_quoted_value_equals_only_the_same_text(stored, data):
+    own = json.loads(stored) if stored.startswith('"') else None
+    text = data.draw(st.sampled_from([own or stored[:50], "7", "007", "7.0", "0", "true", "null", "2026", "2026-03"]))
+    for field, template in ("a", '{"a":%s}'), ("a[*]", '{"a":[%s]}'):
+        record = None, (template % stored).encode(), []
+        for operator, expected in ("=", own == text), ("!=", own != text):
+            where = FieldFilter(f"{field} {operator} {json.dumps(text)}")
+            assert where.matches(*record, lookup) == matches_without_shortcuts(where, *record, NO_TYPES) == expected

@@ -39,7 +39,7 @@ _SCHEMAS["protobuf"] = ProtobufSchema.parse(_PROTO, {})
 _TEXTS = ["tea", "Zoë", "чай", 'a/b "c"', str(_UUID).upper(), "15", "2026-04-01T01:00:00+02:00", "TRUE", "hi"]
 # For each kind of topic, literals that equal one of the texts.
 _LITERALS = {
-    "json": ["tea", "чай", """'a/b "c"'""", _UUID.hex, "1.5e1", "2026-03", "true"],
+    "json": ["tea", "чай", """'a/b "c"'""", _UUID.hex, "1.5e1", "2026-03", "true", '"15"', '"TRUE"'],
     "text": ["tea", "Zoë", str(_UUID), "0x6869"],
     "json schema": ["чай", "Zoë", "hi"],
     "enum": ["tea"],
@@ -250,3 +250,16 @@ def test_a_malformed_batch_is_reported():
     for damaged in (payload[:-1], payload + b"\x80", payload * 2, b"\xff" * len(payload)):
         with pytest.raises(InvalidRecord):
             list(ready.records(header, damaged))
+
+
+@pytest.mark.slow
+def test_quotes_mean_text_in_every_front_end(kit, consume):
+    decimal = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
+    schema = record("Price", a=decimal)
+    schema_id, avro = kit.register_schema("price", schema), parse(schema)
+    values = [framed(schema_id, avro.encode({"a": f"{number}.00"})) for number in range(300)]
+    topic = topic_with(kit, [{"value": value} for value in [*values, b'{"a": 7}', b'{"a": "7"}', b'{"a": "007"}']])
+    for where, offsets in {'a = "007"': [302], 'a = "7"': [301], 'a = "250.00"': [250], "a = 7": [7, 300, 301]}.items():
+        assert list(map(int, consume(topic, where)[1].split())) == offsets
+        assert search(kit, topic, where, oldest_first=True)[0] == offsets
+        assert [found.offset for found in kit.wait_for_records(topic, where=where)] == offsets

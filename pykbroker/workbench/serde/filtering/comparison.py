@@ -8,9 +8,11 @@ A timestamp also equals Avro's stored number, and Debezium's times are recognize
 `2m` or `PT1H`. Enums are ordered by Avro's symbols or by Protobuf's numbers, which are valid literals too. Bytes are
 hex, UTF-8 text, or what --decode prints.
 
-Two texts that are both ISO 8601 times, numbers or UUIDs are compared as such, but a quoted "1.10", 01234 and 1E3 equal
-only the same text. Other text is ordered alphabetically. A key or header without a schema is text. Binary data of 2, 4
-or 8 bytes is also a big-endian integer, as Java's serializers write it.
+Two texts that are both ISO 8601 times, numbers or UUIDs are compared as such, but 01234 and 1E3 equal only the same
+text. Other text is ordered alphabetically. A key or header without a schema is text. Binary data of 2, 4 or 8 bytes is
+also a big-endian integer, as Java's serializers write it.
+
+A quoted literal is text. It equals no other spelling of a text, and a number only if --decode prints that in quotes.
 """
 
 import operator
@@ -207,10 +209,12 @@ class Comparison:
         return self._pair(parsed if isinstance(parsed, str) else data.decode(errors="replace").strip())
 
     def _number(self, value: int | float | Decimal | ExactNumber | Float32) -> Pair | None:
-        wanted = self._literal.number
+        literal, wanted = self._literal, self._literal.number
+        if literal.is_quoted and not self._order and isinstance(value, Scalar) and isinstance(value.shown, str):
+            return self._text(value.shown)
         if wanted is None:
-            is_time = self._literal.time is not None
-            return self._mismatch("a number", "Its unit is unknown, so give a number." if is_time else "")
+            advice = "Quotes mean text." if literal.is_quoted else ""
+            return self._mismatch("a number", "Its unit is unknown, so give a number." if literal.time else advice)
         if isinstance(value, Float32):
             number, wanted = Decimal(value.number), Decimal(nearest_float(float(wanted)))
         elif isinstance(value, json_text.Number):
@@ -227,16 +231,18 @@ class Comparison:
         literal = self._literal
         time = time_of(text)
         if time and literal.time:
-            return self._time(time.kind, time.nanos, literal.time)
+            if self._order or not literal.is_quoted:
+                return self._time(time.kind, time.nanos, literal.time)
+            self.doubt = f"{self._written} is compared as text. To compare it as a time, remove the quotes."
         number = number_of(text) if literal.number is not None or self._order else None
         if not self._order:
             if time and not literal.time:
                 self._note_other_kind(f"holds {time.kind.value}, but {self._written} is not in ISO 8601 format.")
-            if number is not None and not (literal.is_quoted or _CODE.match(text) or _CODE.match(literal.text)):
+            if number is not None and not (_CODE.match(text) or _CODE.match(literal.text)):
                 return number, literal.number
-            if literal.boolean is not None and not literal.is_quoted:
+            if literal.boolean is not None:
                 return text.lower(), literal.text.lower()
-            if literal.uuid and "-" in text:
+            if literal.uuid and "-" in text and not literal.is_quoted:
                 return uuid_of(text), literal.uuid
             if not self.has_hit and text != literal.text and text.strip().lower() == literal.text.strip().lower():
                 self.doubt = f"{self._field} holds {words.name(text)}, not {self._written}. Case and spaces count."
@@ -245,11 +251,10 @@ class Comparison:
             return self._number(ExactNumber(text, number))
         if literal.duration is not None and (duration := duration_of(text)) is not None:
             return duration, literal.duration
-        is_number = self._finite is not None
-        if is_number and not literal.is_quoted:
+        if self._finite is not None:
             return self._mismatch("text that is not a number")
         has_digits = _DIGIT.search(text) and _DIGIT.search(literal.text)  # whose alphabetical order misleads
-        if time or number is not None or (literal.time and not is_number):
+        if time or number is not None or literal.time:
             kind = time.kind.value if time else "other text" if number is None else "a number"
             problem = f"holds {kind}, which cannot be compared with {self._written} except alphabetically."
             if has_digits:
@@ -303,7 +308,7 @@ class Comparison:
 
     def _binary(self, value: Binary) -> Pair | None:
         if self._order:
-            if self._literal.number is not None and not self._literal.is_quoted:
+            if self._literal.number is not None:
                 return self._mismatch("binary data")
         elif value.shown == self._literal.text or value.data in (self._literal.uuid, self._utf8()):
             return _EQUAL

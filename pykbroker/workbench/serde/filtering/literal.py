@@ -35,14 +35,18 @@ class WrittenTime(NamedTuple):
 
 
 class Literal:
-    """The text after an operator, with each of its readings or None. The field's type selects the reading."""
+    """The text after an operator, with each of its readings or None. The field's type selects the reading.
+
+    Text in quotes is no number, Boolean or null. It may be a time or a UUID, because JSON writes those in quotes too.
+    """
 
     def __init__(self, text: str, *, is_quoted: bool) -> None:
         self.text, self.is_quoted = text, is_quoted
-        self.is_null = not is_quoted and text.lower() in ("null", "none", "nil")
-        self.boolean = {"true": True, "false": False}.get(text.lower())
-        self.number = Decimal(text) if _NOT_FINITE.fullmatch(text) else number_of(text.replace("\N{MINUS SIGN}", "-"))
-        self.time = time_of(text) or (_days(text) if re.fullmatch(r"[1-9][0-9]{3}", text) else None)
+        bare = "" if is_quoted else text
+        self.is_null = bare.lower() in ("null", "none", "nil")
+        self.boolean = {"true": True, "false": False}.get(bare.lower())
+        self.number = Decimal(bare) if _NOT_FINITE.fullmatch(bare) else number_of(bare.replace("\N{MINUS SIGN}", "-"))
+        self.time = time_of(text) or (_days(bare) if re.fullmatch(r"[1-9][0-9]{3}", bare) else None)
         self.duration = duration_of(text)
         self.uuid = uuid_of(text)
 

@@ -18,6 +18,7 @@ from pykbroker.workbench.schemas.base import AVRO, JSON, Schema
 from pykbroker.workbench.serde.decoding import Lookup
 from pykbroker.workbench.serde.filtering.byte_search import ByteSearch
 from pykbroker.workbench.serde.filtering.comparison import Comparison
+from pykbroker.workbench.serde.filtering.literal import Literal
 from pykbroker.workbench.serde.filtering.syntax import HEADERS, KEY, Condition
 from pykbroker.workbench.serde.framing import (
     KEY_HEADER,
@@ -46,7 +47,8 @@ Prefix = tuple[bool, bytes]  # whether it is for keys, and the first bytes of th
 def needs_text(condition: Condition) -> bool:
     """Returns whether only a stored text or UUID, or an enum's symbol, can fulfil the condition."""
     literal, text = condition.literal, condition.literal.text
-    readings = literal.boolean, literal.number, literal.time, literal.duration
+    # Even in quotes, a number can equal a decimal, which is shown as text but is not stored as text.
+    readings = literal.boolean, Literal(text, is_quoted=False).number, literal.time, literal.duration
     if condition.operator != "=" or literal.is_null or any(reading is not None for reading in readings):
         return False
     is_hex_or_json = text.lstrip().startswith(("0x", "0X", "{", "["))

@@ -25,8 +25,11 @@ def address(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 @pytest.mark.quick
 def test_a_subject_is_registered_checked_compared_and_deleted(cli: Commands):
     write(Path(), {"a.avsc": record("A", n="int"), "wrong/a.avsc": record("A", n="int", m="int")})
-    assert cli("schemas check a.avsc") == "a.avsc was compared with nothing, because the subject a is new.\n"
-    assert cli("schemas register a.avsc").startswith("Registered a.avsc as a version 1, id ")
+    assert "a, which names no topic" in cli("schemas check a.avsc", 1)
+    assert (
+        cli("schemas check a.avsc --subject a") == "a.avsc was compared with nothing, because the subject a is new.\n"
+    )
+    assert cli("schemas register a.avsc --subject a").startswith("Registered a.avsc as a version 1, id ")
     assert cli.json("schemas register a.avsc")["new"] is False
     assert "has only version 1" in cli("schemas diff a", 1)
     assert cli("schemas check wrong", 1) == "pykbroker schemas: the registry would reject 1 schema\n"
@@ -180,7 +183,7 @@ def test_an_incompatible_file_stops_the_start(cli: Commands, options: list[str])
 
 def test_tab_completion_offers_the_subjects(cli: Commands):
     write(Path(), {"offered.avsc": record("Offered", n="int")})
-    cli("schemas register offered.avsc")
+    cli("schemas register offered.avsc --no-strict")
     line = f"pykbroker schemas -b {cli.address} --timeout 60 show offe"
     shell = {"_ARGCOMPLETE": "1", "_ARGCOMPLETE_STDOUT_FILENAME": "words", "COMP_LINE": line}
     subprocess.run(PROGRAM, env=os.environ | shell | {"COMP_POINT": str(len(line))}, check=True, timeout=100)

@@ -48,9 +48,7 @@ def test_an_edited_import_is_compared_with_its_own_subject(schemas):
     assert not schemas("check", ORDER, code=1)[0]["shop/common/money.json"]["compatible"]
 
 
-@pytest.mark.parametrize(("given", "code"), [("all", 0), ("all/shop/user.avdl", 1)])
-def test_a_file_of_avro_idl_is_named(schemas, given, code):
+@pytest.mark.parametrize("given", ["all", "all/shop/user.avdl"])
+def test_a_file_of_avro_idl_is_rejected(schemas, given):
     write({"all/shop/user.avdl": "protocol Shop { record User { string name; } }"})
-    said = schemas("check", given, code=code)[1]
-    assert "user.avdl" in said
-    assert "Avro IDL cannot be read" in said
+    assert "user.avdl: Avro IDL cannot be read" in schemas("check", given, code=1)[1]

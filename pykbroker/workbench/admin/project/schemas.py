@@ -71,17 +71,12 @@ def _naming(folder: SchemaFolder, warn: Warn) -> Iterator[Warn]:
 
 def read_folder(folder: SchemaFolder, project: "Project | None", warn: Warn, search: ProtoPath) -> SchemaFolder:
     """Returns the folder with its entries, and with those of the project's [subjects]."""
-    entries: list[files.Entry] = []
-    if project and project.subjects:
+    mapped = project.subjects if project else {}
+    if project and mapped:
         search.subjects = project.subjects_by_file()
-        search.roots = [folder.path] if folder.path and folder.path.is_dir() else []
-    if folder.path:
-        with _naming(folder, warn) as named:
-            entries = files.read([folder.path], named, search=search)
-    if project and project.subjects:
         folder = folder._replace(origin=str(project.path), has_mapped_files=True)
-        with _naming(folder, warn) as named:
-            entries = files.joined(entries, files.read(project.subjects.values(), named, search=search))
+    with _naming(folder, warn) as named:
+        entries = files.read_project(folder.path, mapped.values(), named, search)
     # A registry parses each schema itself, and a parsed schema is large.
     entries = [entry._replace(schema=None) for entry in entries]
     return folder._replace(entries=entries, subjects=[entry.subject for entry in entries])

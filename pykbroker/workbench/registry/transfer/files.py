@@ -26,7 +26,7 @@ from pykbroker.workbench.registry.transfer.imports import (
     root_of,
 )
 from pykbroker.workbench.registry.transfer.imports import FileError as FileError
-from pykbroker.workbench.registry.transfer.proto_path import ProtoPath, is_in
+from pykbroker.workbench.registry.transfer.proto_path import ProtoPath
 from pykbroker.workbench.registry.transfer.references import in_order, parser_of
 from pykbroker.workbench.schemas.base import JSON, PROTOBUF, Schema
 from pykbroker.workbench.serde.data_types import DataType
@@ -37,7 +37,8 @@ from pykbroker.workbench.serde.schema_file import NotASchema, SchemaFile, read_s
 if TYPE_CHECKING:
     from pykbroker.workbench.schemas.json_schema.schema import JsonSchema
 
-_IDL_PROBLEM = "Avro IDL cannot be read. Convert it to .avsc files, for example with `avro-tools idl2schemata`"
+_IDL_PROBLEM = "Avro IDL cannot be read"
+_IDL_ADVICE = "Convert it to .avsc files, for example with `avro-tools idl2schemata`"
 
 
 class Entry(NamedTuple):
@@ -57,6 +58,7 @@ class Entry(NamedTuple):
     saved: SavedSchema | None = None
     is_mapped: bool = False
     lacks_folder: bool = False
+    warnings: tuple[str, ...] = ()
 
 
 def read(
@@ -66,61 +68,91 @@ def read(
     search: ProtoPath | None = None,
     *,
     is_strict: bool = True,
+    projects: Collection[list[Entry]] = (),
 ) -> list[Entry]:
     """Returns the schemas of folders, and of files with their imports, each once and after those that it imports.
 
     `subject` replaces the subject of each given file. Raises FileError. If a folder has schemas that are not read,
     that is an error too, or only a warning if `is_strict` is false.
+
+    `projects` has results of read_project(). A file that one of them has gets the same subjects and imports here.
     """
     search = search or ProtoPath()
     folder_at = cache(lambda root: Folder(root, warn, search))  # files share the work of reading their neighbours
-    whole_at = cache(lambda root: Folder(root, warn, search, is_whole=True))
     entries: dict[tuple[str, str, str], Entry] = {}
     for path in paths:
         with blaming(path):
             is_folder = path.is_dir()
             path.stat()
-        root = project_root(path, search)
+        found = next(filter(None, (_part_of(project, path, subject) for project in projects)), [])
         if not is_folder:
             if path.suffix.lower() == IDL_SUFFIX:
-                raise FileError(path, _IDL_PROBLEM)
-            found = _entries_of(whole_at(root) if root else root_of(path, folder_at), path, subject, search)
-            if not (root or search.subjects_of(path)):
-                found = [entry._replace(lacks_folder=True) for entry in found]
+                raise FileError(path, f"{_IDL_PROBLEM}. {_IDL_ADVICE}")
+            found = found or _entries_of(root_of(path, folder_at), path, subject, search)
         elif subject is not None:
             raise FileError(path, "--subject is for one file, and this is a folder")
         else:
-            folder = Folder(root or path, warn, search, is_whole=True)
-            # A project reads a mapped file outside of its folder alone, which can give its imports other subjects.
-            alone = [file for file in folder.paths.values() if search.subjects_of(file) and not root]
-            found = [each for file in alone for each in _entries_of(root_of(file, folder_at), file, None, search)]
-            found += _all_entries(folder, path, search, {entry.path.resolve() for entry in found})
-            idl_files = sorted(each for each in folder.idl_files if is_in(each, path))
-            for idl in idl_files if found else ():
-                warn(f"{idl} is skipped: {_IDL_PROBLEM}")
-            for unread, reason, advice in _unread(folder, path, paths, search):
+            folder, done = Folder(path, warn, search, is_whole=True), {entry.path.resolve() for entry in found}
+            others = _all_entries(folder, search, done)
+            found = _joined(found, others) if found else others
+            for unread, reason, advice in _unread(folder, paths, search, done):
                 if is_strict:
                     raise FileError(unread, f"{reason}. {advice}")
                 warn(f"{unread} is skipped: {reason}")
-            if idl_files and not found:
-                raise FileError(idl_files[0], _IDL_PROBLEM)
             if not found:
                 advice = "Add one, or name another folder. If a project has no schemas yet, remove its key `schemas`"
                 raise FileError(path, f"it contains no schema file ({SUFFIXES}). {advice}")
         for entry in found:
             origin = str(entry.saved or entry.references)
             entries.setdefault((entry.subject, entry.content.body or entry.content.text, origin), entry)
+    for warning in dict.fromkeys(warning for entry in entries.values() for warning in entry.warnings):
+        warn(warning)
     return list(entries.values())
 
 
-def joined(entries: list[Entry], mapped: list[Entry]) -> list[Entry]:
-    """Adds the entries of a project's [subjects] to those of its folder. Raises FileError if two files differ."""
+def read_project(
+    folder: Path | None,
+    mapped: Iterable[Path],
+    warn: Callable[[str], None],
+    search: ProtoPath,
+    *,
+    is_strict: bool = True,
+) -> list[Entry]:
+    """Returns the schemas that a project registers: its `folder`, and the `mapped` files of its [subjects]."""
+    entries = read([folder], warn, search=search, is_strict=is_strict) if folder else []
+    done = {entry.path.resolve() for entry in entries if entry.is_mapped}
+    others = read([path for path in mapped if path.resolve() not in done], warn, search=search)
+    return _joined(entries, others) if others else entries
+
+
+def _part_of(project: list[Entry], path: Path, subject: str | None) -> list[Entry]:
+    """Returns the project's entries for a file or a folder, with those that they import."""
+    real = path.resolve()
+    own = [entry for entry in project if entry.path.resolve().is_relative_to(real)]
+    if subject is not None:
+        own = [entry._replace(subject=subject, is_mapped=False) for entry in own if not entry.saved][:1]
+    places = {(entry.path, entry.subject) for entry in own}
+    needed = {target for entry in own for target in _imported_subjects(entry)}
+    result = own if subject is not None else []
+    for entry in reversed(project):  # an import is before its importers
+        if entry.subject in needed or (subject is None and (entry.path, entry.subject) in places):
+            result.append(entry)
+            needed.update(_imported_subjects(entry))
+    return result[::-1]
+
+
+def _imported_subjects(entry: Entry) -> list[str]:
+    return [*entry.references.values(), *(reference.subject for reference in entry.content.references)]
+
+
+def _joined(entries: list[Entry], others: list[Entry]) -> list[Entry]:
+    """Returns one entry for each subject, after the cloned ones. Raises FileError if two files of a subject differ."""
     by_subject: dict[str, Entry] = {}
-    for entry in (each for each in (*entries, *mapped) if each.saved is None):
+    for entry in (each for each in (*entries, *others) if each.saved is None):
         if (first := by_subject.setdefault(entry.subject, entry)).content != entry.content:
             advice = "Rename or remove one of them, or change [subjects]"
             raise FileError(entry.path, f"{first.path} has the same subject, {entry.subject}. {advice}")
-    return [*(entry for entry in entries if entry.saved), *_in_reference_order(by_subject)]
+    return [*(entry for entry in (*entries, *others) if entry.saved), *_in_reference_order(by_subject)]
 
 
 def read_type(
@@ -135,19 +167,6 @@ def read_type(
     with blaming(path):
         (declared := declared._replace(texts=texts)).codec()
     return declared, paths
-
-
-def project_root(path: Path, search: ProtoPath) -> Path | None:
-    """Returns the folder of schemas with which a project registers `path`, unless one of them is a cloned folder."""
-    for root in search.roots:
-        if is_in(path, root) and not any(os.path.exists(folder / INDEX_NAME) for folder in (root, path)):
-            below = Path(os.path.relpath(path, root))
-            is_linked = any(
-                os.path.islink(root / step) and os.path.isdir(root / step) for step in (below, *below.parents)[:-1]
-            )
-            if not is_linked and not any(name.startswith(".") for name in below.parts):
-                return Path(os.path.abspath(root) if path.is_absolute() else os.path.relpath(root))
-    return None
 
 
 def _in_reference_order(entries: dict[str, Entry]) -> list[Entry]:
@@ -168,13 +187,13 @@ def _stem(name: str) -> str:
     return posixpath.splitext(posixpath.basename(name))[0]
 
 
-def _all_entries(folder: Folder, part: Path, search: ProtoPath, done: Collection[Path]) -> list[Entry]:
-    """Returns the schemas in `part`, which is the folder or a subfolder. `done` has real paths to leave out.
+def _all_entries(folder: Folder, search: ProtoPath, done: Collection[Path]) -> list[Entry]:
+    """Returns the schemas in the folder. `done` has real paths to leave out.
 
     Skips some files with a warning, unless a schema imports them. See _reason_to_skip().
     """
     indexed = _take_indexed(folder) if (folder.root / INDEX_NAME).exists() else []
-    names = [name for name, path in folder.paths.items() if is_in(path, part) and not (done and path.resolve() in done)]
+    names = [name for name, path in folder.paths.items() if not (done and path.resolve() in done)]
     reasons = {name: _reason_to_skip(folder, name) for name in names}
     used = folder.with_imports(name for name, reason in reasons.items() if reason is None)
     for name, reason in reasons.items():
@@ -192,22 +211,26 @@ def _all_entries(folder: Folder, part: Path, search: ProtoPath, done: Collection
     return indexed + added
 
 
-def _unread(folder: Folder, part: Path, given: Iterable[Path], search: ProtoPath) -> Iterator[tuple[Path, str, str]]:
-    """Yields each place in `part` that has schemas which are not read, with the reason and the advice."""
-    # An include folder around `part`, such as the repository, does not show that a link has only imports.
+def _unread(
+    folder: Folder, given: Iterable[Path], search: ProtoPath, done: Collection[Path]
+) -> Iterator[tuple[Path, str, str]]:
+    """Yields each place in the folder that has schemas which are not read, with the reason and the advice."""
+    for path in sorted(folder.idl_files):
+        yield path, _IDL_PROBLEM, f"{_IDL_ADVICE}, and move it out of {folder.root}"
+    # An include folder around the folder, such as the repository, does not show that a link has only imports.
     named = [
         *map(Path.resolve, given),
-        *(top for top in map(Path.resolve, search.folders) if not part.resolve().is_relative_to(top)),
+        *(top for top in map(Path.resolve, search.folders) if not folder.root.resolve().is_relative_to(top)),
     ]
     for link in folder.skipped_links:
-        if is_in(link, part) and any(not _is_reached(path, named) and _is_schema(path) for path in search.all_in(link)):
+        if any(not _is_reached(path, named) and _is_schema(path) for path in search.all_in(link)):
             advice = (
                 f"Replace it with a copy of {link.resolve()}, or give that folder to `pykbroker schemas` too. "
                 f"If it has only imports, {PROTO_PATH_ADVICE}"
             )
             yield link, "it is a link to a folder, whose schemas are not read", advice
     for name, path in folder.output.items():
-        if is_in(path, part) and name not in folder.schemas and _is_schema(path):
+        if name not in folder.schemas and path.resolve() not in done and _is_schema(path):
             include = f"give {path.parent} with --proto-path, or with proto_path in a project or a test"
             advice = f"Name only the folder of the sources. If you mean this file too, {include}"
             yield path, "it is build output or ignored by Git, so it may be out of date", advice
@@ -268,7 +291,8 @@ def _entries_of(folder: Folder, path: Path, subject: str | None, search: ProtoPa
     name = folder.add_given(path)
     if problem := folder.file(name).not_a_schema:
         raise FileError(path, problem)
-    return _entries(folder, folder.with_imports([name]), {} if subject is None else {name: subject}, search)
+    entries = _entries(folder, folder.with_imports([name]), {} if subject is None else {name: subject}, search)
+    return [entry._replace(lacks_folder=not search.subjects_of(path)) for entry in entries]
 
 
 def _texts_of(folder: Folder, path: Path) -> tuple[SchemaTexts, list[Path]]:
@@ -278,7 +302,8 @@ def _texts_of(folder: Folder, path: Path) -> tuple[SchemaTexts, list[Path]]:
         content = folder.file(name).content
         if content.references:
             raise FileError(folder.paths[name], "it is a REST body with references. Save it as a schema file")
-        folder.report_warnings(name)
+        for warning in folder.warnings_of(name):
+            folder.warn(warning)
         references = tuple(Reference(imported, target, 1) for imported, target in folder.targets[name].items())
         schemas.append(((name, 1), StoredSchema(content.type, content.text, references)))
     return SchemaTexts(tuple(schemas)), [folder.paths[name] for name in names]
@@ -289,7 +314,6 @@ def _entries(folder: Folder, names: Collection[str], chosen_subjects: dict[str, 
     references: dict[str, dict[str, str]] = defaultdict(dict)
     json_paths = folder.relative_paths([name for name in names if folder.file(name).type == JSON])
     for name in names:
-        folder.report_warnings(name)
         for imported, target in folder.targets[name].items():
             references[name][imported] = _subject_of_import(imported, folder.file(target), json_paths)
             own[target][references[name][imported]] = None
@@ -297,17 +321,17 @@ def _entries(folder: Folder, names: Collection[str], chosen_subjects: dict[str, 
     # Folders repeat names, as in v1/order.avsc and v2/order.avsc.
     stems = Counter((folder.file(name).type, _stem(name)) for name in names if not own[name])
     for name in names:
-        file, stem = folder.file(name), _stem(name)
+        file, stem, warnings = folder.file(name), _stem(name), folder.warnings_of(name)
         is_for_topic = stem.endswith(("-key", "-value"))
         mapped = [] if name in chosen_subjects else search.subjects_of(file.path)
         if file.type == JSON and references[name] and (mapped or is_for_topic or not own[name]):
-            _report_unresolved_ref(folder, name)
+            warnings += _unresolved_ref(folder, name)
         if mapped:
             own[name] |= dict.fromkeys(mapped)
         elif is_for_topic:
             own[name][chosen_subjects.get(name, stem)] = None
         elif not own[name] and stems[file.type, stem] > 1:
-            folder.warn(f"{file.path} gets its path as its subject, because another file is named {stem} too")
+            warnings.append(f"{file.path} gets its path as its subject, because another file is named {stem} too")
             own[name][name] = None
         elif not own[name]:
             own[name][chosen_subjects.get(name, stem)] = None
@@ -316,16 +340,16 @@ def _entries(folder: Folder, names: Collection[str], chosen_subjects: dict[str, 
                 subjects.check(chosen)
             if chosen in entries:
                 raise FileError(file.path, f"{entries[chosen].path} has the same subject, {chosen}. Rename one")
-            schema = folder.schemas[name]
-            entries[chosen] = Entry(file.path, chosen, file.content, schema, references[name], None, chosen in mapped)
+            entry = Entry(file.path, chosen, file.content, folder.schemas[name], references[name])
+            entries[chosen] = entry._replace(is_mapped=chosen in mapped, warnings=tuple(warnings))
     return _in_reference_order(entries)
 
 
-def _report_unresolved_ref(folder: Folder, name: str) -> None:
+def _unresolved_ref(folder: Folder, name: str) -> Iterator[str]:
     from pykbroker.workbench.schemas.json_schema.client import unresolved_ref
 
     if ref := unresolved_ref(cast("JsonSchema", folder.schemas[name])):
-        folder.warn(
+        yield (
             f"confluent-kafka for Python cannot resolve the $ref {ref[:200]!r} when it uses {folder.paths[name]}. "
             "Give that file and all its imports an $id that is one base URL followed by the file's path"
         )

@@ -180,8 +180,9 @@ class Folder:
         for parent, folders, names in os.walk(self.root, onerror=_raise):
             folders[:] = [name for name in folders if self._is_whole and not name.startswith(".")]
             self.skipped_links += [Path(parent, name) for name in folders if os.path.islink(os.path.join(parent, name))]
-            self.idl_files += [Path(parent, name) for name in names if name.lower().endswith(IDL_SUFFIX)]
-            for path in (Path(parent, name) for name in names if type_of_name(name) and not name.startswith(".")):
+            paths = [Path(parent, name) for name in names if not name.startswith(".")]
+            self.idl_files += [path for path in paths if path.suffix.lower() == IDL_SUFFIX]
+            for path in (path for path in paths if type_of_name(path.name)):
                 yield _composed(path.relative_to(self.root).as_posix()), path
 
     def _take_output(self) -> dict[str, Path]:
@@ -240,9 +241,8 @@ class Folder:
             add(name)
         return ordered
 
-    def report_warnings(self, name: str) -> None:
-        for warning in self._warnings.pop(name, ()):
-            self.warn(warning)
+    def warnings_of(self, name: str) -> list[str]:
+        return list(self._warnings[name])
 
     def _parse(self, name: str, importers: tuple[str, ...]) -> None:
         if name in self.schemas:

@@ -15,16 +15,14 @@ _SKIPPED_FOLDERS = ("node_modules", "__pycache__")
 class ProtoPath:
     """`folders` are the include folders of all formats. They are searched in their order.
 
-    `roots` are folders that a project registers as a whole. A part of such a folder gets the same imports.
     `subjects` has the subjects that a project gives to files, by their real paths.
 
     The result of a search holds as long as the `read` files are unchanged, and none of the `absent` paths exists.
     `read` also has the folders that were listed.
     """
 
-    def __init__(self, folders: Iterable[str | os.PathLike[str]] = (), roots: Iterable[Path] = ()) -> None:
+    def __init__(self, folders: Iterable[str | os.PathLike[str]] = ()) -> None:
         self.folders = [Path(folder) for folder in folders]
-        self.roots = list(roots)
         self.subjects: dict[Path, list[str]] = {}
         self.read: dict[Path, None] = {}
         self.absent: dict[Path, None] = {}

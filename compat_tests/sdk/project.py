@@ -16,6 +16,7 @@ from tests.support.waiting import eventually
 INSTALL_COMMAND = "uv tool install"  # a package's message about a missing or old program has it
 # Users' builds name the version of the Java and Node packages, so no release may change it.
 PACKAGE_VERSION = "0.5.0"
+ORDER_SCHEMA = '{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]}'
 TIMEOUT_SECONDS = 600
 _FILE = re.compile(r"// ([\w./-]+\.\w+)\n")
 _RELEASE_WITHOUT_KITS = "echo \"pykbroker: no command 'kits'\" >&2; exit 2"

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from compat_tests.franz_go.programs import SOURCE as FRANZ_GO
-from compat_tests.sdk.project import INSTALL_COMMAND, TIMEOUT_SECONDS, Project
+from compat_tests.sdk.project import INSTALL_COMMAND, ORDER_SCHEMA, TIMEOUT_SECONDS, Project
 from compat_tests.shake.shaking import all_but
 from pykbroker import __version__
 
@@ -100,6 +100,12 @@ def test_a_failed_test_prints_the_diagnoses(lifecycle: Project, left_over: dict[
     output = lifecycle.run("go", "test", "-run", "TestFails", expect=1, cwd=None, **left_over)
     assert re.search(r"lifecycle_test.go:\d+: pykbroker: .*ordres has 0 of 1 records", output)
     assert "fault fail(Produce, NOT_ENOUGH_REPLICAS)" in output
+
+
+def test_the_projects_schemas_encode_objects_but_neither_text_nor_bytes(lifecycle: Project) -> None:
+    lifecycle.write("pykbroker.toml", 'schemas = "schemas"\n[topics.orders]\n[topics.counts]\nvalue_type = "integer"')
+    lifecycle.write("schemas/orders-value.avsc", ORDER_SCHEMA)
+    assert "--- PASS: TestSchemasOfTheProject" in lifecycle.run("go", "test", "-v", "-run", "TestSchemasOfTheProject")
 
 
 def test_a_kit_starts_without_the_projects_records_or_from_a_snapshot(lifecycle: Project, snapshot: Path) -> None:

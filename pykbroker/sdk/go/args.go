@@ -38,7 +38,9 @@ func (a Args) field(name string, value any) (any, error) {
 	switch {
 	case name == "value" && a["schema"] != nil, name == "key" && a["key_schema"] != nil:
 		return schemaInput(value), nil
-	case name == "value", name == "key", name == "schema":
+	case name == "value", name == "key":
+		return recordPart(name, value)
+	case name == "schema":
 		return content(name, value)
 	case name == "headers":
 		return headers(name, value)
@@ -134,8 +136,32 @@ func inUnitOf(name string, duration time.Duration) (any, error) {
 	return duration.Milliseconds(), nil
 }
 
-// content returns the bytes of a key, value or header. It does not leave JSON to the broker, which would decode
-// {"base64": "..."} and remove the quotes of a string.
+// recordPart converts a key or value so that the broker can tell bytes, text and other values apart, because the
+// project's schemas and types encode only some of them.
+func recordPart(name string, value any) (any, error) {
+	converted, err := content(name, value)
+	data, _ := converted.(exactBytes)
+	_, isBytesOrText := asBytes(value)
+	_, isRaw := value.(json.RawMessage)
+	switch {
+	case data == nil || isRaw || reflect.ValueOf(value).Kind() == reflect.String && isBytesOrText:
+		return converted, err
+	case isBytesOrText:
+		return base64Object{data}, nil
+	case wouldBeMisread(data):
+		return data, nil
+	}
+	return json.RawMessage(data), nil
+}
+
+// wouldBeMisread returns whether the broker would take this JSON for text or for bytes.
+func wouldBeMisread(data []byte) bool {
+	var fields map[string]json.RawMessage
+	return data[0] == '"' || json.Unmarshal(data, &fields) == nil && len(fields) == 1 && fields["base64"] != nil
+}
+
+// content returns the bytes of a value. It does not leave JSON to the broker, which would decode {"base64": "..."}
+// and remove the quotes of a string.
 func content(_ string, value any) (any, error) {
 	if raw, ok := value.(json.RawMessage); ok {
 		return exactBytes(raw), nil

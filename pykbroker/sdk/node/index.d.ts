@@ -113,7 +113,10 @@ export interface Kit {
   createTopic(name?: string, options?: TopicOptions): Promise<string>;
   /** Returns the names of all topics except the internal ones. */
   topics(): Promise<string[]>;
-  /** Writes one record: bytes unchanged, a string as UTF-8, null as a tombstone, and any other value as JSON. */
+  /**
+   * Writes one record: bytes unchanged, a string as UTF-8, and null as a tombstone.
+   * Any other value is encoded with the project's schema for the topic, or else as JSON.
+   */
   produce(topic: string, value: unknown, options?: ProduceOptions): Promise<KafkaRecord>;
   /**
    * Returns the topic's records, or none if it does not exist.

@@ -1,4 +1,4 @@
-"""Chooses the encoders of a file's values and keys, for all front ends.
+"""Chooses the encoders of values and keys, for all front ends.
 
 A part is encoded with the schema that the user names, or else with the project's schema, or else with its type.
 """
@@ -6,6 +6,7 @@ A part is encoded with the schema that the user names, or else with the project'
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeAlias
 
 from pykbroker.text import words
+from pykbroker.workbench.schemas.base import DataError
 from pykbroker.workbench.serde.data_types import DataType, TopicTypes, WriteRules
 from pykbroker.workbench.serde.options import FrontEnd, ReadOptions
 
@@ -92,6 +93,27 @@ def encoders_for_records(
         if encoder and not encoder.codec:
             encoder.schema.require_message(encoder.message, f"`{option}` of a project's `records` or of an upload")
     return chosen
+
+
+def subject_for(value: object, named: str | None, declared: str | None) -> str | None:
+    """Returns the subject that encodes a key or value of the kit's produce(), if any.
+
+    The project's subject does not apply to text and bytes, because tests send bad records on purpose.
+    """
+    if named is not None:
+        return None if value is None else named
+    return None if isinstance(value, str | bytes | bytearray | memoryview | None) else declared
+
+
+def encode_given(encoder: "Encoder", value: object, role: str) -> bytes:
+    """Encodes a key or value of the kit's produce(). `role` is "key" or "value", for the message. Raises DataError."""
+    try:
+        return encoder.encode(value)
+    except DataError as error:
+        if not encoder.is_default:
+            raise
+        problem = words.ended(f"the {role} does not fit the project's schema {words.name(encoder.subject)}: {error}")
+        raise DataError(f"{problem} To write it without the schema, pass text or bytes") from None
 
 
 def _chosen(source: SchemaSource, rules: WriteRules, values: Choice, keys: Choice, front_end: FrontEnd) -> Encoders:

@@ -65,3 +65,27 @@ func TestProject(t *testing.T) {
 	named := pykbroker.Start(t, pykbroker.Project("other.toml"))
 	t.Log("topics:", found.Topics(t), ignored.Topics(t), named.Topics(t))
 }
+
+func TestSchemasOfTheProject(t *testing.T) {
+	type order struct {
+		ID int64 `json:"id"`
+	}
+	kafka := pykbroker.Start(t)
+	for _, example := range []struct {
+		topic  string
+		sent   any
+		stored string
+	}{
+		{"orders", order{1}, "\x00\x00\x00\x00\x01\x02"},
+		{"orders", map[string]int{"id": 1}, "\x00\x00\x00\x00\x01\x02"},
+		{"orders", `{"id":1}`, `{"id":1}`},
+		{"orders", []byte(`{"id":1}`), `{"id":1}`},
+		{"counts", 7, "\x00\x00\x00\x07"},
+		{"counts", "7", "\x00\x00\x00\x07"},
+		{"counts", []byte("7"), "7"},
+	} {
+		if got := string(kafka.Produce(t, example.topic, example.sent).Value); got != example.stored {
+			t.Errorf("%#v is stored as %q", example.sent, got)
+		}
+	}
+}

@@ -123,6 +123,19 @@ class KitTest {
     }
 
     @Nested
+    @Pykbroker(project = "encoded/pykbroker.toml")
+    class WithSchemas {
+        @Test
+        void encodesObjectsButNeitherTextNorBytes(Kit kafka) {
+            assertEquals(Map.of("id", 1L), kafka.produce("orders", Map.of("id", 1)).decoded());
+            String text = "{\"id\":1}";
+            assertEquals(text, kafka.produce("orders", text).value());
+            assertEquals(text, kafka.produce("orders", text.getBytes()).value());
+            assertThrows(PykbrokerException.class, () -> kafka.produce("orders", Map.of("id", "one")));
+        }
+    }
+
+    @Nested
     @Pykbroker(project = "shop/pykbroker.toml", projectRecords = false)
     class WithoutProjectRecords {
         @Test

@@ -15,6 +15,14 @@ const isRaw = (value) => typeof value === "string" || isBytes(value);
 /** Sends JSON as its text, because the API would take the user's `{ base64 }` for bytes. */
 const toField = (value) => (isMissing(value) || isRaw(value) ? value : stringify(value));
 
+const isBase64 = (json) => json.startsWith('{"base64":') && Object.keys(JSON.parse(json)).length === 1;
+
+/** Leaves a key or value as JSON, which the project's schema can encode, unless the API would take it for raw data. */
+function toContent(value) {
+  const field = toField(value);
+  return isMissing(field) || isRaw(value) || field.startsWith('"') || isBase64(field) ? field : value;
+}
+
 const fromField = (field) =>
   field === null || typeof field === "string" ? field : Buffer.from(field.base64, "base64");
 
@@ -38,13 +46,13 @@ function toTimestamp(timestamp) {
   throw new TypeError(`pykbroker: the timestamp must be a Date or whole milliseconds, not ${inspect(timestamp)}`);
 }
 
-/** Converts the arguments of produce. A value or key with a schema stays a structure, which the broker encodes. */
+/** Converts the arguments of produce. A schema that they name encodes any value or key. */
 function toProduced(args) {
   if (args.value === undefined) throw new TypeError("pykbroker: the value is undefined. For a tombstone, pass null");
   return {
     ...args,
-    value: isMissing(args.schema) ? toField(args.value) : args.value,
-    key: isMissing(args.key_schema) ? toField(args.key) : args.key,
+    value: isMissing(args.schema) ? toContent(args.value) : args.value,
+    key: isMissing(args.key_schema) ? toContent(args.key) : args.key,
     headers: toHeaders(args.headers),
     timestamp: toTimestamp(args.timestamp),
   };

@@ -162,6 +162,24 @@ test("a test's own records can replace those of the project", async (t) => {
   assert.deepEqual(await timesWith({ projectRecords: false }), [2000]);
 });
 
+test("the project's schemas encode objects, but neither text nor bytes", async (t) => {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), "project-"));
+  t.after(() => fs.rmSync(directory, { recursive: true }));
+  const order = { type: "record", name: "Order", fields: [{ name: "id", type: "long" }] };
+  fs.writeFileSync(path.join(directory, "a-value.avsc"), JSON.stringify(order));
+  fs.writeFileSync(path.join(directory, "a-key.avsc"), '"long"');
+  fs.writeFileSync(path.join(directory, "pykbroker.toml"), 'schemas = "."\n[topics.a]');
+  const kafka = await startKafka({ directory });
+  t.after(() => kafka.close());
+  const id = 2n ** 63n - 1n;
+  const record = await kafka.produce("a", { id }, { key: 7 });
+  assert.deepEqual([record.decoded, record.decodedKey], [{ id }, 7]);
+  for (const value of ['{"id":1}', Buffer.from('{"id":1}')]) {
+    assert.equal((await kafka.produce("a", value)).value, '{"id":1}');
+  }
+  await assert.rejects(kafka.produce("a", { id: "one" }), /does not fit the project's schema a-value/);
+});
+
 test("a mistake in the options is not blamed on the version", async () => {
   await assert.rejects(startKafka({ topic: "test" }), ({ message }) => /topic/.test(message) && !/old/.test(message));
 });

@@ -32,9 +32,10 @@ async def write_rules(cluster: Cluster, topic: str) -> WriteRules:
 
 
 @operation(public=False)
-async def typed_topics(cluster: Cluster) -> list[str]:
-    """Returns the topics that have a type. In a kit, they do not change after the start."""
-    return list(cluster.part(DeclaredTypes).topics)
+async def encoded_topics(cluster: Cluster) -> list[str]:
+    """Returns the topics that have a type or a schema in the project. In a kit, they do not change after the start."""
+    declared = cluster.part(DeclaredTypes)
+    return [*declared.topics, *(topic for topic, rules in declared.rules.items() if rules.schema or rules.key_schema)]
 
 
 @operation(public=False)
@@ -62,7 +63,7 @@ def encoded_as(declared: DataType | None, data: bytes | None, role: str) -> byte
     try:
         return declared.encode(data.sent, role)
     except DataError as misfit:
-        try:  # the packages for Go and Node send every value as its JSON text
+        try:  # the text may be JSON, such as Go's json.RawMessage
             parsed = parse_json(data)
         except DataError:
             raise misfit from None

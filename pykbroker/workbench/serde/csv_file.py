@@ -178,7 +178,7 @@ class _Table:
     def fields(self, row: Cells) -> dict[str, str]:
         cells, names, options = row.cells, self.names, self._options
         if row.problem:
-            raise ValueError(f"{row.fault}. {self._advice()}")
+            raise ValueError(f"{row.fault}. {layout_advice(self._delimiter, options, is_invalid=True)}")
         # Only the number of cells shows that given names belong to these columns.
         if options.has_given_names and (extent(cells) > len(names) or not self._has_full_row):
             problem = f"line {row.line} needs a cell for each of {', '.join(names):.200}, but has {len(cells)}"

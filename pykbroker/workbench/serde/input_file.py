@@ -222,15 +222,17 @@ class InputReader:
         options, types = self._options, values.columns.whole.types
         if not types or any(each.kind not in ("object", "null") for each in types):
             return f"use {options.setting('input', 'lines')} for plain values"
+        lines = f" and set {options.setting('input', 'lines')}" if self._form.default == "rows" else ""
         if values.encoder.is_default or values.encoder.codec:
-            return f"{self._raw_advice()} to write plain text"
-        return f"leave out {options.name('schema')} to write plain text"
+            return f"{self._raw_advice()}{lines} to write plain text"
+        return f"leave out {options.name('schema')}{lines} to write plain text"
 
     def _raw_advice(self) -> str:
         front_end = self._options.front_end
-        return (
-            f"use {front_end.setting('value_type', 'none') if front_end.has_line_options else front_end.option('raw')}"
-        )
+        if front_end.has_line_options:
+            return f"use {front_end.setting('value_type', 'none')}"
+        raw = front_end.option("raw")  # the page's form has no field of that name
+        return f"choose No schema ({raw})" if front_end.syntax == "form" else f"use {raw}"
 
     def _lines(self, file: File) -> Iterator[NewRecord]:
         def encoded(encoder: "ValueEncoder | None", data: bytes, place: str, number: int) -> bytes | None:

@@ -82,7 +82,7 @@ def find_layout(
     if (header := layout.table[0]).problem:
         rows = [row for each in [layout, *layouts] for row in each.titles + each.table if row.line == header.line]
         row = max((row for row in rows if row.problem), key=lambda row: len(row.cells))  # the likeliest delimiter
-        raise ValueError(f"{row.fault}. {layout_advice(row.delimiter, options)}")
+        raise ValueError(f"{row.fault}. {layout_advice(row.delimiter, options, is_invalid=True)}")
     if not (options.header_row or options.no_header):
         check_names(layout.table, options)
         if not layout.is_named:
@@ -187,14 +187,16 @@ def title_advice(options: ReadOptions) -> str:
     return f"To skip a title, set {name('header_row')} to the line of the first record, with {name('no_header')}"
 
 
-def layout_advice(delimiter: str, options: ReadOptions) -> str:
-    """Returns the options that may help if a row does not fit the layout."""
+def layout_advice(delimiter: str, options: ReadOptions, *, is_invalid: bool = False) -> str:
+    """Returns the options that may help if a row does not fit the layout. No names help if it `is_invalid` CSV."""
     name = options.name
     split = "It is read as one column" if delimiter == NO_DELIMITER else f"Cells are split at {_describe(delimiter)}"
     advice = f"{split}; correct the file, or set {name('delimiter')}"
+    if is_invalid:
+        return f"{advice} or {name('header_row')}"
     if options.has_given_names:
         return f"{advice} or {name('column_names')}. {title_advice(options)}"
-    return f"{advice} or {name('header_row')}. {no_header_advice(options)}"
+    return f"{advice} or {name('header_row')}. {no_header_advice(options)} and {name('column_names')}"
 
 
 def _given_names(fields: Collection[str], options: ReadOptions) -> list[str]:

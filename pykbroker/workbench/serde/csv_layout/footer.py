@@ -4,7 +4,7 @@ A row with several filled cells is always a record.
 """
 
 from collections.abc import Iterable, Iterator
-from itertools import takewhile
+from itertools import islice, takewhile
 
 from pykbroker.workbench.serde.csv_cells import Cells
 from pykbroker.workbench.serde.csv_layout.shape import extent, pattern
@@ -20,6 +20,9 @@ def without_footer(rows: Iterable[Cells], sample: list[Cells], width: int, optio
     above_gap = [*sample[:1], *takewhile(lambda row: not row.follows_blank, sample[1:])]
     usual = {pattern(cell) for row in above_gap for cell in row.cells[:1] if width == 1}
     short: list[Cells] = []  # these are records only if a full row follows
+    rows = iter(rows)
+    if options.no_header:  # no table ends above its first row
+        yield from islice(rows, 1)
     for row in rows:
         cells = row.cells
         is_apart = row.follows_blank and not is_double_spaced

@@ -40,7 +40,7 @@ def test_the_command_and_the_kit_restore_consume_json(cli, kit):
     kit.create_topic("wide", 9)
     kit.create_topic("narrow", 1)
     cli("load dump copy")
-    assert kit.load("dump", "wide") == 3
+    assert kit.load("dump", "wide", by_key=True) == 3
     assert contents(kit, "copy") == contents(kit, "t")
     keyed = [record for record in kit.records("wide") if record.key]
     assert [record.partition for record in keyed] == [MURMUR2.partition(record.key, 9) for record in keyed]

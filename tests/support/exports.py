@@ -197,13 +197,20 @@ def kafka_ui(records, library):
 
 
 def kafkactl(records, library):
-    def shown(datum):
+    def is_binary(data):
+        return data.decode(errors="ignore").encode() != data
+
+    def text(data):
         # kafkactl prints base64 only for bytes that are not valid UTF-8.
-        is_binary = datum and datum.kind not in SCHEMAS and datum.data.decode(errors="ignore").encode() != datum.data
-        return b64encode(datum.data).decode() if is_binary else _text(datum, library)
+        return (b64encode(data) if is_binary(data) else data).decode()
+
+    def shown(datum):
+        is_base64 = datum and datum.kind not in SCHEMAS and is_binary(datum.data)
+        return text(datum.data) if is_base64 else _text(datum, library)
 
     return [
-        {"Partition": record.partition, "Offset": offset, "Headers": _header_texts(record)}
+        {"Partition": record.partition, "Offset": offset}
+        | {"Headers": {name: text(data) for name, data in record.headers}}
         | ({"Key": shown(record.key)} if record.key else {})
         | {"Value": shown(record.value), "Timestamp": _iso(1000 * record.timestamp)}
         for offset, record in enumerate(records)

@@ -27,7 +27,7 @@ def test_the_kit_saves_the_file_that_it_has_loaded(kafka, tmp_path):
     assert (tmp_path / "again").read_text() == GOLDEN.read_text()
 
 
-def test_the_kit_logs_rewritten_ids_and_missing_schemas(kafka, tmp_path, caplog):
+def test_the_kit_logs_rewritten_ids_and_rejects_missing_schemas(kafka, tmp_path, caplog):
     kafka.register_schema("people-value", PERSON)
     kafka.load(GOLDEN)
     kafka.copy("orders", "copy")
@@ -36,11 +36,10 @@ def test_the_kit_logs_rewritten_ids_and_missing_schemas(kafka, tmp_path, caplog)
     assert "not in the file" not in caplog.text
     lines = saved_topic.head_line("old", 1, {}), saved_topic.record_line(FIRST), saved_topic.END_LINE
     (tmp_path / "old").write_text("".join(lines))
-    with pytest.raises(ValueError, match="belongs to people-value"):
+    with pytest.raises(ValueError, match="may mean another schema"):
         kafka.load(tmp_path / "old")
-    kafka.load(tmp_path / "old", "people")
+    kafka.load(tmp_path / "old", "people", no_schemas=True)
     assert kafka.records("people")[0].value == FIRST.value
-    assert "not in the file" in caplog.text
 
 
 def test_records_keep_their_meaning_through_a_pipe(kafka, capfd):

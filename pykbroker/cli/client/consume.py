@@ -14,7 +14,7 @@ import json
 import sys
 from argparse import Namespace
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing
 from functools import lru_cache, partial
 from itertools import islice
 from json.encoder import encode_basestring as quoted
@@ -24,6 +24,7 @@ from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.records import bounds
+from pykbroker.cli.client.records.origin import OriginFields
 from pykbroker.cli.client.records.window import Window
 from pykbroker.cli.client.screen import UsageError, remark
 from pykbroker.cli.client.template import Column, Template
@@ -34,6 +35,7 @@ from pykbroker.text import words
 from pykbroker.text.advice import command
 from pykbroker.text.escaping import escape_json
 from pykbroker.workbench.client.offsets import END, list_offsets
+from pykbroker.workbench.serde.framing import FRAME_BYTES
 from pykbroker.workbench.serde.json_bytes import bytes_text, headers_text
 from pykbroker.workbench.serde.position import Position
 from pykbroker.workbench.serde.record import Record
@@ -105,12 +107,12 @@ def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None", peek: 
     if until and until.kind == "time" and not commits:
         window = Window(position.number if position.kind == "time" else None, until.number)
     reset = "latest" if options.group and position.kind == "end" else "earliest"
-    with closing(Reader(kafka, stops if options.exit else None, isolation, reset)) as reader:
+    with closing(Reader(kafka, stops if options.exit else None, isolation, reset)) as reader, ExitStack() as stack:
+        origin = stack.enter_context(closing(OriginFields(kafka, options))) if options.json else None
+        reader.on_new_topic = partial(_forget_cluster, decoder, origin)
         reader.takes_new_partitions = not (options.partition or options.exit)
-        if decoder:
-            reader.on_new_topic = decoder.forget_schemas
-            if not window and options.key is None:  # a window needs every timestamp, and -k may decode every key
-                reader.use_prefilters(decoder.prefilters(options.topic))
+        if decoder and not window and options.key is None:  # a window needs every timestamp, and -k may decode all keys
+            reader.use_prefilters(decoder.prefilters(options.topic))
         total = 0
         if commits:
             reader.subscribe(options.group, partitions)
@@ -123,7 +125,8 @@ def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None", peek: 
             remark(f"Reading {words.names(options.topic)} {how}. Ctrl-C ends it.")
         has_bar = bool(total and options.exit and goes_to_file())
         with Progress(total, sys.stderr, "records", is_wanted=has_bar) as bar:
-            count = _print_all(reader, options, bar, decoder, window)
+            shown = _format(options, decoder if options.decode else None, origin)
+            count = _print_all(reader, options, bar, decoder, window, shown)
     if window and window.too_old and not (options.count or options.where or options.key is not None):
         remark(f"The output has {words.count(window.too_old, 'record')} from before -o, because newer ones came first.")
     has_key = options.key is not None
@@ -133,10 +136,17 @@ def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None", peek: 
         remark(f"No records{which} there. {look} shows the offsets.")
 
 
+def _forget_cluster(decoder: "Decoder | None", origin: OriginFields | None) -> None:
+    if decoder:
+        decoder.forget_schemas()
+    if origin:
+        origin.refresh()
+
+
 def _print_all(
-    reader: Reader, options: Namespace, bar: Progress, decoder: "Decoder | None", window: Window | None
+    reader: Reader, options: Namespace, bar: Progress, decoder: "Decoder | None", window: Window | None, shown: Column
 ) -> int:
-    shown, count, most = _format(options, decoder if options.decode else None), 0, options.count or sys.maxsize
+    count, most = 0, options.count or sys.maxsize
     has_key = partial(_has_key, options.keys, TypedKey(options.key or b"") if options.decode else options.key, decoder)
     is_redirected = not (options.json or sys.stdout.isatty())
     hides_tombstones = is_redirected and (not options.format or options.format.hides_tombstones)
@@ -178,16 +188,16 @@ def _has_key(
     return decoded is not None and key.is_decoded_as(decoded[0].encode())
 
 
-def _format(options: Namespace, decoder: "Decoder | None") -> Column:
-    if options.json:
-        return partial(_as_json, decoder)
+def _format(options: Namespace, decoder: "Decoder | None", origin: OriginFields | None) -> Column:
+    if origin:
+        return partial(_as_json, decoder, origin)
     template: Template = options.format or Template(r"%v\n")
     if decoder:
         template.show_with(decoder.readable)
     return template.for_terminal if sys.stdout.isatty() else template.raw
 
 
-def _as_json(decoder: "Decoder | None", records: list[Record]) -> Iterator[bytes]:
+def _as_json(decoder: "Decoder | None", origin: OriginFields, records: list[Record]) -> Iterator[bytes]:
     """Yields lines of JSON. A decoded key or value is JSON data, and key_schema or value_schema has its id."""
     for record in records:
         topic, partition, offset, key, value, headers, timestamp = record
@@ -197,12 +207,19 @@ def _as_json(decoder: "Decoder | None", records: list[Record]) -> Iterator[bytes
             key_text, schemas = decoded[0], _schema_member("key", decoded[1])
         if decoder and (decoded := decoder.decoded(record, False)):
             value_text, schemas = decoded[0], schemas + _schema_member("value", decoded[1])
+        header_text, end = headers_text(headers), origin.plain_end
+        key_start = key[:FRAME_BYTES] if key and not key[0] else None
+        value_start = value[:FRAME_BYTES] if value and not value[0] else None
+        if headers and "_schema_id" in header_text:
+            end = origin.end(topic, key, value, headers)
+        elif key_start or value_start:
+            end = origin.cached_end(topic, key_start, value_start)
         line = (
             f'{{"topic": {quoted(topic)}, "partition": {partition}, "offset": {offset}, "timestamp": {timestamp}, '
             f'"key": {key_text or bytes_text(key)}, "value": {value_text or bytes_text(value)}, '
-            f'"headers": {headers_text(headers)}{schemas}}}'
+            f'"headers": {header_text}{schemas}'
         )
-        yield escape_json(line).encode() + b"\n"
+        yield escape_json(line).encode() + end
 
 
 @lru_cache

@@ -103,6 +103,9 @@ class RemoteTopic(ABC):
         except ClientError, Failure:  # the user may only write, and then nothing proves the record's origin
             return False
 
+    def cluster_id(self) -> str | None:
+        return self._kafka.metadata([]).cluster_id
+
     def _read(self, topic: str, starts: Mapping[int, int], ends: Mapping[int, int]) -> Iterator[Iterable[Record]]:
         from pykbroker.cli.client.reader import Reader  # an empty topic does not need it
 

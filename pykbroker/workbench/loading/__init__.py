@@ -9,8 +9,8 @@ expiry       rejects a load whose records retention would soon delete
 keys         finds the partitioner that some keys show
 target_keys  learns where the topic already has its keys
 key_order    merges the records of a key that the file has in several partitions
-placement    chooses the partitions, and reports keys that end up in two
-foreign_ids  rejects schema ids that mean other schemas in the target's registry
+placement    chooses the partitions, and rejects a load if a key's partition is in doubt
+foreign_ids  rejects records that may mean something else with the target's registry
 dead_letters guesses the topic and partition that a dead letter came from
 load         gives each record its partition, schema ids and timestamp, and reports what may surprise the user
 

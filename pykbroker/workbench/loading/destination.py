@@ -55,6 +55,9 @@ class Lookups(Protocol):
     def holds(self, topic: str, record: NewRecord) -> bool:
         """Returns whether `topic` has a record with this partition, timestamp, key and value."""
 
+    def cluster_id(self) -> str | None:
+        """Returns the cluster's id, or None if the load must work in any cluster."""
+
 
 class Destination(Lookups, Protocol):
     """One topic of a cluster, which may be missing. All methods block, and only the last three change anything."""

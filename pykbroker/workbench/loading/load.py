@@ -40,7 +40,9 @@ class Load:
         self._warn_of_harm = warn_of_harm or warn
         self._saved, self._topic, self._options, self._front_end, self._warn = saved, topic, options, front_end, warn
         self._schemas = () if options.no_schemas else saved.schemas
-        self._foreign_ids = None if options.no_schemas else ForeignIds(saved, topic, front_end, rules)
+        # The ids of records that are written by hand are meant for this registry.
+        is_trusted = options.no_schemas or saved.is_handwritten
+        self._foreign_ids = None if is_trusted else ForeignIds(saved, topic, front_end)
         self._rewriter: Rewriter | None = None
         self._is_read = self._has_timestamps = False
         if partitions is None and not saved.has_settings:
@@ -66,14 +68,16 @@ class Load:
         return self._placement.file.passing(self._foreign_ids.passing(records) if self._foreign_ids else records)
 
     def check(self, lookups: Lookups) -> None:
-        """Raises ValueError if a key would be in a wrong partition, or a record misread. Changes nothing."""
+        """Raises ValueError if a key may get a wrong partition, or a record be misread. Changes nothing."""
         if not self._is_read:
             deque(self._passing(self._saved.records), maxlen=0)
         if self._foreign_ids:
             self._foreign_ids.check(lookups)
         has_key_schemas = any(KEY in schema.used_by for schema in self._schemas)
         new_key = self._new_key(self._restored(lookups, is_forecast=True)) if has_key_schemas else None
-        self._placement.check(lookups.read_keys, new_key)
+        cluster_id = self._saved.origin.cluster_id if self._saved.name == self._topic else None
+        is_source = cluster_id is not None and cluster_id == lookups.cluster_id()
+        self._placement.check(lookups.read_keys, new_key, is_source=is_source)
 
     def register(self, lookups: Lookups) -> None:
         """Registers the file's schemas. Raises ValueError if consumers would misread the records."""
@@ -81,8 +85,8 @@ class Load:
             restored = self._restored(lookups, is_forecast=False)
             if (rewriter := Rewriter(self._schemas, restored)).changes_ids:
                 self._rewriter = rewriter
-            if self._new_key(restored):  # a registry may ignore the id that it was given
-                self._placement.hash_keys()
+            if new_key := self._new_key(restored):  # a registry may ignore the id that it was given
+                self._placement.hash_keys(new_key)
 
     def _restored(self, lookups: Lookups, *, is_forecast: bool) -> dict[Place, SavedSchema]:
         """Registers the schemas, or only predicts their ids. Returns what each becomes."""
@@ -126,8 +130,9 @@ class Load:
         topic, option = words.name(self._topic), self._front_end.option
         if self._rewriter:
             self._rewriter.report(self._warn, self._warn_of_harm)
-        if self._foreign_ids and self._foreign_ids.warning:
-            self._warn_of_harm(self._foreign_ids.warning)
+        if self._foreign_ids and (missing := self._foreign_ids.missing):
+            problem = f"the records seem to have schema ids ({words.names(missing)}) whose schemas are not in the file"
+            self._warn_of_harm(f"{problem}. `pykbroker save` and `pykbroker clone` copy them, if you give --registry")
         for warning in self._placement.warnings():
             self._warn_of_harm(warning)
         if self._has_timestamps and not limits.keeps_timestamps:

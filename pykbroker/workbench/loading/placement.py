@@ -1,4 +1,4 @@
-"""Chooses the partitions of a load's records, and rejects a load that would put a key into two. Sans-I/O."""
+"""Chooses the partitions of a load's records, and rejects a load that may put a key into two. Sans-I/O."""
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property
@@ -19,6 +19,7 @@ _MAX_CACHED_KEYS: Final = 100_000
 _HARM: Final = "which breaks their order and compaction"
 
 Hashes = tuple[Partitioner, ...]
+NewKey = Callable[[bytes], bytes] | None
 
 
 def fitting_hashes(named: Partitioner | None, of_target: Hashes, of_file: Hashes) -> Hashes:
@@ -32,10 +33,11 @@ def fitting_hashes(named: Partitioner | None, of_target: Hashes, of_file: Hashes
 
 
 class _Conflict(NamedTuple):
-    """`key` is the first key of the file that shows the problem, if a single one does."""
+    """`key` is the first key of the file that shows the problem, if a single one does. `advice` replaces the usual."""
 
     problem: str
     key: bytes | None = None
+    advice: str = ""
 
 
 class Placement:
@@ -65,20 +67,22 @@ class Placement:
         # Records without a key keep their numbers even if the keys are hashed again.
         self._keeps_keyless = self._keeps_keys = not self._is_by_key and saved.fits(self.partitions)
         if saved.encoded.former_key_id is not None:  # the keys were encoded again, perhaps with another schema id
-            self.hash_keys()
+            self._keeps_keys = False
         self.file = FileKeys(self._inner_key, saved.encoded.former_key_id)
         self._target = TargetKeys(self.partitions)
         self._chosen: dict[bytes, int] = {}
         self._merged = 0  # the number of keys whose records came from several partitions
-        self._has_hashed = self._has_guessed = False
         self._harm = ""  # a conflict that the user has no option to avoid
 
     # Before writing
 
-    def check(self, read_keys: Callable[[TargetKeys], None], new_key: Callable[[bytes], bytes] | None = None) -> None:
+    def check(
+        self, read_keys: Callable[[TargetKeys], None], new_key: NewKey = None, *, is_source: bool = False
+    ) -> None:
         """Decides the partition count and how keys are placed. Raises ValueError.
 
         `new_key` gives a key the schema id with which it will be written, if that changes any key.
+        `is_source` says that the file is a dump of this very topic.
         """
         saved = self._saved
         if self._is_new and self._dump_counts:
@@ -87,29 +91,32 @@ class Placement:
         if saved.is_handwritten and not (self._is_by_key or saved.fits(self.partitions)):
             raise ValueError(self._missing_partition())
         if new_key:
-            self.hash_keys()
+            self._keeps_keys = False
         has_choice = self.partitions > 1 and bool(self.file.places)
-        may_hash = not self._keeps_keys or saved.is_handwritten or bool(self._dump_counts and not self._file_matching)
+        may_hash = not self._keeps_keys or saved.is_handwritten
         self._target = TargetKeys(self.partitions, self._inner_key, is_thorough=may_hash)
         if has_choice and not self._is_new:
             read_keys(self._target)
-        if self._keeps_keys and self._has_other_count():
-            self._keeps_keys = False
-            self._warn(f"the dump's keys fit another partition count than {self.partitions}, so they are placed again")
-        elif not (self._is_by_key or self._keeps_keyless):
+        if has_choice:
+            self._reject(self._conflict(new_key) or self._doubt(new_key, is_source=is_source))
+        if not (self._is_by_key or self._keeps_keyless):
             file = "the dump needs" if saved.is_dump else "the saved topic has"
             self._warn(f"{file} {words.count(saved.partitions, 'partition')}, so its records are partitioned again")
-        if has_choice and (conflict := self._conflict(new_key)):
-            problem = f"{conflict.problem}, {_HARM}"
-            if self._front_end.has_options:
-                first = (own for own in saved.records if conflict.key is not None and self._key(own) == conflict.key)
-                message = f"{problem}. No record was written; {self._advice()}"
-                raise ValueError(next(first, NewRecord()).explain(message))
-            self._harm = problem
 
-    def hash_keys(self) -> None:
-        """Places all keys by their hashes, because their bytes change."""
-        self._keeps_keys = False
+    def hash_keys(self, new_key: NewKey) -> None:
+        """Places all keys by their hashes, because their bytes change after check(). Raises ValueError."""
+        if self._keeps_keys:
+            self._keeps_keys = False
+            self._reject(self._unknown_hash(new_key))
+
+    def _reject(self, conflict: _Conflict | None) -> None:
+        if conflict and self._front_end.has_options:
+            key = conflict.key
+            first = (own for own in self._saved.records if key is not None and self._key(own) == key)
+            message = f"{conflict.problem}, {_HARM}. No record was written; {conflict.advice or self._advice()}"
+            raise ValueError(next(first, NewRecord()).explain(message))
+        if conflict:
+            self._harm = f"{conflict.problem}, {_HARM}"
 
     def _key(self, record: NewRecord) -> bytes | None:
         return self._inner_key(record.key) if self._inner_key and record.key else record.key
@@ -132,17 +139,12 @@ class Placement:
         """Returns the hashes under which the file's numbers are right for the target."""
         return self.file.matching(self.partitions)
 
-    def _has_other_count(self) -> bool:
-        """Returns whether a dump seems to come from a topic with another partition count than the target has."""
-        if all(count == self.partitions for count in self._dump_counts.values()):
-            return False
-        allowed = (self._named,) if self._named else self._target.matching or PARTITIONERS
-        return not any(own in allowed for own in self._file_matching)
-
-    def _conflict(self, new_key: Callable[[bytes], bytes] | None) -> _Conflict | None:
+    def _conflict(self, new_key: NewKey) -> _Conflict | None:
         """Finds a key that would be split from the target's records, or from those that its producers will write."""
         target, named, shown = self._target, self._named, self._target.shown
-        if target.places and (self._keeps_keys or named) and (strays := self._strays(new_key)):
+        # If no hash explains the target, its keys stay where they are, and the option is for the others.
+        must_agree = self._keeps_keys or (target.likeliest() if self._option else named)
+        if target.places and must_agree and (strays := self._strays(new_key)):
             return _Conflict(f"{self._topic} already has {len(strays):,} of the keys in another partition", strays[0])
         if named and shown and named is not shown and (not self._keeps_keys or None in self.file.places.values()):
             return _Conflict(f"the keys of {self._topic} show {shown.name}, but the load would use {named.name}")
@@ -153,10 +155,57 @@ class Placement:
             return _Conflict(f"the declared partitioner {named.name} {elsewhere}", key)
         if shown and shown is not named and (key := self._misplaced(shown, self.file.sample)):
             return _Conflict(f"the keys of {self._topic} show {shown.name}, and that hash {elsewhere}", key)
-        of_file = () if self._saved.is_handwritten or named else self._file_matching
-        if of_file and target.matching and not any(own in of_file for own in target.matching):
-            return _Conflict(f"the keys of {self._topic} fit {target.matching[0].name}, but those of the file do not")
         return None
+
+    def _doubt(self, new_key: NewKey, *, is_source: bool) -> _Conflict | None:
+        """Finds a key that the target lacks, and whose partition nothing proves."""
+        if not self._keeps_keys:
+            return self._unknown_hash(new_key)
+        if is_source or self._saved.is_handwritten or not any(self._new_keys(None)):
+            return None
+        target, of_file = self._target, self._file_matching
+        if of_file and not self._named and target.matching and not any(own in of_file for own in target.matching):
+            return _Conflict(f"the keys of {self._topic} fit {target.matching[0].name}, but those of the file do not")
+        if of_file or not self._dump_counts:
+            return None
+        count = words.count(min(self._dump_counts.values()), "partition")
+        return _Conflict(
+            f"the dump's keys suggest a topic with {count}, but {self._topic} has {self.partitions}, so its producers "
+            "may send them to other partitions than the dump has",
+            advice=f"{self._by_key('chooses each partition by the key')}. To keep the numbers, load the dump into a "
+            f"topic with {count}, or copy the topic with `pykbroker save`",
+        )
+
+    def _unknown_hash(self, new_key: NewKey) -> _Conflict | None:
+        """Finds a key that the target lacks, and for which no hash is named or evident."""
+        saved, hashes, count = self._saved, self._hashes, self.partitions
+        has_default = saved.is_handwritten or saved.partitions == 1  # such a file cannot show any hash
+        if count == 1 or self._named or self._target.shown or (has_default and (MURMUR2 in hashes or len(hashes) == 1)):
+            return None
+        keys = self._new_keys(new_key)
+        if len(hashes) > 1:
+            keys = (key for key in keys if len({own.partition(key, count) for own in hashes}) > 1)
+        elif hashes and self._is_evident(hashes[0]):
+            return None
+        if not any(keys):
+            return None
+        return _Conflict(
+            f"neither {self._topic} nor the file shows which hash the producers use, so they may send the keys to "
+            "other partitions than the load",
+            advice=f"set {self._front_end.name('partitioner')} to {' or '.join(BY_NAME)}",
+        )
+
+    def _is_evident(self, only: Partitioner) -> bool:
+        """Returns whether the only hash that fits is unlikely to do so by chance."""
+        if not self._target.matching:
+            return only in self._target.likeliest()
+        is_likely = only is MURMUR2 or is_convincing(len(self.file.sample), self._saved.partitions)
+        return is_likely and only in self._file_hashes
+
+    def _new_keys(self, new_key: NewKey) -> Iterator[bytes]:
+        """Yields the keys that the target lacks, as they will be written."""
+        keys = (new_key(key) if new_key else key for key, _ in self._all_keys())
+        return (key for key in keys if key not in self._target.places)
 
     def _all_keys(self) -> Iterable[tuple[bytes, int | None]]:
         """Returns each key of the file at least once, with its partition."""
@@ -164,7 +213,7 @@ class Placement:
             return self.file.places.items()
         return ((key, own.partition) for own in self._saved.records if (key := self._key(own)) is not None)
 
-    def _strays(self, new_key: Callable[[bytes], bytes] | None) -> list[bytes]:
+    def _strays(self, new_key: NewKey) -> list[bytes]:
         """Returns the keys of the file that the target has, but in none of the partitions that they would get."""
         target, strays = self._target, dict[bytes, None]()
         for saved_key, partition in self._all_keys():
@@ -194,7 +243,7 @@ class Placement:
         target, named, front_end = self._target, self._named, self._front_end
         places = (pair for pair in target.places.items() if pair[0] in self.file.places)
         if not named:
-            return f"{front_end.option('by_key')} follows the topic's records"
+            return self._by_key("follows the topic's records")
         if named in target.matching or (
             self._keeps_keys
             and not target.shown
@@ -207,6 +256,11 @@ class Placement:
         if self._declared:
             return f"empty the topic first, and use {front_end.option('by_key')}"
         return f"{front_end.option('by_key')} without {front_end.name('partitioner')} follows the topic's records"
+
+    def _by_key(self, effect: str) -> str:
+        """Returns the advice to load by key, with the hash if that load would ask for it."""
+        unknown = self._unknown_hash(None)
+        return f"{self._front_end.option('by_key')} {effect}{f', if you also {unknown.advice}' if unknown else ''}"
 
     def likely(self, record: NewRecord) -> int | None:
         """Returns the partition that the record will probably get, or None if it may get any. Works before check()."""
@@ -251,18 +305,12 @@ class Placement:
         return partition
 
     def _hashed(self, key: bytes) -> int:
-        """Returns the key's partition in the target, else that of all fitting hashes, else that of Java's."""
+        """Returns the key's partition in the target, else that of a fitting hash. Java's is the default."""
         target, hashes = self._target, self._hashes
         if key in target.places and key not in target.split:
             return target.places[key]
-        self._has_hashed |= key not in target.places
-        if len(hashes) == 1:
-            return target.partition_of(key, hashes[0].partition(key, self.partitions))
-        is_settled = self._has_guessed and MURMUR2 in hashes  # the other hashes can no longer change the result
-        if not is_settled and len(numbers := {own.partition(key, self.partitions) for own in hashes}) == 1:
-            return target.partition_of(key, numbers.pop())
-        self._has_guessed |= key not in target.places
-        return target.partition_of(key, MURMUR2.partition(key, self.partitions))
+        used = hashes[0] if hashes and MURMUR2 not in hashes else MURMUR2
+        return target.partition_of(key, used.partition(key, self.partitions))
 
     @cached_property
     def _hashes(self) -> Hashes:
@@ -291,43 +339,5 @@ class Placement:
             yield f"{problem}, and the records keep them; {by_key} puts each key into one partition"
         if self._harm:
             yield self._harm
-        elif self._keeps_keys and self._is_unconfirmed_dump():
-            yield (
-                f"the records keep their partition numbers, but producers may send the same keys to others of the "
-                f"{self.partitions} partitions of {self._topic}, {_HARM}; {by_key} chooses each partition by the key. "
-                "Delete these records before you load them again"
-            )
         if self._target.problem:
             yield f"cannot check in which partitions {self._topic} already has the keys: {self._target.problem}"
-        if self._has_hashed and self.partitions > 1 and not self._named and (doubt := self._doubt()):
-            used = MURMUR2 if self._has_guessed else self._hashes[0]
-            keys = "new keys" if self._target.places else "the keys"
-            advice = f"To choose, set {self._front_end.name('partitioner')} to {' or '.join(BY_NAME)}"
-            yield f"{doubt}, so {keys} are placed by {used.name}. {advice}"
-
-    def _is_unconfirmed_dump(self) -> bool:
-        """Returns whether a dump keeps numbers that neither a hash nor its partition count confirms."""
-        saved = self._saved
-        # A topic's own dump does not show its empty partitions, so a lower count proves nothing.
-        is_other = saved.partitions != self.partitions and words.name(saved.name) != self._topic
-        if self._is_new or saved.is_handwritten or not is_other:
-            return False
-        matching = self._file_matching
-        is_proven = self._named or self._target.shown or is_convincing(len(self.file.sample), self.partitions)
-        return not matching or not (is_proven or matching == PARTITIONERS)
-
-    def _doubt(self) -> str | None:
-        """Returns why the topic's producers may use another hash than this load."""
-        target, hashes = self._target, self._hashes
-        if not target.matching:
-            return f"no known partitioner explains all keys of {self._topic}"
-        if not hashes:
-            return "no known partitioner explains the keys of the file"
-        if self._has_guessed:
-            return f"neither {self._topic} nor the file shows which partitioner the producers use"
-        if target.shown or len(hashes) > 1:
-            return None
-        is_in_file = hashes[0] in self._file_hashes
-        if is_in_file and (hashes[0] is MURMUR2 or is_convincing(len(self.file.sample), self._saved.partitions)):
-            return None
-        return "only a few keys show which partitioner the producers use"

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TextIO, TypeAlias
 
 from pykbroker.workbench.serde import damage
+from pykbroker.workbench.serde.dumps.origin import Encoded, Origin
 from pykbroker.workbench.serde.json_bytes import bytes_from_json, bytes_text, bytes_to_json, headers_text
 from pykbroker.workbench.serde.json_file import json_problem, up_to_text
 from pykbroker.workbench.serde.options import COMMAND, ReadOptions
@@ -35,16 +36,6 @@ _OTHER_FORMAT = f"it starts neither with the format {FORMAT!r}, nor with a recor
 _MAX_STEM = 50  # characters; the name of the temporary file must fit into 255 bytes
 
 
-class Encoded(NamedTuple):
-    """The result of encoding records with the project's schemas. `ids` has the schema ids that were written.
-
-    `former_key_id` is the other id that the encoded keys had in their source, or 0 if the file does not say.
-    """
-
-    ids: tuple[int, ...] = ()
-    former_key_id: int | None = None
-
-
 class SavedTopic(NamedTuple):
     name: str
     partitions: int
@@ -56,6 +47,7 @@ class SavedTopic(NamedTuple):
     loss: str = ""  # why the file lacks some of its source's records
     is_handwritten: bool = False  # if so, it also counts as a dump
     encoded: Encoded = Encoded()
+    origin: Origin = Origin()
 
     def fits(self, partitions: int) -> bool:
         """Returns whether the records can keep their partitions in a topic with that many."""
@@ -212,8 +204,7 @@ def stream_file(
             if dump.loss and not may_be_partial:
                 raise ValueError(f"the dump is incomplete: {dump.loss}")
             topic = SavedTopic(dump.topic, dump.partitions, {}, dump.records, is_dump=True, loss=dump.loss)
-            topic = topic._replace(encoded=Encoded(dump.encoded_ids, dump.former_key_id))
-            return topic, iter(dump.records)
+            return topic._replace(encoded=dump.encoded, origin=dump.origin), iter(dump.records)
         if problem := recognition.csv_problem(head, front_end.loader):
             raise ValueError(problem)
         # A saved topic whose fields were sorted names its format later in the line.

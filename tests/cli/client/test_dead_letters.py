@@ -83,10 +83,10 @@ def test_a_replay_drops_headers_and_prints_only_its_result(kit, cli, tmp_path):
     [_, copy] = kit.records("orders")
     assert (copy.partition, copy.value, copy.headers) == (2, value, [HEADERS[0], HEADERS[-1]])
 
-    # The same ids may mean other schemas in a dump of another cluster.
+    # The GUID confirms the id of a record that this cluster does not have.
     dump.write_text(json.dumps(json.loads(text) | {"timestamp": 5}), encoding="utf-8")
     notices = cli("load dump orders --by-key --now --drop-headers trace --drop-headers 'dlt-*'").err
-    assert "schema ids (1)" in notices
+    assert "schema" not in notices
     assert "no header matches dlt-* of" in notices.replace("'", "")
     assert kit.records("orders")[-1].headers == HEADERS[1:-1]
 
@@ -98,16 +98,3 @@ def test_a_filter_compares_the_number_that_is_shown(kit, cli):
         kit.produce("late.DLT", b"v", headers=[("retry_topic-original-timestamp", time.to_bytes(6))])
     output = cli("consume late.DLT -e -f %o --where '$headers.retry_topic-original-timestamp > 1700000000000'")
     assert (output.out, output.err) == ("1", "")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("topic", "foreign"), [("unknown-id", b"\0\0\0\0\x63\2a"), ("other-schema", b"\0\0\0\0\1\2a\2")]
-)
-def test_the_copy_of_a_foreign_dump_does_not_make_its_ids_local(kit, cli, tmp_path, topic, foreign):
-    kit.register_schema("orders-value", '"string"')
-    kit.create_topic(topic)
-    for value in b"\0\0\0\0\1\2a" if topic == "unknown-id" else foreign, foreign:
-        kit.produce(topic, value)
-    (tmp_path / "dump").write_text(cli(f"consume {topic} -e --json").out, encoding="utf-8")
-    assert "seem to have schema ids" in cli(f"load dump {topic}-again").err

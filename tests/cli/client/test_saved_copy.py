@@ -27,3 +27,12 @@ def test_only_plain_and_committed_records_are_loaded(tmp_path):
     assert [record[1:5] for record in saved.records] == [(key, [("h", b"v")], 2, 5) for key in (b"plain", b"committed")]
     [warning] = warnings
     assert "1 unfinished transaction" in warning
+
+
+def test_a_copy_belongs_to_the_cluster_of_its_data_directory(tmp_path):
+    (tmp_path / "orders-2").mkdir()
+    batch = bytes(build_batch([(b"k", b"v", [], 5)]))
+    path = save_copy(Files(), str(tmp_path / "orders-2"), 0, [(f"{0:020}.log", [batch])], "A reason.")
+    assert read_copy(path, None, print).origin.cluster_id is None
+    (tmp_path / "meta.properties").write_text("version=1\nnode.id=1\ncluster.id=ours\n", "utf-8")
+    assert read_copy(path, None, print).origin.cluster_id == "ours"

@@ -65,7 +65,7 @@ def written(path, records, last=saved_topic.END_LINE):
 
 def test_save_with_schemas(kafka, tmp_path, monkeypatch, passes):
     kafka.register_schema("t-value", '"string"')
-    kafka.load(written(tmp_path / "source", RECORDS))
+    kafka.load(written(tmp_path / "source", RECORDS), no_schemas=True)
     readers = calls_of(monkeypatch, save, "_WholeReader")
     assert main(["save", "t", str(tmp_path / "saved"), "-b", kafka.bootstrap_servers]) == 0
     saved = saved_topic.read(tmp_path / "saved")

@@ -9,6 +9,7 @@ import warnings
 from collections import defaultdict
 from contextlib import ExitStack, closing, contextmanager, redirect_stderr, redirect_stdout
 from pathlib import Path
+from tempfile import TemporaryFile
 from threading import Thread
 from typing import NamedTuple
 from unittest.mock import patch
@@ -44,14 +45,16 @@ class Outcome(NamedTuple):
 
 
 def run(kafka, *words):
-    """Runs a command in this process. Raises Failed."""
-    with redirect_stdout(io.StringIO()):
+    """Runs a command in this process, and returns its output. Raises Failed."""
+    with TemporaryFile("w+", encoding="utf-8") as output, redirect_stdout(output):
         try:
             status = main([words[0], "-b", kafka.bootstrap_servers, "--timeout", "60", *map(str, words[1:])])
         except ValueError as error:  # the other front ends reject a file in this way
             raise AssertionError("the command prints a traceback") from error
-    if status:
-        raise Failed
+        if status:
+            raise Failed
+        output.seek(0)
+        return output.read()
 
 
 def _flags(options):

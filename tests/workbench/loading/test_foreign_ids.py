@@ -1,24 +1,25 @@
-"""A file without schemas is rejected if the target's registry gives its ids only to other topics."""
+"""A file without schemas is rejected unless its ids have the same GUIDs here, or this cluster has its records."""
 
 import json
+from unittest.mock import patch
+from urllib.request import urlopen
 
 import pytest
 
 from pykbroker.broker.config.errors import ConfigError
 from pykbroker.testing import KafkaBroker
 from pykbroker.workbench.admin.records.write import fill
+from pykbroker.workbench.registry.transfer.guids import guid_of
 from pykbroker.workbench.serde.framing import VALUE_HEADER
 from pykbroker.workbench.serde.record import NewRecord
 from tests.support.kit_notices import captured_notices
-from tests.workbench.loading.front_ends import TOPIC, outcome_of
+from tests.workbench.loading.front_ends import TOPIC, outcome_of, run
 from tests.workbench.loading.test_generated_loads import NOW, avro, record_schema, write_dump, write_saved
 
 pytestmark = pytest.mark.slow
 
 ORDER, PERSON = record_schema("shop.Order", "item"), record_schema("shop.Person", "name")
-STRATEGIES = {"TopicName": "{topic}-value", "RecordName": "{record}", "TopicRecordName": "{topic}-{record}"}
 TEA = NewRecord(avro(1, "tea"), b"k", [], 0, NOW)
-DEAD = TEA._replace(headers=[("kafka_dlt-original-topic", b"new-orders")])
 WARNING = "seem to have schema ids (1)"
 
 
@@ -43,18 +44,16 @@ def with_people(kafka):
 
 
 @pytest.mark.parametrize("front_end", ["command", "pipe", "kit", "page"])
-def test_an_id_of_another_topic_is_rejected_with_advice_that_works(file, front_end):
+def test_an_id_without_proof_is_rejected_with_advice_that_works(file, front_end):
     path, partitions = file("orders", TEA), 1 if front_end == "page" else None
     outcome = outcome_of(front_end, path, partitions=partitions, prepare=with_people)
-    assert (outcome.has_failed, outcome.records, "people-value" in outcome.said) == (True, [], True)
+    assert (outcome.has_failed, outcome.records, "--registry" in outcome.said) == (True, [], True)
     assert "no-schemas" in outcome.said.replace("_", "-")
     advised = outcome_of(front_end, path, partitions=partitions, prepare=with_people, options=["no_schemas"])
     assert (advised.records, WARNING in advised.said) == ([TEA], False)
 
 
-@pytest.mark.parametrize(
-    "subject", ["people-value", "people-key", "people-shop.Person", "people-value-loaded-0a1b2c3d"]
-)
+@pytest.mark.parametrize("subject", ["people-value", "orders-value"])
 @pytest.mark.parametrize(
     "record",
     [
@@ -73,46 +72,88 @@ def test_each_form_of_a_foreign_id_is_rejected(kafka, tmp_path, subject, record)
     assert kafka.topics() == []
 
 
-@pytest.mark.parametrize("strategy", STRATEGIES)
-def test_dead_letters_are_replayed_into_any_topic(kafka, file, strategy, caplog):
-    kafka.register_schema(STRATEGIES[strategy].format(topic="new-orders", record="shop.Order"), ORDER)
+def test_dead_letters_are_replayed_into_any_topic(kafka, file):
+    kafka.register_schema("new-orders-value", ORDER)
     kafka.create_topic("failed")
     kafka._call(fill, "failed", [TEA])
     path = file("failed", TEA)
-    assert (kafka.load(path, "new-orders"), kafka.load(path, "other"), WARNING in caplog.text) == (1, 1, False)
-    kafka.delete_topic("failed")
-    assert kafka.load(path, "new-orders") == 1
+    assert (kafka.load(path, "new-orders"), kafka.load(path, "other")) == (1, 1)
 
 
-@pytest.mark.parametrize("strategy", STRATEGIES)
-@pytest.mark.parametrize(("topic", "record"), [("new-orders", TEA), ("new-orders.DLT", TEA), ("failed", DEAD)])
-def test_a_project_loads_its_own_file_beside_its_schemas(tmp_path, file, strategy, topic, record):
-    subject = STRATEGIES[strategy].format(topic="new-orders", record="shop.Order")
-    with captured_notices(), KafkaBroker(project=project(tmp_path, subject, topic, file(topic, record))) as kafka:
-        assert [own.decoded for own in kafka.records(topic)] == [{"item": "tea"}]
+def consumed(kafka, path, *records):
+    kafka.create_topic("source")
+    kafka._call(fill, "source", list(records))
+    path.write_text(run(kafka, "consume", "source", "-e", "--json"), "utf-8")
+    return path
 
 
-def project(folder, subject, topic, path):
+@pytest.mark.parametrize("front_end", ["command", "pipe", "kit", "page", "project"])
+@pytest.mark.parametrize("schema", [ORDER, PERSON], ids=["the same schema", "another schema"])
+def test_an_id_is_accepted_if_it_has_the_same_guid_here(kafka, tmp_path, front_end, schema):
+    kafka.register_schema("source-value", ORDER)
+    path = consumed(kafka, tmp_path / "a.json", TEA)
+    declared = project(tmp_path, f"{TOPIC}-value", TOPIC, path, schema)
+    if front_end != "project":
+        declared.write_text(f'schemas = "schemas"\n[topics.{TOPIC}]', "utf-8")
+    with patch("tests.workbench.loading.front_ends._declared", return_value=declared):
+        outcome = outcome_of(front_end, path, project=declared)
+    assert (outcome.has_failed, outcome.records) == ((False, [TEA]) if schema == ORDER else (True, [])), outcome.said
+    assert ("id 1, which means another schema" in outcome.said) == outcome.has_failed
+
+
+def test_consume_prints_the_guids_of_the_ids_that_the_registry_has(kafka, tmp_path):
+    guids = {str(kafka.register_schema(f"{name}-value", text)) for name, text in (("a", ORDER), ("b", PERSON))}
+    records = [
+        TEA._replace(key=avro(2, "ann")),
+        TEA._replace(value=b"\6tea", headers=[(VALUE_HEADER, b"\0\0\0\0\2")]),
+        TEA._replace(value=avro(3, "tea")),
+        TEA._replace(value=None, key=b""),
+    ]
+    lines = map(json.loads, consumed(kafka, tmp_path / "a", *records).read_text("utf-8").splitlines())
+    assert [set(line.get("schema_guids", ())) for line in lines] == [guids, {"2"}, set(), set()]
+
+
+def test_each_id_needs_its_own_proof(kafka, tmp_path):
+    """After a restore, the cluster has its id and the older records, but a later schema id may be reused."""
+    kafka.register_schema("source-value", ORDER)
+    kafka.register_schema("people-value", PERSON)
+    path = consumed(kafka, tmp_path / "a.json", TEA)
+    first = json.loads(path.read_text("utf-8"))
+    later = first | {"offset": 1, "value": avro(2, "ann").decode(), "schema_guids": {"2": first["schema_guids"]["1"]}}
+    del first["schema_guids"]
+    path.write_text(f"{json.dumps(first)}\n{json.dumps(later)}\n", "utf-8")
+    with pytest.raises(ValueError, match="line 2: the value has the schema id 2, which means another schema"):
+        kafka.load(path)
+
+
+def test_a_registry_without_guids_gives_the_same_one(kafka):
+    kafka.register_schema("source-value", ORDER)
+    with urlopen(f"{kafka.schema_registry_url}/schemas/ids/1") as response:
+        fields = json.load(response)
+    assert guid_of(lambda *_, **__: {"schema": fields["schema"]}, 1, "source-value") == fields["guid"]
+
+
+def project(folder, subject, topic, path, schema=ORDER):
     (folder / "schemas").mkdir()
-    (folder / "schemas" / f"{subject}.avsc").write_text(ORDER, "utf-8")
+    (folder / "schemas" / f"{subject}.avsc").write_text(schema, "utf-8")
     text = f'schemas = "schemas"\n[topics.{json.dumps(topic)}]\nrecords = "{path.name}"\n'
     (folder / "pykbroker.toml").write_text(text, "utf-8")
     return folder / "pykbroker.toml"
 
 
-def test_a_project_rejects_a_foreign_id_too(tmp_path, file):
-    declared = project(tmp_path, "people-value", TOPIC, file(TOPIC, TEA))
+def test_a_project_needs_its_key_for_an_id_without_proof(tmp_path, file):
+    declared = project(tmp_path, f"{TOPIC}-value", TOPIC, file(TOPIC, TEA))
     with pytest.raises((ValueError, ConfigError), match="no_schemas = true"), KafkaBroker(project=declared):
         pass
+    declared.write_text(declared.read_text("utf-8") + "no_schemas = true", "utf-8")
+    with captured_notices(), KafkaBroker(project=declared) as kafka:
+        assert [own.decoded for own in kafka.records(TOPIC)] == [{"item": "tea"}]
 
 
-@pytest.mark.parametrize(
-    "subjects", [["orders-value"], ["people-value", "copy-value"], ["shop.Order"], ["order-v2"], []]
-)
-def test_an_id_that_may_be_right_gets_only_a_warning(kafka, file, subjects, caplog):
-    for subject in subjects:
-        kafka.register_schema(subject, ORDER)
-    assert (kafka.load(file("orders", TEA), "copy"), WARNING in caplog.text) == (1, True)
+def test_an_id_that_the_registry_lacks_stops_a_dump_but_no_saved_topic(kafka, tmp_path, caplog):
+    with pytest.raises(ValueError, match="id 1, which this registry lacks"):
+        kafka.load(write_dump(tmp_path / "a", "orders", [TEA]))
+    assert (kafka.load(write_saved(tmp_path / "b", "orders", 1, [TEA])), WARNING in caplog.text) == (1, True)
 
 
 LIKE_A_PERSON = int.from_bytes(avro(1, "ab"))
@@ -133,17 +174,11 @@ def test_a_long_is_no_schema_id(kafka, file, part, numbers, caplog):
     assert (kafka.load(file("counts", *records)), "schema id" in caplog.text) == (len(numbers), False)
 
 
-def test_long_values_that_all_start_like_an_id_get_only_a_warning(kafka, file, caplog):
+def test_long_values_that_all_start_like_an_id_need_the_option(kafka, file):
     with_people(kafka)
     records = [TEA._replace(value=number.to_bytes(8)) for number in (20_000_000, LIKE_A_PERSON)]
-    assert (kafka.load(file("counts", *records)), WARNING in caplog.text) == (2, True)
-
-
-def test_a_project_can_name_the_subject_of_its_dump(tmp_path):
-    declared = project(tmp_path, "order-value", "orders", write_dump(tmp_path / "a.json", "orders", [TEA]))
-    declared.write_text(declared.read_text("utf-8") + 'schema = "order-value"', "utf-8")
-    with captured_notices(), KafkaBroker(project=declared) as kafka:
-        assert [own.decoded for own in kafka.records("orders")] == [{"item": "tea"}]
+    with pytest.raises(ValueError, match="no_schemas=True"):
+        kafka.load(file("counts", *records))
 
 
 @pytest.mark.parametrize("front_end", ["command", "kit"])

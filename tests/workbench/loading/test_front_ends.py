@@ -14,7 +14,7 @@ from pykbroker.workbench.serde import saved_topic
 from pykbroker.workbench.serde.partitioners import CRC32, FNV1A, MURMUR2
 from pykbroker.workbench.serde.record import NewRecord
 from pykbroker.workbench.serde.saved_schema import KEY, VALUE, SavedSchema
-from tests.workbench.loading.front_ends import SETTINGS, TOPIC, outcome_of
+from tests.workbench.loading.front_ends import SETTINGS, TOPIC, outcome_of, run
 
 pytestmark = pytest.mark.slow
 
@@ -114,17 +114,52 @@ def test_a_dump_is_placed_by_key_if_the_topic_lacks_its_partitions(dump, front_e
 
 
 @pytest.mark.parametrize("front_end", FILLING)
-def test_a_dump_of_a_topic_with_fewer_partitions_is_placed_by_key(dump, front_end):
-    outcome = outcome_of(front_end, dump(keyed(2, CRC32), "pay.DLT"), partitions=3)
-    assert (places(outcome.records), "placed again" in outcome.said) == (places(keyed(3, CRC32)), True)
+def test_a_dump_of_a_topic_with_fewer_partitions_is_rejected_with_advice_that_works(dump, front_end):
+    path = dump(keyed(2, CRC32), "pay.DLT")
+    refused = outcome_of(front_end, path, partitions=3)
+    assert (refused.has_failed, refused.records, "by-key" in refused.said.replace("_", "-")) == (True, [], True)
+    assert "To keep the numbers, load the dump into a topic with 2 partitions" in refused.said
+    assert places(outcome_of(front_end, path, partitions=3, options=["by_key"]).records) == places(keyed(3, CRC32))
+    assert places(outcome_of(front_end, path, partitions=2).records) == places(keyed(2, CRC32))
 
 
 @pytest.mark.parametrize("front_end", FILLING)
-def test_a_dump_whose_one_key_fits_by_chance_gets_a_warning(dump, front_end):
-    records = [record(key=next(key for key in KEYS if FNV1A.partition(key, 3) == 0 != MURMUR2.partition(key, 3)))]
-    outcome = outcome_of(front_end, dump(records, "pay.DLT"), partitions=3)
-    assert outcome.partitions == {0: records}
-    assert "producers may send the same keys to others of the 3 partitions" in outcome.said
+def test_keys_that_show_no_hash_need_the_partitioner(saved, front_end):
+    path = saved([record(key=key, partition=number % 2) for number, key in enumerate(KEYS)], 2)
+    refused = outcome_of(front_end, path, partitions=3)
+    assert (refused.has_failed, refused.records, "partitioned again" in refused.said) == (True, [], False)
+    assert "partitioner to java or librdkafka or sarama" in refused.said.replace("`", "")
+    advised = outcome_of(front_end, path, partitions=3, options={"partitioner": "librdkafka"})
+    assert places(advised.records) == places(keyed(3, CRC32))
+
+
+PRIORITIES = {b"high": 0, b"normal": 1}
+
+
+def with_priorities(kafka, path):
+    """Fills the topic, dumps it to `path`, and then replaces it with an empty one."""
+    kafka._call(fill, TOPIC, [record(key=key, partition=number) for key, number in PRIORITIES.items()])
+    path.write_text(run(kafka, "consume", TOPIC, "-e", "--json"), "utf-8")
+    kafka.delete_topic(TOPIC)
+    kafka.create_topic(TOPIC, 2)
+
+
+@pytest.mark.parametrize("front_end", ["command", "pipe", "kit", "page"])
+def test_a_dump_keeps_its_numbers_only_in_its_own_topic(tmp_path, front_end):
+    path = tmp_path / "a.json"
+    own = outcome_of(front_end, path, partitions=2, prepare=lambda kafka: with_priorities(kafka, path))
+    assert places(own.records) == PRIORITIES, own.said
+    elsewhere = outcome_of(front_end, path, partitions=2)
+    assert (elsewhere.has_failed, elsewhere.records, "To keep the numbers" in elsewhere.said) == (True, [], True)
+
+
+def test_a_dump_of_another_topic_of_the_cluster_is_not_trusted(tmp_path):
+    with KafkaBroker() as kafka:
+        for topic in TOPIC, "other":
+            kafka.create_topic(topic, 2)
+        with_priorities(kafka, tmp_path / "a.json")
+        with pytest.raises(ValueError, match="To keep the numbers"):
+            kafka.load(tmp_path / "a.json", "other")
 
 
 @pytest.mark.parametrize("front_end", ["command", "pipe", "kit", "project"])
@@ -200,7 +235,7 @@ def test_a_key_that_the_file_has_in_all_partitions_is_appended(saved, front_end)
 @pytest.mark.parametrize("front_end", FILLING)
 def test_a_key_from_two_partitions_ends_with_its_newest_record(saved, front_end):
     records = [record(b"new", partition=0), record(b"old", partition=1, timestamp=NOW - HOUR)]
-    outcome = outcome_of(front_end, saved(records, 2), partitions=3, options=["by_key", "now"])
+    outcome = outcome_of(front_end, saved(records, 2), partitions=3, options={"partitioner": "java", "now": True})
     assert [[own.value for own in listed] for listed in outcome.partitions.values()] == [[b"old", b"new"]]
     assert "merged by their timestamps" in outcome.said
 

@@ -1,8 +1,9 @@
-"""Generated loads. Each is rejected and changes nothing, or each record is there once and in order, and each key has
-the bytes and the partition that its producer will use next."""
+"""Generated loads. Each is rejected and changes nothing, or each record is there once and in order, with its meaning.
+
+A key is where it was, or where an evident or named hash puts it. The advice of a rejection must work.
+"""
 
 import json
-import logging
 import random
 import time
 import zlib
@@ -20,13 +21,14 @@ from pykbroker.workbench.serde.record import NewRecord
 from pykbroker.workbench.serde.saved_schema import SavedSchema
 from tests.support.kit_notices import captured_notices
 from tests.support.seeds import seeds
+from tests.workbench.loading.front_ends import run
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 
 NOW = int(time.time() * 1000)
 CASES = 60
 COUNTS = 1, 2, 3, 6, 6, 12
-DOUBTS = "To choose, set `partitioner`", "producers may send the same keys to others"
+BY_HAND = "by hand"  # the writer has chosen each key's partition
 
 
 def sarama(key):
@@ -57,7 +59,7 @@ def write_saved(path, topic, count, records, schemas=()):
     return path
 
 
-def write_dump(path, topic, records):
+def write_dump(path, topic, records, origin=None):
     def text(data):
         return None if data is None else {"base64": b64encode(data).decode()}
 
@@ -66,8 +68,12 @@ def write_dump(path, topic, records):
         | {"key": text(own.key), "value": text(own.value), "headers": [[name, text(to)] for name, to in own.headers]}
         for offset, own in enumerate(records)
     )
-    path.write_text("".join(json.dumps(line) + "\n" for line in lines), "utf-8")
+    path.write_text("".join(json.dumps(line | (origin or {})) + "\n" for line in lines), "utf-8")
     return path
+
+
+def consumed(kafka, topic):
+    return list(map(json.loads, run(kafka, "consume", topic, "-e", "--json").splitlines()))
 
 
 def state_of(kafka, topic):
@@ -91,17 +97,18 @@ class Case(NamedTuple):
     is_declared: bool
     registry: str
     option: str | None
+    names_cluster: bool  # a dump says that it comes from this cluster
 
 
 def draw(rng, topic):
-    writer, before = rng.choice(list(HASHES)), rng.choice(COUNTS)
+    writer, before, other = rng.choice([*HASHES, BY_HAND]), rng.choice(COUNTS), rng.choice(list(HASHES))
     after = rng.choice([None, before, before, rng.choice(COUNTS), rng.choice(COUNTS)])
     present, is_declared = rng.choice([0, 1, 2, 40]) if after else 0, bool(after) and rng.random() < 0.2
     is_dump = rng.random() < 0.4
     return Case(
         topic,
         writer,
-        rng.choice([writer, rng.choice(list(HASHES))]) if present or is_declared else writer,
+        other if writer == BY_HAND or ((present or is_declared) and rng.random() < 0.5) else writer,
         rng.choice([1, 2, 4, 40, 40]),
         rng.choice(["text", "long"] if is_dump else ["text", "long", "avro", "avro"]),
         is_dump,
@@ -112,11 +119,12 @@ def draw(rng, topic):
         is_declared,
         rng.choice(["free", "taken", "own subject", "other subject", "other subject and taken"]),
         rng.choice([None, None, None, "by_key", "right hash", "wrong hash" if present > 2 else None]),
+        rng.random() < 0.5,
     )
 
 
 class Trial:
-    def __init__(self, kafka, case, rng, path):
+    def __init__(self, kafka, case, rng, path, origin):
         self.kafka, self.case, self.path = kafka, case, path
         self.schema = record_schema(f"Key{case.topic}", "id")
         self.names = rng.sample(range(10**8), case.keys + case.present)
@@ -127,7 +135,7 @@ class Trial:
         records = [self._record(name, saved_id, case.writer, case.before, at) for at, name in enumerate(numbers)]
         self.records = sorted(records, key=lambda own: own.partition)
         if case.is_dump:
-            write_dump(path, self.source, self.records)
+            write_dump(path, self.source, self.records, origin if case.names_cluster else None)
         else:
             schema = SavedSchema(f"{self.source}-key", 1, saved_id, None, "AVRO", self.schema, used_by=("key",))
             write_saved(path, self.source, case.before, self.records, [schema] if case.kind == "avro" else [])
@@ -158,40 +166,47 @@ class Trial:
 
     def _record(self, name, schema_id, hash_name, count, position):
         key = self._key(name, schema_id)
-        return NewRecord(f"{name} {position}".encode(), key, [], HASHES[hash_name](key) % count, NOW)
+        number = name if hash_name == BY_HAND else HASHES[hash_name](key)
+        return NewRecord(f"{name} {position}".encode(), key, [], number % count, NOW)
 
-    def load(self, caplog):
+    def load(self, attempts=2):
         case = self.case
         wrong = next(name for name in HASHES if name != case.producer)
         hashes = {"right hash": case.producer, "wrong hash": wrong}
         state = state_of(self.kafka, case.topic)
-        caplog.clear()
         try:
             self.kafka.load(self.path, case.topic, by_key=case.option == "by_key", partitioner=hashes.get(case.option))
         except ValueError as error:
             rejection = str(error)
         else:
-            rejection = None
-        if rejection:
-            assert state_of(self.kafka, case.topic) == state, "a rejection has changed something"
-            is_due = case.option == "wrong hash" or (case.option is None and case.writer != case.producer)
-            assert is_due or self._is_misleading(case.after), f"a needless rejection: {rejection}"
-            assert ("`partitioner=" if case.option else "`by_key=True`") in rejection
-            self.case = case._replace(option="right hash" if case.option else "by_key")
-            self.load(caplog)
-        else:
-            self._verify(has_warned=any(warning in caplog.text for warning in DOUBTS))
+            return self._verify()
+        assert state_of(self.kafka, case.topic) == state, "a rejection has changed something"
+        assert attempts > 1, f"the advice does not work: {rejection}"
+        assert self._may_be_rejected(), f"a needless rejection: {rejection}"
+        assert "`partitioner" in rejection or "`by_key=True`" in rejection
+        self.case = case._replace(option="right hash" if "`partitioner" in rejection else "by_key")
+        return self.load(attempts - 1)
 
-    def _file_hashes(self, max_count=99):
-        if not self.case.is_dump:
-            return fitting(self.records, self.case.before)
-        return set().union(*(fitting(self.records, count) for count in range(1, max_count + 1)))
+    @property
+    def _needed(self):
+        """Returns the partition count that the file shows."""
+        return 1 + self.records[-1].partition if self.case.is_dump else self.case.before
 
-    def _is_misleading(self, count):
-        """Returns whether the few keys of a dump fit a wrong partition count by chance. No load can notice that."""
-        return self.case.is_dump and count not in (None, self.case.before) and bool(fitting(self.records, count))
+    def _may_be_rejected(self):
+        case = self.case
+        is_own = case.is_dump and case.names_cluster and self.source == case.topic
+        if case.option == "right hash" or (case.option == "by_key" and (case.is_declared or case.present > 2)):
+            return False
+        is_restored = case.after is None or (case.after == case.before and (is_own or not case.is_dump))
+        if is_restored and not (case.option or case.present or case.is_declared or case.kind == "avro"):
+            return False
+        if case.option == "wrong hash" or case.writer != case.producer:
+            return True
+        if case.option is None and case.is_dump:
+            return case.after != case.before
+        return case.keys < 40 or (self._needed == 1 and case.present > 0)  # too little evidence for a hash
 
-    def _verify(self, *, has_warned):
+    def _verify(self):
         case, own_id = self.case, self._producers_id()
         count, stored = self.kafka.describe_topic(case.topic).partitions, self.kafka.records(case.topic)
         expected = [*self.present, *self.records]
@@ -204,28 +219,33 @@ class Trial:
             assert [own.value for own in records] == [own.value for own in expected if own.value.startswith(start)]
         if case.after is None:
             allowed = {case.producer} if case.option == "right hash" else HASHES.keys()
-            fewest = next(each for each in range(1, 100) if fitting(self.records, each) & allowed)
-            assert count == (fewest if case.is_dump else case.before), "a wrong partition count"
-        if case.producer not in fitting(stored, count):
-            assert self._is_excused(count, has_warned), "a key is not in its producer's partition"
+            if not case.is_dump or case.writer != BY_HAND:
+                fewest = next((each for each in range(1, 100) if fitting(self.records, each) & allowed), None)
+                assert count == (fewest if case.is_dump else case.before), "a wrong partition count"
+        places = {own.value: (own.key, own.partition) for own in stored}
+        is_kept = all(places[own.value] == (own.key, own.partition) for own in self.records)
+        if case.is_dump and case.option is None and count >= self._needed:
+            assert is_kept, "a dump has lost its partition numbers"
+        elif not (is_kept and case.option is None):
+            old = {own.key for own in self.present}
+            used = fitting([own for own in stored if own.key not in old], count)
+            assert used & self._justified(count), "a key is placed by a hash that is neither evident nor named"
 
-    def _is_excused(self, count, has_warned):
-        """Returns whether nothing shows the producer's hash. The load must then say so, unless it was misled."""
-        case = self.case
-        of_target, of_file = fitting(self.present, count), self._file_hashes()
-        if case.is_declared or case.option == "right hash" or of_target == {case.producer}:
-            return False
-        if case.option is None and self._is_misleading(count):
-            return True
-        # Some large count explains a few keys by chance, so a load need not trust it.
-        if of_target & of_file == {case.producer} and case.producer in self._file_hashes(max(COUNTS)):
-            return False
-        # A hash that explains the target's keys and the file's numbers may be another than the producer's.
-        is_confirmed = case.option is None and case.is_dump and bool(of_target & fitting(self.records, count))
-        return has_warned or is_confirmed or (case.producer not in of_file and bool(of_target & of_file))
+    def _justified(self, count):
+        """Returns the hashes that the load may use."""
+        case, of_target = self.case, fitting(self.present, count)
+        if case.is_declared or case.option == "right hash":
+            return {case.producer}
+        if count == 1 or self._needed == 1:
+            return {"java" if "java" in of_target else case.producer}
+        if case.writer != BY_HAND:
+            return {case.producer, case.writer} & of_target
+        counts = range(1, 1000) if case.is_dump else [case.before]  # keys that were placed by hand can fit by chance
+        shown = {case.producer} if self.present else set()
+        return shown.union(*(fitting(self.records, each) for each in counts)) & of_target
 
 
-def failures_of_loads(seed, folder, caplog):
+def failures_of_loads(seed, folder):
     rng = random.Random(seed)
     cases = [draw(rng, f"t{number}") for number in range(CASES)]
     (project := folder / "pykbroker.toml").write_text(
@@ -236,22 +256,68 @@ def failures_of_loads(seed, folder, caplog):
         ),
         "utf-8",
     )
-    with captured_notices(), KafkaBroker(project=project) as kafka, caplog.at_level(logging.WARNING):
+    with captured_notices(), KafkaBroker(project=project) as kafka:
+        kafka.produce("first", "v")
+        origin = {name: text for name, text in consumed(kafka, "first")[0].items() if name == "cluster_id"}
         for case in cases:
             try:
-                Trial(kafka, case, rng, folder / "file").load(caplog)
+                Trial(kafka, case, rng, folder / "file", origin).load()
             except AssertionError as error:
                 yield f"{str(error).splitlines()[0]}: {case}"
 
 
 @pytest.mark.parametrize("seed", seeds(3))
-def test_each_key_has_the_bytes_and_the_partition_of_its_producer(seed, tmp_path, caplog):
-    failures = list(failures_of_loads(seed, tmp_path, caplog))
+def test_each_key_is_where_it_was_or_where_its_hash_puts_it(seed, tmp_path):
+    failures = list(failures_of_loads(seed, tmp_path))
     assert not failures, "\n".join(failures)
 
 
 @pytest.mark.full
 @pytest.mark.parametrize("seed", seeds(30))
-def test_many_more_loads(seed, tmp_path, caplog):
-    failures = list(failures_of_loads(f"more {seed}", tmp_path, caplog))
+def test_many_more_loads(seed, tmp_path):
+    failures = list(failures_of_loads(f"more {seed}", tmp_path))
     assert not failures, "\n".join(failures)
+
+
+def fault_of_meaning(rng, source, other, topic, path):
+    """Dumps a record with a schema, and loads it into either cluster. Returns what is wrong, or None."""
+    role, text = rng.choice(["key", "value"]), rng.choice(["tea", "green tea"])
+    subject, field = f"{topic}-{role}", f"of_{topic}"
+    # Both registries give out one id in each trial, so it is the same number.
+    number = source.register_schema(subject, record_schema("Row", field))
+    is_same, has_subject = rng.random() < 0.5, rng.random() < 0.7
+    other.register_schema(subject if has_subject else f"x{subject}", record_schema("Row", field + "x" * (not is_same)))
+    record = NewRecord(b"v", b"k", [], 0, NOW)._replace(**{role: avro(number, text)})
+    source.create_topic(topic)
+    source._call(fill, topic, [record])
+    [line], form = consumed(source, topic), rng.choice(["with GUIDs", "without GUIDs", "decoded"])
+    if form == "without GUIDs":
+        line = {name: own for name, own in line.items() if name not in ("schema_guids", "cluster_id")}
+    elif form == "decoded":  # as by rpk
+        line = {name: own for name, own in line.items() if name in ("topic", "timestamp", "partition", "offset")}
+        line |= {"key": "k", "value": "v", role: json.dumps({field: text})}
+    path.write_text(json.dumps(line), "utf-8")
+    target, is_held = rng.choice([source, other]), rng.random() < 0.5
+    if not is_held:
+        source.delete_topic(topic)
+    if target is source:
+        is_proven = form == "with GUIDs" or (form == "without GUIDs" and is_held)
+    else:
+        is_proven = not has_subject if form == "decoded" else form == "with GUIDs" and is_same
+    case, state = f"{role} {form}, {target is source=}, {is_same=}, {has_subject=}, {is_held=}", state_of(target, topic)
+    try:
+        target.load(path)
+    except ValueError as error:
+        if is_proven or state_of(target, topic) != state or "`no_schemas=True`" not in str(error):
+            return f"a wrong rejection of a {case}: {error}"
+        return None if target.load(path, no_schemas=True) == 1 else f"the advice does not work for a {case}"
+    data = json.dumps({field: text}).encode() if form == "decoded" else getattr(record, role)
+    return None if is_proven and getattr(target.records(topic)[-1], role) == data else f"consumers may misread a {case}"
+
+
+@pytest.mark.parametrize("seed", seeds(1))
+def test_each_record_keeps_its_meaning(seed, tmp_path):
+    rng = random.Random(seed)
+    with captured_notices(), KafkaBroker() as source, KafkaBroker() as other:
+        faults = [fault_of_meaning(rng, source, other, f"t{number}", tmp_path / "file") for number in range(40)]
+    assert not any(faults), "\n".join(filter(None, faults))

@@ -9,7 +9,7 @@ from pykbroker.workbench.loading.options import LoadOptions
 from pykbroker.workbench.loading.placement import Placement
 from pykbroker.workbench.loading.target_keys import TargetKeys
 from pykbroker.workbench.serde.data_types import WriteRules
-from pykbroker.workbench.serde.options import COMMAND, COPY, KIT, PROJECT
+from pykbroker.workbench.serde.options import COMMAND, COPY, KIT
 from pykbroker.workbench.serde.partitioners import BY_NAME, CRC32, FNV1A, MURMUR2
 from pykbroker.workbench.serde.record import NewRecord, Record
 from pykbroker.workbench.serde.saved_topic import SavedTopic
@@ -17,11 +17,15 @@ from pykbroker.workbench.serde.temporary import spool
 
 KEYS = [b"key-%d" % number for number in range(60)]
 CUSTOM = [(key, number % 6) for number, key in enumerate(KEYS)]
+ASKS_FOR_HASH = "set --partitioner to java or librdkafka or sarama"
 REPARTITIONED = "the saved topic has 3 partitions, so its records are partitioned again"
 
 
 def hashed(partitioner, keys=KEYS, partitions=6):
     return [(key, partitioner.partition(key, partitions)) for key in keys]
+
+
+STRAY = [(KEYS[0], (CRC32.partition(KEYS[0], 6) + 1) % 6), *hashed(CRC32, KEYS[1:30])]
 
 
 def read_into(keys, places, value=b""):
@@ -66,28 +70,28 @@ def test_a_front_end_that_partitions_again_by_itself_follows_the_topic_too():
 def test_the_file_chooses_among_the_hashes_that_the_few_keys_of_the_topic_fit():
     present = [min(set(hashed(CRC32)) & set(hashed(FNV1A)) - set(hashed(MURMUR2)))]
     assert place(hashed(CRC32, KEYS, 3), present, before=3) == (hashed(CRC32), REPARTITIONED)
-    places, warnings = place(hashed(CRC32, KEYS, 1), present, before=1)
-    disputed = [key for key in KEYS if CRC32.partition(key, 6) != FNV1A.partition(key, 6)]
-    assert set(places) >= {*present, *hashed(MURMUR2, disputed)}
-    assert "new keys are placed by murmur2" in warnings
-    assert "set --partitioner to java or librdkafka or sarama" in warnings
+    with pytest.raises(ValueError, match=ASKS_FOR_HASH):  # the topic rules out the default
+        place(hashed(CRC32, KEYS, 1), present, before=1)
 
 
-def test_a_hash_that_only_a_few_keys_show_is_reported():
-    places, warnings = place(hashed(MURMUR2), hashed(CRC32, KEYS[:3]), by_key=True)
-    assert (places, "only a few keys show" in warnings) == (hashed(CRC32), True)
+@pytest.mark.parametrize(
+    ("places", "present"),
+    [(CUSTOM, []), (hashed(MURMUR2), hashed(CRC32, KEYS[:3])), (hashed(CRC32), CUSTOM[:30])],
+    ids=["no hash fits the file", "a few keys of the topic contradict the file", "no hash fits the topic"],
+)
+def test_a_hash_that_is_not_evident_must_be_named(places, present):
+    with pytest.raises(ValueError, match=f"No record was written; {ASKS_FOR_HASH}"):
+        place(places, present, by_key=True)
+    expected = present + hashed(CRC32, KEYS[len(present) :])
+    assert place(places, present, partitioner="librdkafka") == (expected, "")
 
 
-def test_the_keys_of_an_unknown_partitioner_stay_where_they_are():
-    places, warnings = place(hashed(CRC32), CUSTOM[:30], by_key=True)
-    assert places == CUSTOM[:30] + hashed(CRC32, KEYS[30:])
-    assert "no known partitioner explains all keys of t, so new keys are placed by CRC32" in warnings
+def test_the_keys_that_the_topic_has_need_no_hash():
+    assert place(hashed(CRC32), CUSTOM, by_key=True) == (CUSTOM, "")
 
 
 def test_one_stray_key_does_not_hide_the_partitioner():
-    present = [(KEYS[0], (CRC32.partition(KEYS[0], 6) + 1) % 6), *hashed(CRC32, KEYS[1:30])]
-    places, warnings = place(hashed(MURMUR2), present, by_key=True)
-    assert (places, "new keys are placed by CRC32" in warnings) == (present + hashed(CRC32, KEYS[30:]), True)
+    assert place(hashed(MURMUR2), STRAY, by_key=True) == (STRAY + hashed(CRC32, KEYS[30:]), "")
 
 
 def test_a_key_that_the_topic_has_in_two_partitions_follows_the_hash():
@@ -100,7 +104,7 @@ def test_a_key_that_the_topic_has_in_two_partitions_follows_the_hash():
     [
         (hashed(CRC32), {}, "--by-key follows the topic", {"by_key": True}),
         (hashed(CRC32, KEYS[30:]), {}, "--by-key follows the topic", {"by_key": True}),
-        (hashed(CRC32, KEYS[30:33]), {}, "--by-key follows the topic", {"by_key": True}),
+        (hashed(CRC32, KEYS[30:33]), {}, f"--by-key .*, if you also {ASKS_FOR_HASH}", {"partitioner": "librdkafka"}),
         (hashed(CRC32), {"partitioner": "sarama"}, "--partitioner librdkafka", {"partitioner": "librdkafka"}),
         (
             hashed(CRC32, KEYS[30:]),
@@ -110,13 +114,13 @@ def test_a_key_that_the_topic_has_in_two_partitions_follows_the_hash():
         ),
         (hashed(CRC32, KEYS[30:]), {"declared": "java"}, "--partitioner librdkafka", {"partitioner": "librdkafka"}),
         ([], {"declared": "librdkafka"}, "--by-key follows the partitioner", {"by_key": True}),
-        (CUSTOM, {"partitioner": "java"}, "--by-key without --partitioner", {"by_key": True, "partitioner": None}),
+        (STRAY, {"partitioner": "java"}, "--by-key without --partitioner", {"by_key": True, "partitioner": None}),
     ],
 )
 def test_a_load_that_would_split_keys_is_rejected_with_advice_that_works(present, options, advice, advised):
     with pytest.raises(ValueError, match=f"No record was written; {advice}"):
         place(hashed(MURMUR2, KEYS[:30]), present, **options)
-    expected = CUSTOM if present == CUSTOM else hashed(CRC32)
+    expected = STRAY if present == STRAY else hashed(CRC32)
     assert place(hashed(MURMUR2, KEYS[:30]), present, **options | advised)[0] == expected[:30]
 
 
@@ -134,22 +138,16 @@ def test_an_empty_topic_gets_the_hash_of_the_file():
     assert place(hashed(CRC32, KEYS, 3), before=3) == (hashed(CRC32), REPARTITIONED)
 
 
-@pytest.mark.parametrize(("places", "before"), [(CUSTOM, 6), (hashed(CRC32, KEYS, 1), 1)], ids=["none fits", "all fit"])
-def test_without_evidence_the_hash_is_that_of_java(places, before):
-    places, warnings = place(places, before=before, front_end=PROJECT, by_key=True)
-    assert (places, "placed by murmur2" in warnings, "set `partitioner` to" in warnings) == (
-        hashed(MURMUR2),
-        True,
-        True,
-    )
+def test_a_file_of_one_partition_gets_the_hash_of_java():
+    assert place(hashed(CRC32, KEYS, 1), before=1, by_key=True) == (hashed(MURMUR2), "")
 
 
-def test_a_dump_keeps_its_numbers_unless_its_keys_fit_another_count():
+def test_a_dump_keeps_its_numbers_or_is_rejected():
     assert place(hashed(CRC32), kind="dump") == (hashed(CRC32), "")
-    places, warnings = place([*hashed(CRC32, KEYS, 3), (None, 1)], before=3, kind="dump")
-    assert (places, "placed again" in warnings) == ([*hashed(CRC32), (None, 1)], True)
-    places, warnings = place(CUSTOM, after=7, kind="dump")
-    assert (places, "producers may send the same keys" in warnings) == (CUSTOM, True)
+    assert place(CUSTOM, after=7, kind="dump") == (CUSTOM, "")
+    with pytest.raises(ValueError, match="suggest a topic with 3 partitions, but t has 6"):
+        place(fewer := hashed(CRC32, KEYS, 3), before=3, kind="dump")
+    assert place(fewer, fewer, before=3, kind="dump") == (fewer, ""), "the topic confirms each number"
 
 
 def test_a_record_written_by_hand_gets_the_partition_that_it_names():
@@ -205,7 +203,7 @@ def test_only_the_records_of_a_split_key_change_places(monkeypatch):
     monkeypatch.setattr(spool, "_BLOCK_BYTES", 250)
     rows = [(b"other", 0, 99), (b"a", 0, 5), (b"a", 0, 3), (b"other", 0, 1), (None, 0, 0), (b"a", 1, 4), (b"a", 1, 6)]
     records = [NewRecord(b"v", key, [("h", b"")], number, time, 1) for key, number, time in rows]
-    written, _ = load(records, by_key=True)
+    written, _ = load(records, partitioner="java")
     assert [record._replace(partition=None) for record in written] == [
         records[index]._replace(partition=None) for index in (0, 5, 1, 3, 4, 2, 6)
     ]

@@ -82,6 +82,32 @@ def test_a_decoded_export_without_a_schema_is_rejected(front_end, tmp_path):
     assert "decoded Avro" in result.said
 
 
+@pytest.mark.parametrize("role", ["key", "value"])
+def test_an_export_does_not_land_as_json_among_records_with_a_schema(front_end, tmp_path, role):
+    (path := tmp_path / "orders.json").write_text(json.dumps(EXPORT | {"value": None, role: {"item": "tea"}}), "utf-8")
+    (tmp_path / "schemas").mkdir()
+    (tmp_path / "schemas" / f"{TOPIC}-{role}.avsc").write_text(json.dumps(SCHEMA), "utf-8")
+
+    def load(*options):
+        # A project has no other subjects than its own, so its type turns the encoding off.
+        lines = ["schemas = 'schemas'", f"[topics.{TOPIC}]", f"records = '{path.name}'", f"{role}_type = 'none'"]
+        (project := tmp_path / "pykbroker.toml").write_text("\n".join([*lines, *map("{} = true".format, options)]))
+        with patch("tests.workbench.loading.front_ends._declared", return_value=project):
+            return outcome_of(front_end, path, partitions=1, options=options, prepare=register)
+
+    def register(kafka):
+        kafka.register_schema(f"{TOPIC}-{role}", json.dumps(SCHEMA))
+
+    refused = load()
+    assert (refused.has_failed, refused.records, "no-schemas" in refused.said.replace("_", "-")) == (True, [], True)
+    assert [getattr(record, role) for record in load("no_schemas").records] == [b'{"item":"tea"}']
+
+
+def test_an_export_of_plain_json_is_loaded_if_the_topic_has_no_subject(front_end, tmp_path):
+    result = outcome(front_end, tmp_path, [EXPORT | {"value": {"item": "tea"}}], is_handwritten=False)
+    assert [record.value for record in result.records] == [b'{"item":"tea"}'], result.said
+
+
 @pytest.mark.parametrize("partitioner", PARTITIONERS, ids=["java", "sarama", "librdkafka"])
 def test_a_decoded_key_is_placed_by_its_new_bytes_and_the_hash_of_its_source(front_end, tmp_path, partitioner):
     def place(schema_id, number):

@@ -127,6 +127,8 @@ REJECTED = {
     "event DONE": lines(PHASE, API),
     "further page": lines(PHASE, API, DONE | {"cursor": {"id": "a"}}),
     "value '/w==' is text or base64": lines(KAFKACTL | {"Value": "/w=="}),
+    "header 'AAAAAAAAAMg=' is text or base64": lines(KAFKACTL | {"Headers": {"offset": "AAAAAAAAAMg="}}),
+    "schema_guids must have": lines(CONSUME | {"schema_guids": ["a"]}),
     "key 'aw==' is text or base64": lines(without(CONFLUENT, "__confluent_index") | {"key": "aw=="}),
     "too large": lines(CONFLUENT | {"value": None, "exceededFields": {"key": False, "value": True}}),
     "as the subject TOPIC-value": lines(KAFKACTL | {"valueSchema": "{}", "valueSchemaId": 1}),

@@ -1,14 +1,18 @@
 """Reads the records that a broker has set aside in a saved-*.zip, for `pykbroker load`."""
 
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
+from pykbroker.broker.log.directory.log_dir import LogDirError, read_meta_properties
 from pykbroker.broker.log.directory.saved_copies import copy_at, partition_of
+from pykbroker.broker.log.files import Files
 from pykbroker.broker.log.inspection.batches import BadBytes, FoundBatch
 from pykbroker.broker.log.inspection.copy_content import batches_of
 from pykbroker.broker.metadata.topic_names import CLUSTER_METADATA_TOPIC, SCHEMAS_TOPIC
 from pykbroker.errors import KafkaError
 from pykbroker.record.reader import iterate_records
 from pykbroker.text import words
+from pykbroker.workbench.serde.dumps.origin import Origin
 from pykbroker.workbench.serde.record import NewRecord
 from pykbroker.workbench.serde.saved_topic import SavedTopic
 
@@ -31,7 +35,17 @@ def read_copy(path: str, target: str | None, warn: Callable[[str], object]) -> S
         warn(f"{path} is not in its partition's directory, so the records may get other partitions")
     elif name == SCHEMAS_TOPIC and target in (None, name) and copy_at(path).is_unconfirmed:
         warn(f"{path}: its schemas replace any that have got the same subject and version since the crash")
-    return SavedTopic(name, (index or 0) + 1, {}, records, is_dump=True, loss="; ".join(records.losses[:_MAX_SHOWN]))
+    loss = "; ".join(records.losses[:_MAX_SHOWN])
+    return SavedTopic(name, (index or 0) + 1, {}, records, is_dump=True, loss=loss, origin=_origin(path))
+
+
+def _origin(path: str) -> Origin:
+    """Returns the cluster of the copy's data directory, in which the records keep their partition."""
+    try:
+        properties = read_meta_properties(Files(), str(Path(path).absolute().parent.parent), adds_directory_id=False)
+    except LogDirError:  # the copy is then checked like a dump of any cluster
+        return Origin()
+    return Origin(properties and properties.cluster_id)
 
 
 class _Records:

@@ -67,6 +67,9 @@ class _Project(NamedTuple):
     def holds(self, topic: str, record: NewRecord) -> bool:
         return False
 
+    def cluster_id(self) -> None:
+        """Returns no id, because a project must start in any cluster."""
+
 
 def read_saved(file: RecordsFile, declared: records.Declarations, warn: Warn, schemas: Schemas) -> SavedTopic | None:
     """Returns the topic if `load` reads the file, or None if `produce` does."""
@@ -110,7 +113,7 @@ def _checked(file: RecordsFile, saved: SavedTopic, partitions: int | None, warn:
     project = _Project(file, types, schemas)
     if own and saved.is_dump:
         saved = own.encoded(saved, partial(project.decoded_encoders, rules))
-    rules = WriteRules(schema=rules.schema, key_schema=rules.key_schema, window=types.window)
+    rules = WriteRules(window=types.window)
     load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, warn, rules)
     with _naming(file):
         load.check(project)

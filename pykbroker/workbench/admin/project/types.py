@@ -10,11 +10,9 @@ import trio
 from pykbroker.text.escaping import one_line
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.json_values import to_json
-from pykbroker.workbench.admin.local_broker import LocalBroker
-from pykbroker.workbench.admin.operation import broker_call
 from pykbroker.workbench.admin.project.state import StartState, Warn
 from pykbroker.workbench.admin.project.topics import max_replicas, survey_topics
-from pykbroker.workbench.admin.records.types import DeclaredTypes
+from pykbroker.workbench.admin.records.types import DeclaredTypes, cluster_id
 from pykbroker.workbench.discovery.declared_types import RULES, TYPES, published_types
 from pykbroker.workbench.project.document import spelled
 from pykbroker.workbench.project.model import Project, ProjectError
@@ -103,8 +101,3 @@ def _published(cluster: Cluster) -> ExitStack:
 
     cluster.nursery.start_soon(hold, name="declared types")
     return held
-
-
-@broker_call
-async def cluster_id(local: LocalBroker) -> str:
-    return str(local.broker.cluster_id)

@@ -28,7 +28,7 @@ from pykbroker.workbench.admin.records.appending import (
 from pykbroker.workbench.admin.records.loading import limits_of, retention_settings
 from pykbroker.workbench.admin.records.read import TopicReader
 from pykbroker.workbench.admin.records.sending import Batch, Target, encode_batches, target_of
-from pykbroker.workbench.admin.records.types import rules_of
+from pykbroker.workbench.admin.records.types import cluster_id, rules_of
 from pykbroker.workbench.admin.topics import (
     BROKER_DEFAULT,
     alter_configs,
@@ -150,6 +150,9 @@ class OwnTopic:
 
     def holds(self, topic: str, record: NewRecord) -> bool:
         return trio.from_thread.run(_holds, self._cluster, topic, record)
+
+    def cluster_id(self) -> str:
+        return trio.from_thread.run(self._cluster.brokers.call_any, cluster_id)
 
     def create(self, new: NewTopic, lifted: Mapping[str, str]) -> bool:
         return trio.from_thread.run(self._create, new, lifted)

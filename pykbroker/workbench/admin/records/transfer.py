@@ -29,10 +29,11 @@ from pykbroker.workbench.admin.topics import describe_topic, topic_id
 from pykbroker.workbench.loading.content import SavedRecords
 from pykbroker.workbench.loading.options import LoadOptions
 from pykbroker.workbench.serde import saved_topic
+from pykbroker.workbench.serde.dumps.origin import Encoded, Origin
 from pykbroker.workbench.serde.options import COPY, KIT, FrontEnd
 from pykbroker.workbench.serde.record import NewRecord
 from pykbroker.workbench.serde.saved_schema import SavedSchema
-from pykbroker.workbench.serde.saved_topic import Encoded, SavedTopic
+from pykbroker.workbench.serde.saved_topic import SavedTopic
 
 LOG = get_logger("pykbroker.testing")
 _REMOVED_IN_KAFKA_4 = ("message.downconversion.enable", "message.format.version", "message.timestamp.difference.max.ms")
@@ -91,11 +92,12 @@ async def load_dump(
     source: str,
     is_handwritten: bool,
     encoded: Encoded,
+    origin: Origin,
     options: LoadOptions,
 ) -> int:
     """Works like `load`, for a dump of the topic `source` that the kit has read, or for records written by hand."""
-    saved = SavedTopic(source, partitions, {}, records, is_dump=True, is_handwritten=is_handwritten, encoded=encoded)
-    return await _load(cluster, topic, saved, options, KIT)
+    saved = SavedTopic(source, partitions, {}, records, is_dump=True, is_handwritten=is_handwritten)
+    return await _load(cluster, topic, saved._replace(encoded=encoded, origin=origin), options, KIT)
 
 
 async def _load(cluster: Cluster, topic: str, saved: SavedTopic, options: LoadOptions, front_end: FrontEnd) -> int:

@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 
 from pykbroker.workbench.admin.cluster import Cluster
-from pykbroker.workbench.admin.local_broker import BrokerUnavailable
-from pykbroker.workbench.admin.operation import operation
+from pykbroker.workbench.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.workbench.admin.operation import broker_call, operation
 from pykbroker.workbench.admin.schemas import type_texts
 from pykbroker.workbench.schemas.base import DataError
 from pykbroker.workbench.serde.data_types import NO_RULES, NO_TYPES, DataType, TopicTypes, WriteRules
@@ -19,6 +19,11 @@ class DeclaredTypes:
         self.topics: Mapping[str, TopicTypes] = {}
         self.rules: Mapping[str, WriteRules] = {}
         self.compatibility: str | None = None  # the registry's level
+
+
+@broker_call
+async def cluster_id(local: LocalBroker) -> str:
+    return str(local.broker.cluster_id)
 
 
 def rules_of(cluster: Cluster, topic: str) -> WriteRules:

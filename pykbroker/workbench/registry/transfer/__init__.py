@@ -12,5 +12,6 @@ restore       registers them with those ids where that is safe
 target        decides which ids may be chosen in a registry, and changes and resets its modes
 references    orders, parses and compares exported schemas
 folder        exported schemas as readable files
+guids         looks up the GUID of an id
 frames        finds the ids in records, and rewrites them
 """

@@ -1,15 +1,14 @@
 """Reads schemas from a registry with their ids, versions and references. It makes only GET requests."""
 
 from collections.abc import Iterable
-from typing import NamedTuple
 
 from pykbroker.text import words
 from pykbroker.workbench.registry import subjects
 from pykbroker.workbench.registry.errors import RegistryError
 from pykbroker.workbench.registry.rest import path_of
-from pykbroker.workbench.registry.transfer.calls import Call, Warn, find, is_outage, is_rejection
+from pykbroker.workbench.registry.transfer.calls import Call, Warn, find, is_outage
 from pykbroker.workbench.registry.transfer.frames import Use, Uses
-from pykbroker.workbench.registry.transfer.references import can_check, fits, in_order, parser_of, record_names, targets
+from pykbroker.workbench.registry.transfer.references import can_check, fits, in_order, parser_of, targets
 from pykbroker.workbench.registry.transfer.responses import expect, expect_list, saved_schema
 from pykbroker.workbench.serde.framing import SchemaKey
 from pykbroker.workbench.serde.saved_schema import KEY, VALUE, Place, SavedSchema
@@ -62,27 +61,6 @@ def export_used(call: Call, topic: str, uses: Uses, warn: Warn, on_failure: Warn
     else:
         on_failure(str(failure))
     return schemas
-
-
-class Meaning(NamedTuple):
-    """The subjects and record names of the schema with an id. `fits` says whether it decodes the records' data."""
-
-    subjects: list[str]
-    names: list[str]
-    fits: bool
-
-
-def meanings(call: Call, topic: str, wanted: Iterable[Use], uses: Uses) -> dict[Use, Meaning]:
-    """Returns what the ids mean to a consumer of `topic`. Leaves out those that the registry lacks or does not show."""
-    export, found = _Export(call), {}
-    for use in wanted:
-        try:
-            if meaning := export.meaning(topic, use, uses):
-                found[use] = meaning
-        except RegistryError as error:
-            if not is_rejection(error):
-                break
-    return found
 
 
 def level_of(call: Call, subject: str) -> str | None:
@@ -177,14 +155,6 @@ class _Export:
             self.add(place, use.role)
         elif any(fitting):
             self.add(place)
-
-    def meaning(self, topic: str, use: Use, uses: Uses) -> Meaning | None:
-        if not (places := self._holders(topic, use.role, use.key)):
-            return None
-        self._fetch(places[0])
-        schema, combine = self._read[places[0]], all if uses.may_be_numbers(use) else any
-        is_read = combine(fits(self._parser, schema.place, sample, use.role) for sample in uses.samples[use])
-        return Meaning([subject for subject, _ in places], record_names(self._parser, schema), is_read)
 
     def locate(self, topic: str, role: str, key: SchemaKey) -> Place | None:
         """Returns the version that a deserializer would use."""

@@ -1,6 +1,5 @@
 """Follows the references among exported schemas, and compares such schemas."""
 
-import json
 from collections import ChainMap, deque
 from collections.abc import Iterable, Mapping, Sequence
 
@@ -11,7 +10,7 @@ from pykbroker.workbench.registry.records import Version, schema_record
 from pykbroker.workbench.registry.rest import path_of
 from pykbroker.workbench.registry.state import DEFAULT_LEVEL, State
 from pykbroker.workbench.registry.transfer.calls import in_memory
-from pykbroker.workbench.schemas.base import JSON, MAX_REFERENCE_DEPTH, DataError, SchemaError
+from pykbroker.workbench.schemas.base import MAX_REFERENCE_DEPTH, DataError, SchemaError
 from pykbroker.workbench.serde import schema_cache
 from pykbroker.workbench.serde.saved_schema import KEY, Place, SavedSchema
 from pykbroker.workbench.serde.schema_cache import Reference, SchemaCache, StoredSchema
@@ -97,16 +96,6 @@ def parser_of(schemas: Mapping[Place, SavedSchema]) -> SchemaCache:
         return StoredSchema(schema.schema_type, schema.text, tuple(Reference(own[0], *to) for own, to in pairs))
 
     return SchemaCache(stored)
-
-
-def record_names(parser: SchemaCache, schema: SavedSchema) -> list[str]:
-    """Returns the names that a serializer may put into the schema's subject."""
-    try:
-        parsed = parser.schema(schema.place)
-    except SchemaError:
-        return []
-    document = json.loads(parsed.text) if parsed.TYPE == JSON else None
-    return [str(document["title"])] if isinstance(document, dict) and "title" in document else parsed.names()
 
 
 def can_check(parser: SchemaCache, schema: SavedSchema) -> bool:

@@ -7,7 +7,6 @@ An existing subject keeps its latest version, so a schema that it lacks goes to 
 
 import hashlib
 import json
-import re
 from collections.abc import Iterable, Sequence
 from contextlib import nullcontext
 from http import HTTPStatus
@@ -31,7 +30,7 @@ from pykbroker.workbench.registry.transfer.responses import expect, expect_list,
 from pykbroker.workbench.registry.transfer.target import Target
 from pykbroker.workbench.serde.saved_schema import KEY, Place, SavedSchema
 
-__all__ = ["NotRestored", "Restorer", "forecast", "original_subject", "restore", "topic_of", "warn_of_renaming"]
+__all__ = ["NotRestored", "Restorer", "forecast", "restore", "topic_of", "warn_of_renaming"]
 
 
 def restore(
@@ -471,11 +470,6 @@ def _mirror_error(problem: str) -> RegistryError:
 
 def _held(holder: dict[str, object], schema: SavedSchema) -> SavedSchema:
     return saved_schema(holder | {"subject": schema.subject, "version": schema.version, "id": schema.id})
-
-
-def original_subject(subject: str) -> str:
-    """Returns the subject in place of which a load has used this one, or else `subject` itself."""
-    return re.sub(r"(-loaded-[0-9a-f]{8})+$", "", subject)
 
 
 def _moved(schema: SavedSchema) -> SavedSchema:

@@ -10,6 +10,7 @@ decoded       encodes the keys and values that a tool has decoded
 avro_json     reads the JSON of the tools' Avro libraries
 recognition   tells a dump from other files by its start
 reader        chooses a dump's topic, and rejects the dump if its data may be garbled
+origin        what a dump says about its source, and what was encoded
 ordering      orders the records, in constant memory
 handwritten   reads records that are written by hand
 """

@@ -33,6 +33,7 @@ class Declared:
         """`settling` is as in reader.read()."""
         self._encoders, self._settling = cache(look_up), settling
         self.ids: set[int] = set()  # that it has written
+        self.plain_roles: set[str] = set()  # whose data may be decoded, but has no encoder
         self._former_key_ids: set[int] = set()
 
     @property
@@ -63,6 +64,8 @@ class Declared:
             if self._settling and data.startswith(b"{") and (branch := _AVRO_BRANCH.search(data)):
                 doubt = f"the {name} seems to be decoded Avro, because it has {branch[0].decode():.60}"
                 raise doubt_error(doubt, self._settling, f"{_declare(name)}, or {COPY_AGAIN}")
+            if name not in self.plain_roles and not part_has_schema(data, record.headers or (), is_key=is_key):
+                self.plain_roles.add(name)
             return None
         if not shown.remedy and part_has_schema(data, record.headers or (), is_key=is_key):
             return None

@@ -91,11 +91,12 @@ def doubt_error(doubt: str, settling: str, remedy: str = COPY_AGAIN) -> ValueErr
 
 
 def base64_doubt(form: Format, fields: Fields) -> str | None:
-    """Returns the problem if a key or value may be base64 that the tool has not marked."""
+    """Returns the problem if a key, value or header may be base64 that the tool has not marked."""
     if form is formats.KAFKACTL:  # it prints binary data as base64
-        for name in ("Key", "Value"):
-            if _is_base64(text := fields.get(name)) and _BINARY.search(b64decode(text)):
-                return _base64_or_text(name.lower(), text)
+        headers = (("header", text) for _, text in _header_members(fields.get("Headers")))
+        for name, text in ("key", fields.get("Key")), ("value", fields["Value"]), *headers:
+            if _is_base64(text) and _BINARY.search(b64decode(text)):
+                return _base64_or_text(name, text)
     elif form is formats.CONFLUENT and "exceededFields" not in fields and "__confluent_index" not in fields:
         for name in ("key", "value"):  # the events of AWS Lambda have the same fields, with base64
             if _is_base64(text := fields.get(name)):

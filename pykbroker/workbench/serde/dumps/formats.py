@@ -61,7 +61,7 @@ KCAT = _format(
 CONSUME = _format(
     "consume --json",
     "topic partition offset timestamp key value headers",
-    "key_schema value_schema",
+    "key_schema value_schema schema_guids cluster_id",
     headers=lambda headers: not _is_rpk_headers(headers),
 )
 UI_EXPORT = _format("kafka-ui", "Partition Offset Timestamp", "Key Value Content Headers")

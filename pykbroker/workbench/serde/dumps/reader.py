@@ -3,6 +3,7 @@
 Each partition is ordered by offset. What a tool has decoded is encoded again, and what it has lost is rejected.
 """
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from itertools import groupby
@@ -27,6 +28,7 @@ from pykbroker.workbench.serde.dumps.formats import (
 )
 from pykbroker.workbench.serde.dumps.long_numbers import is_printed_double
 from pykbroker.workbench.serde.dumps.objects import objects_in
+from pykbroker.workbench.serde.dumps.origin import Encoded, Origin
 from pykbroker.workbench.serde.dumps.recognition import obstacle
 from pykbroker.workbench.serde.record import NewRecord, name_bytes, new_record
 
@@ -40,14 +42,14 @@ class Dump(NamedTuple):
     """`partitions` is a minimum, because a dump does not show the empty ones.
 
     `records` can be iterated repeatedly and concurrently, also in a forked child, but cannot be pickled.
-    `loss` says why records are missing, if the dump shows that. The last fields are those of saved_topic.Encoded."""
+    `loss` says why records are missing, if the dump shows that."""
 
     topic: str
     partitions: int
     records: Iterable[NewRecord]
     loss: str
-    encoded_ids: tuple[int, ...]
-    former_key_id: int | None
+    encoded: Encoded
+    origin: Origin
 
 
 def read(
@@ -71,7 +73,7 @@ def read(
     errors: dict[str, str] = {}  # only those of the chosen topic count
     last_event: Fields = {}
     declared = Declared(lambda: encoders(topic or min(names)), settling)  # without a target, there is one name
-    rounding = _Rounding()
+    rounding, origins = _Rounding(), defaultdict[str, _Origins](_Origins)
 
     def envelopes() -> Iterator[tuple[str, tuple[int, NewRecord]]]:
         nonlocal last_event
@@ -93,6 +95,7 @@ def read(
                         raise doubt_error(doubt, settling)
                     if form is CONFLUENT:
                         rounding.note(name, line, envelope)
+                    origins[name].note(fields)
                     record = declared.record(form, envelope) if envelope.value or envelope.key else envelope.record
                     yield name, (envelope.offset, new_record((*record[:5], line)))
                 except ValueError as error:
@@ -109,9 +112,31 @@ def read(
     if settling and (doubt := rounding.doubts.get(name)) and not rounding.is_disproved:
         raise doubt_error(doubt, settling)
     records = topics[name]
-    return Dump(
-        name or topic or "", records.partitions, records, _loss(last_event), tuple(declared.ids), declared.former_key_id
-    )
+    encoded = Encoded(tuple(declared.ids), declared.former_key_id, tuple(sorted(declared.plain_roles)))
+    return Dump(name or topic or "", records.partitions, records, _loss(last_event), encoded, origins[name].common())
+
+
+class _Origins:
+    """Collects what `consume --json` has printed about the source. Joined dumps may have several sources."""
+
+    def __init__(self) -> None:
+        self._last: tuple[object, object] | None = None
+        self._clusters: set[str | None] = set()
+        self._guids: set[tuple[int, str]] = set()
+
+    def note(self, fields: Fields) -> None:
+        """Raises ValueError."""
+        if (own := (fields.get("cluster_id"), fields.get("schema_guids"))) == self._last:
+            return
+        cluster, guids = self._last = own
+        if not isinstance(guids, dict | None) or not all(map(str.isdecimal, guids or ())):
+            raise ValueError("schema_guids must have a GUID for each schema id")
+        self._clusters.add(cluster if isinstance(cluster, str) else None)
+        self._guids.update((int(number), str(guid)) for number, guid in (guids or {}).items())
+
+    def common(self) -> Origin:
+        cluster, *others = self._clusters
+        return Origin(None if others else cluster, tuple(sorted(self._guids)))
 
 
 class _Rounding:

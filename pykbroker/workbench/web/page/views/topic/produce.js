@@ -15,7 +15,7 @@ const PROGRESS_PAUSE = 500;
 const guessed = { placeholder: "Auto-detect" };
 const SWITCHES = {
   by_key: "Choose each record's partition by its key",
-  no_schemas: "Register none of the saved schemas, and keep the ids in the records",
+  no_schemas: "Load saved or dumped data as it is: register, check and apply no schemas",
   keep_ids: "Keep each saved schema id that is free now, even if it was used before",
 };
 

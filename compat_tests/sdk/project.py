@@ -108,10 +108,14 @@ class Project:
         return "".join(outputs)
 
     def check_losses(self, *command: str, held: int) -> list[str]:
-        """Runs the loss check on a billing service, and returns the tests that have lost input."""
+        """Runs the loss check on a billing service, and returns the tests that have lost input.
+
+        One test must use none of the kit's waits while its service stops.
+        """
         self.write("pykbroker.toml", '[service]\ngroups = ["billing"]\nwrites = ["bills"]')
         output = self.run("pykbroker", "run", "--loss-check", "--", *command, expect=1)
-        assert f" 0 not proven, {held} held, 0 not applicable, 0 not checked\n" in output
+        assert "stay in one of the kit's waits" in output
+        assert f" 1 not proven, {held} held, 0 not applicable, 0 not checked\n" in output
         return re.findall(r"^____ (.+) ____\nInput was lost", output, re.MULTILINE)
 
     def started_pids(self) -> list[int]:

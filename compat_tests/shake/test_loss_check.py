@@ -47,9 +47,8 @@ def check_as_named(project: Path, file: str) -> str:
 @pytest.mark.full
 def test_each_reaction_to_a_failed_write_gets_its_result(project: Path) -> None:
     output = check_as_named(project, "test_losses.py")
-    assert "kafka-loss-check: 22 tests, 7 lost, 0 not proven, 6 held, 2 not applicable, 7 not checked\n" in output
+    assert "kafka-loss-check: 22 tests, 7 lost, 1 not proven, 5 held, 2 not applicable, 7 not checked\n" in output
     assert "No selected test used" not in output
-    assert "the service was still retrying after 1 s (wait_seconds)" in output
     assert "select one test" not in output.lower()
     assert "threads outlived" not in output
     for report in re.findall(r"Input was lost\.(?:.*\n)+?To replay it", output):
@@ -73,7 +72,8 @@ def test_only_the_planted_losses_fail_among_all_services_that_write(project: Pat
     for name, bug in bugs.items():
         (project / f"{name}.py").write_text(bug.source, encoding="utf-8")
     files = [write_test(project, name, "", is_declared=True) for name in bugs]
-    (project / "pykbroker.toml").write_text('[service]\ngroups = ["*ing"]\nwrites = ["shipments", "parcels", "bills"]')
+    keys = 'groups = ["*ing"]\nwrites = ["shipments", "parcels", "bills"]\nafter_failure = "waits"'  # bill() retries
+    (project / "pykbroker.toml").write_text(f"[service]\n{keys}")
     output = run(project, *CHECK, PARALLEL, *files, *(f"test_services.py::{test}" for test in writers), expect=1)
     assert failed(output) == {f"test_{name}.py::test" for name in PLANTED_LOSSES}
     assert (
@@ -99,9 +99,22 @@ def test_the_replay_shows_the_same_requests_and_passes_after_the_fix(project: Pa
 def test_a_service_holds_only_with_evidence_or_a_declaration(project: Path) -> None:
     output = check_as_named(project, "test_keeping.py")
     assert "20 tests, 0 lost, 13 not proven, 7 held" in output
-    assert "the test may have ended while the service could still retry its write to bills" in output
+    assert "may have ended or stopped the service while it could still retry its write to bills" in output
     assert "went back" not in output
     assert 'add this line to [service]:  after_failure = "waits"\n' in output
+
+
+def test_a_service_that_gives_up_late_or_is_stopped_by_its_test_does_not_hold(project: Path) -> None:
+    output = run(project, *CHECK, "test_retries_and_stops.py", "-k", "gives_up_after or stops_it_during", expect=1)
+    assert "2 tests, 0 lost, 2 not proven, 0 held" in output
+    assert output.index("Raise wait_seconds in [service] from 1 ") < output.index('after_failure = "waits"')
+    assert re.search(r"stops_it_during_its_retries: not proven: .* stay in one of the kit's waits", output)
+    assert "only proposes" not in output  # A marker declares the service.
+
+
+@pytest.mark.full
+def test_the_advice_for_a_retrying_or_stopped_service_leads_to_its_true_result(project: Path) -> None:
+    assert "12 tests, 1 lost, 7 not proven, 4 held" in check_as_named(project, "test_retries_and_stops.py")
 
 
 def test_a_dropped_rest_of_a_batch_and_a_restart_at_the_end_do_not_hold(project: Path) -> None:
@@ -173,6 +186,7 @@ def test_a_kit_in_a_child_process_is_checked_and_shaken_under_pyfakefs(project: 
 @pytest.mark.full
 def test_the_declaration_that_is_printed_can_be_pasted(project: Path) -> None:
     output = run(project, *CHECK, PARALLEL, "test_undeclared.py", expect=2)
+    assert output.index("this run only proposes that table") < output.index("checking test_")
     assert 'writes = ["bills"]\ndead_letters = ["attic", "orders.DLT"]\n' in output
     (project / "pykbroker.toml").write_text(re.search(r"^\[service\]\n(.+\n)+", output, re.MULTILINE)[0])
     assert "3 tests, 0 lost, 1 not proven, 2 held" in run(project, *CHECK, PARALLEL, "test_undeclared.py", expect=0)
@@ -183,7 +197,7 @@ def test_each_test_that_waits_by_itself_is_interrupted(project: Path) -> None:
     (project / "pykbroker.toml").write_text(f"{BILLING}wait_seconds = 2")
     output = run(project, "pykbroker", "run", "--loss-check", "--", sys.executable, "own_waits.py", expect=1)
     assert re.findall(r"^____ (.+) ____\nInput was lost", output, re.MULTILINE) == ["careless"]
-    assert "3 tests, 1 lost, 0 not proven, 2 held, 0 not applicable, 0 not checked\n" in output
+    assert "3 tests, 1 lost, 2 not proven, 0 held, 0 not applicable, 0 not checked\n" in output
 
 
 @pytest.mark.full
@@ -210,13 +224,14 @@ def java(folder: Path, name: str, *arguments: str) -> list[str]:
 
 @pytest.mark.full
 @pytest.mark.java
-def test_a_command_needs_a_declaration_and_its_transactions_hold(project: Path) -> None:
-    command = java(project, "Billing", "consumer")
-    assert 'writes = ["bills"]' in run(project, "pykbroker", "run", "--loss-check", *command, expect=2)
-    (project / "pykbroker.toml").write_text(f"{BILLING}wait_seconds = 2")
-    assert "1 test, 0 lost, 0 not proven, 1 held" in run(
-        project, "pykbroker", "run", "--loss-check", *command, expect=0
-    )
+def test_a_command_that_restarts_its_transaction_holds_only_with_the_line_in_the_comment(project: Path) -> None:
+    command = "pykbroker", "run", "--loss-check", *java(project, "Billing", "consumer")
+    table = re.search(r"^\[service\]\n(.+\n)+", run(project, *command, expect=2), re.MULTILINE)[0]
+    assert table.endswith('\n# after_failure = "waits"\n')
+    (project / "pykbroker.toml").write_text(f"{table}wait_seconds = 2")
+    assert "Not proven: the service was still retrying" in run(project, *command, expect=1)
+    (project / "pykbroker.toml").write_text(f"{table.replace('# ', '')}wait_seconds = 2")
+    assert "1 test, 0 lost, 0 not proven, 1 held" in run(project, *command, expect=0)
 
 
 @pytest.mark.full

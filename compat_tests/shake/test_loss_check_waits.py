@@ -20,7 +20,7 @@ from test_losses import BILLING, careful, careless, serving
 pytestmark = pytest.mark.kafka(topics=["orders", "bills", "dead"], service=BILLING)
 
 
-@pytest.mark.kafka(brokers=3)
+@pytest.mark.kafka(brokers=3, service={"after_failure": "waits"})
 def test_held_exactly_once_on_three_brokers(kafka):
     stopping = Event()
     service = Thread(target=bill, args=(kafka.client_config() | {"log_level": 0}, stopping))

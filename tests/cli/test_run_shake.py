@@ -75,6 +75,14 @@ def test_an_interrupted_loss_check_says_so(tmp_path_factory):
     assert "the loss check was interrupted" in errors
 
 
+@pytest.mark.parametrize("is_declared", [False, True])
+def test_a_loss_check_without_a_service_says_so_before_the_command_starts(tmp_path_factory, tmp_path, is_declared):
+    (project := tmp_path / "pykbroker.toml").write_text('[service]\ngroups = ["g"]' * is_declared, encoding="utf-8")
+    command = sys.executable, "-c", "import sys; print('started', file=sys.stderr)"
+    _, _, errors = run(tmp_path_factory, "--loss-check", f"--project={project}", "--", *command)
+    assert ("this run only proposes that table" in errors[: errors.index("started")]) != is_declared
+
+
 @pytest.mark.parametrize("limits", [(0.01,), (3600, lambda _: True)], ids=["timeout", "stuck"])
 def test_a_hanging_command_is_killed(tmp_path, limits):
     pids: list[int] = []

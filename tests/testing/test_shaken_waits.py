@@ -1,9 +1,13 @@
 """The kit's wait methods during a run with a mishap."""
 
+from contextlib import suppress
+
 import pytest
 
+from pykbroker.broker.node.advanceable_clock import MACHINE
 from pykbroker.testing import KafkaBroker
 from pykbroker.workbench.admin import shaken_waits
+from pykbroker.workbench.admin.local.cluster import LocalCluster
 from pykbroker.workbench.admin.operation import OPERATIONS
 from pykbroker.workbench.shake.runs import operations
 from tests.support.internal_operations import internal
@@ -31,6 +35,30 @@ def test_each_timeout_is_extended_unless_it_is_zero(shaken, monkeypatch):
             wait(*arguments, timeout=0.01)
         with pytest.raises(TimeoutError, match="not within 0 s"):
             wait(*arguments, timeout=0)
+
+
+@pytest.mark.parametrize(
+    "wait",
+    [
+        pytest.param(lambda kafka: kafka.wait_for_records("bills", timeout=0.01), id="records"),
+        pytest.param(lambda kafka: kafka.wait_for_records("bills", where=bool, timeout=0.01), id="where"),
+        pytest.param(lambda kafka: kafka.wait_until_quiet(0.01), id="quiet"),
+    ],
+)
+def test_a_wait_is_recorded_until_it_returns_or_times_out(shaken, monkeypatch, wait):
+    async def within(cluster, *arguments):
+        seen.append((cluster.part(shaken_waits.ShakenWaits), MACHINE.monotonic()))
+        return await original(cluster, *arguments)
+
+    seen, original = [], LocalCluster.within
+    monkeypatch.setattr(shaken_waits, "RECOVERY_SECONDS", 0.01)
+    monkeypatch.setattr(LocalCluster, "within", within)
+    before = MACHINE.monotonic()
+    with suppress(TimeoutError):
+        wait(shaken)
+    waits, _ = seen[0]
+    assert all(waits.was_waiting(time) for _, time in seen)
+    assert not any(map(waits.was_waiting, (before - 0.1, MACHINE.monotonic())))
 
 
 @pytest.mark.parametrize("where", [None, lambda record: record.value != b"other"])

@@ -131,6 +131,7 @@ def test_not_proven_if_the_next_failure_replaces_the_retried_record(kafka):
     retry_when_idle(kafka, capacity=1)
 
 
+@declared(after_failure="waits")
 def test_held_if_it_queues_every_failed_record(kafka):
     retry_when_idle(kafka, capacity=None)
 
@@ -170,6 +171,7 @@ def test_not_proven_if_the_next_record_replaces_one_whose_retry_crosses_its_deli
     retry_one_slot(kafka, backoff=0.24, fifth_delay=0.4)
 
 
+@declared(after_failure="waits")
 def test_held_if_it_blocks_and_a_retry_crosses_the_next_delivery(kafka):
     def handle(consumer, producer, order):
         pauses = iter([0.25, 0.5, 1, 2.3, 3])
@@ -221,6 +223,7 @@ def test_not_proven_if_it_drops_new_records_while_it_retries(kafka):
     retry_one_slot(kafka, keeps_first=True)
 
 
+@declared(after_failure="waits")
 def test_held_if_it_blocks_and_writes_two_records_whose_retries_differ(kafka):
     def handle(consumer, producer, order):
         for _ in range(2):

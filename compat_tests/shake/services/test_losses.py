@@ -127,7 +127,7 @@ def test_held_if_it_stops(kafka):
     check(kafka, careful)
 
 
-@declared(wait_seconds=1)
+@declared(wait_seconds=1, after_failure="waits")
 def test_held_if_it_seeks_back_for_ever(kafka):
     def handle(consumer, producer, order):
         if writes(producer, "bills", order):
@@ -160,7 +160,7 @@ def test_held_by_a_retry_topic(kafka):
     check(kafka, handle)
 
 
-def test_held_although_the_test_would_wait_for_an_hour(kafka):
+def test_weak_and_interrupted_if_the_test_would_wait_for_an_hour(kafka):
     is_billed = Event()
 
     def handle(consumer, producer, order):
@@ -231,7 +231,7 @@ def test_not_checked_if_the_group_is_not_declared(kafka):
     check(kafka, careless)
 
 
-@declared(wait_seconds=1)
+@declared(wait_seconds=1, after_failure="waits")
 def test_held_by_a_retry_that_only_success_ends(kafka):
     def handle(consumer, producer, order):
         while not writes(producer, "bills", order):

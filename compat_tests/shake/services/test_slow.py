@@ -55,7 +55,7 @@ def test_held_if_it_learns_of_the_error_late_and_stops_at_the_next_record(kafka)
     check(kafka, handle)
 
 
-def test_not_proven_if_it_stays_until_the_test_closes_it(kafka):
+def test_weak_if_it_stays_until_the_test_closes_it(kafka):
     def handle(consumer, producer, order):
         with suppress(KafkaException):
             careful(consumer, producer, order)

@@ -34,23 +34,37 @@ class ShakenWaits:
         self.copies: Callable[[str], Awaitable[list[tuple[int, int]]]] | None = None  # see unexpected_copies()
         self.ending: str | None = None  # why the loss check has ended the run
         self.interrupt_at = self._clean_up_until = inf
-        self.blocked_since = inf  # The test was in one wait from this time until the loss check ended the run.
+        self._spans: list[list[float]] = []  # when each of the test's waits began and ended
+
+    @contextmanager
+    def waiting(self) -> Iterator[None]:
+        """Records that the test is in one of the kit's waits, if the run is shaken."""
+        span = [MACHINE.monotonic(), inf]
+        if self.settle is not None and not _IS_SETTLING.get():
+            self._spans.append(span)
+        try:
+            yield
+        finally:
+            span[1] = MACHINE.monotonic()
+
+    def was_waiting(self, time: float) -> bool:
+        """Returns whether the test was then in a wait that had neither returned nor timed out."""
+        return any(began_at < time < ended_at for began_at, ended_at in self._spans)
 
     def end(self, reason: str) -> None:
         self.ending, now = reason, MACHINE.monotonic()
         self.interrupt_at, self._clean_up_until = now + _NOTICE_SECONDS, now + _CLEAN_UP_SECONDS
 
-    def raise_if_ended(self, began_at: float = inf) -> None:
+    def raise_if_ended(self) -> None:
         if self.ending:
-            self.interrupt_at, self.blocked_since = self._clean_up_until, min(self.blocked_since, began_at)
+            self.interrupt_at = self._clean_up_until
             raise TimeoutError(self.ending)
 
     def until_ended[T](self, find: Find[T]) -> Find[T]:
         """Makes a wait raise TimeoutError as soon as the run has ended."""
-        began_at = MACHINE.monotonic()
 
         async def find_or_raise() -> T | None:
-            self.raise_if_ended(began_at)
+            self.raise_if_ended()
             return await eventually(find())
 
         return find_or_raise
@@ -99,7 +113,7 @@ async def settle(cluster: Cluster) -> bool:
     if _IS_SETTLING.get():
         return False
     waits = cluster.part(ShakenWaits)
-    with settling():
+    with waits.waiting(), settling():
         if waits.settle is not None:
             await waits.settle(cluster)
         if waits.on_return is not None:

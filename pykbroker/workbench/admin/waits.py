@@ -212,9 +212,11 @@ async def wait_until_quiet(cluster: Cluster, seconds: float = 0.2, timeout: floa
         return [name for name, state in now.items() if state != earlier.get(name)] or None
 
     busy: list[str] | None
-    while busy := await cluster.within(seconds, moved):
-        if MACHINE.monotonic() + seconds > deadline:
-            raise TimeoutError(f"not within {timeout:g} s: writes or commits continue on: {', '.join(shortened(busy))}")
+    with cluster.part(ShakenWaits).waiting():
+        while busy := await cluster.within(seconds, moved):
+            if MACHINE.monotonic() + seconds > deadline:
+                names = ", ".join(shortened(busy))
+                raise TimeoutError(f"not within {timeout:g} s: writes or commits continue on: {names}")
     if not await cluster.brokers.serving():
         raise BrokerUnavailable(f"no client can write, because {', '.join(await about_stopped(cluster))}: call start()")
 

@@ -7,17 +7,24 @@ from typing import NamedTuple, Protocol
 
 CHOICES = {
     "try_around": ("record", "batch"),
+    "retries": ("none", "none", "brief", "long", "slow"),  # before the reaction
     "reaction": ("dead letter", "dead letters for the rest", "retry", "stop", "skip"),
     "commit": ("before", "after", "on success", "auto"),
     "batch_size": (1, 2, 100),
     "reset": ("earliest", "latest"),
     "has_offset": (False, True),  # The group has committed before this start.
 }
+# The pauses before the retries, in seconds. The check begins with a wait_seconds of 2.
+PAUSES = {"none": (), "brief": (0.2,) * 2, "long": (0.5,) * 12, "slow": (3.0,) * 2}
 INVALID = b"invalid"  # an order that always becomes a dead letter
 
 
 class Rejected(Exception):
     pass
+
+
+class Closed(Exception):
+    """The test has stopped the service during its retries."""
 
 
 class Client(Protocol):
@@ -28,13 +35,14 @@ class Client(Protocol):
     async def fetch(self, offset: int) -> list[bytes]: ...
     async def write(self, topic: str, value: bytes) -> None: ...
     async def commit(self, offset: int) -> None: ...
-    async def back_off(self) -> None: ...
+    async def back_off(self, seconds: float) -> None: ...
 
 
 class Design(NamedTuple):
     """A service that copies orders to bills."""
 
     try_around: str
+    retries: str
     reaction: str
     commit: str
     batch_size: int
@@ -43,6 +51,10 @@ class Design(NamedTuple):
 
     async def serve(self, client: Client) -> None:
         """Returns when the client is closing, or when the service stops after a rejection."""
+        with suppress(Closed):
+            await self._consume(client)
+
+    async def _consume(self, client: Client) -> None:
         position = await client.committed()
         if position is None:
             position = await client.look_up(self.reset)
@@ -72,7 +84,7 @@ class Design(NamedTuple):
         """Returns whether all orders were billed."""
         while orders:
             try:
-                await client.write("dead" if orders[0] == INVALID else "bills", orders[0])
+                await self._write(client, "dead" if orders[0] == INVALID else "bills", orders[0])
                 orders = orders[1:]
             except Rejected:
                 if self.reaction == "stop":
@@ -81,15 +93,23 @@ class Design(NamedTuple):
                     for order in {"dead letter": orders[:1], "skip": []}.get(self.reaction, orders):
                         await client.write("dead", order)
                     return False
-                await client.back_off()
+                await client.back_off(0.2)
         return True
+
+    async def _write(self, client: Client, topic: str, order: bytes) -> None:
+        for pause in PAUSES[self.retries]:
+            try:
+                return await client.write(topic, order)
+            except Rejected:
+                await client.back_off(pause)
+        return await client.write(topic, order)
 
 
 def draw_design(random: Random, **fixed: object) -> Design:
     while True:
         design = Design(**{name: random.choice(values) for name, values in CHOICES.items()} | fixed)
         # Whether this one loses a record depends on a crash, and not on the outage.
-        if (design.reaction, design.commit) != ("retry", "before"):
+        if design.commit != "before" or (design.reaction != "retry" and design.retries == "none"):
             return design
 
 
@@ -123,14 +143,14 @@ class _Model:
     async def commit(self, offset: int) -> None:
         self._offset = offset
 
-    async def back_off(self) -> None:
+    async def back_off(self, seconds: float) -> None:
         pass
 
 
 async def can_lose(design: Design) -> bool:
     """Runs the service through outages of several lengths, and restarts it whenever it stops."""
-    for burst, rejections in product((1, 4), (1, 2, 5)):
-        model = _Model(0 if design.has_offset else None, burst, rejections)
+    for burst, failures in product((1, 4), (1, 2, 5)):
+        model = _Model(0 if design.has_offset else None, burst, failures * (len(PAUSES[design.retries]) + 1))
         while not model.is_closing:
             await design.serve(model)
         if model.kept != {*model.orders}:

@@ -1,4 +1,8 @@
-"""The whole loss check judges generated services and tests, on a real broker whose clock skips all waits."""
+"""The whole loss check judges generated services and tests, on a real broker whose clock skips all waits.
+
+A model says whether each service can lose a record. Such a service never holds, whatever its test does. Any other
+service is never "lost", and holds when its author has followed the advice.
+"""
 
 from contextlib import asynccontextmanager, closing, suppress
 from random import Random
@@ -20,6 +24,7 @@ from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetF
 from pykbroker.protocol.sentinels import EARLIEST, LATEST
 from pykbroker.record.batch import iterate_frames
 from pykbroker.record.reader import iterate_records
+from pykbroker.workbench.admin.faults.exchange import LoggedExchange
 from pykbroker.workbench.admin.local.assembly import assemble
 from pykbroker.workbench.admin.local.nodes import Nodes
 from pykbroker.workbench.admin.local.options import Options
@@ -39,7 +44,7 @@ from pykbroker.workbench.shake.runs.tally import tally_of
 from tests.support import kit_client
 from tests.support.seeds import seeds
 from tests.testing.test_shake_judge import Run
-from tests.workbench.shake.generated_services import INVALID, Design, Rejected, can_lose, draw_design
+from tests.workbench.shake.generated_services import INVALID, Closed, Design, Rejected, can_lose, draw_design
 
 pytestmark = pytest.mark.slow
 
@@ -47,20 +52,29 @@ SERVICE = Service(("billing",), ("bills",), ("dead",), wait_seconds=2)
 # Each seed has a service of each family, because free choices rarely give these shapes.
 FAMILIES = {
     "batch": {"try_around": "batch", "reaction": "dead letter"},
+    "gives up late": {"reaction": "skip", "commit": "after"},
+    "is stopped": {"reaction": "skip", "commit": "after", "reset": "earliest"},
+    "never gives up": {"reaction": "retry"},
     "stop": {"reaction": "stop", "commit": "after"},
     "restart": {"reaction": "stop", "commit": "after", "reset": "latest", "has_offset": False},
     # The test also sends an invalid order. These services survive an outage of the dead letters too.
     "invalid": {"reaction": "dead letter", "commit": "after", "reset": "earliest", "batch_size": 100},
     "any": {},
 }
+ENDINGS = ("wait", "short wait", "sleep", "wait after the stop")
+MAX_ATTEMPTS = 6  # of an author, each of which follows one piece of advice
 
 
 class Feeding(NamedTuple):
-    """A test that sends its orders in bursts. After each but the last, it waits for `between`."""
+    """A test that sends its orders in bursts. After each but the last, it waits for `between`.
+
+    `ending` is what it does before it stops the service. Only "wait" outlasts an outage.
+    """
 
     bursts: tuple[int, ...]
     between: str
     invalid_at: str  # the test also sends an invalid order: "start", "end" or ""
+    ending: str = "wait"
 
 
 class Client(LocalClient):
@@ -70,7 +84,11 @@ class Client(LocalClient):
         [node], address = kit.nodes.serving(), ("127.0.0.1", 0)
         super().__init__(node.broker.dispatcher, address, kit.spread)
         self._session = node.broker.dispatcher.open_session("PLAINTEXT", "PLAINTEXT", address, address)
-        self.is_closing, self.is_fetching = False, trio.Event()
+        self.closing, self.is_fetching = trio.Event(), trio.Event()
+
+    @property
+    def is_closing(self):
+        return self.closing.is_set()
 
     def close(self):
         self._session.closed()
@@ -79,7 +97,7 @@ class Client(LocalClient):
         await self.ask(FindCoordinatorRequest(key="billing"), 3)
         request = OffsetFetchRequest("billing", [OffsetFetchRequestTopic("orders", partition_indexes=[0])])
         while (response := await self.ask(request, 7)).error_code:  # The coordinator is loading.
-            await self.back_off()
+            await self.back_off(0.2)
         offset = response.topics[0].partitions[0].committed_offset
         return offset if offset >= 0 else None
 
@@ -107,8 +125,10 @@ class Client(LocalClient):
         )
         assert not (await self.ask(request, 8)).topics[0].partitions[0].error_code
 
-    async def back_off(self):
-        await trio.sleep(0.2)
+    async def back_off(self, seconds):
+        with trio.move_on_after(seconds):
+            await self.closing.wait()
+            raise Closed
 
 
 async def skip_waits(clock):
@@ -122,7 +142,7 @@ async def skip_waits(clock):
 
 
 @asynccontextmanager
-async def running_kit(design):
+async def running_kit(design, service=SERVICE):
     nodes, clock = Nodes(options := Options()), AdvanceableClock()
     try:
         async with trio.open_nursery() as nursery:
@@ -135,7 +155,7 @@ async def running_kit(design):
                 with closing(Client(kit)) as client:
                     await client.committed()
                     await client.commit(0)
-            await declare_service(kit, SERVICE)
+            await declare_service(kit, service)
             yield kit
             await end_shaken_run(kit)
             await nodes.stop()
@@ -148,6 +168,9 @@ async def run_test(kit, design, feeding):
     async def serve():
         with closing(client):
             await design.serve(client)
+            await trio.sleep(
+                0.01
+            )  # On this clock, the service could otherwise leave at the instant when a wait begins.
 
     client, sent = Client(kit), 0
     async with trio.open_nursery() as nursery:
@@ -158,24 +181,30 @@ async def run_test(kit, design, feeding):
                 await produce(kit, "orders", INVALID)
             for burst in feeding.bursts:
                 if sent and feeding.between == "output":
-                    await wait_for_records(kit, "bills", sent, timeout=30)
+                    await wait_for_records(kit, "bills", sent, timeout=300)
                 elif sent and feeding.between == "commit":
-                    await wait_until_consumed(kit, "billing", "orders", timeout=30)
+                    await wait_until_consumed(kit, "billing", "orders", timeout=300)
                 elif sent:
                     await trio.sleep(float(feeding.between))
                 for _ in range(burst):
                     await produce(kit, "orders", b"%d" % (sent := sent + 1))
             if feeding.invalid_at == "end":
-                await wait_for_records(kit, "bills", sent, timeout=30)
+                await wait_for_records(kit, "bills", sent, timeout=300)
                 for _ in range(2):  # the dead letters are checked too, which needs a further record
                     await produce(kit, "orders", INVALID)
-            await wait_until_consumed(kit, "billing", "orders", timeout=30)
-        client.is_closing = True
+            if feeding.ending.endswith("wait"):
+                await wait_until_consumed(kit, "billing", "orders", timeout=300 if feeding.ending == "wait" else 1.5)
+            else:
+                await trio.sleep(1.5)
+        client.closing.set()
+    if feeding.ending == "wait after the stop":
+        with suppress(TimeoutError):
+            await wait_until_consumed(kit, "billing", "orders", timeout=300)
 
 
-async def check(design: Design, feeding: Feeding) -> str:
+async def check(design: Design, feeding: Feeding, service: Service) -> str:
     """Returns the summary of the loss check."""
-    async with running_kit(design) as kit:
+    async with running_kit(design, service) as kit:
         await watch_for_mishaps(kit)
         await run_test(kit, design, feeding)
         plan, baseline = await plan_loss_check(kit)
@@ -186,7 +215,7 @@ async def check(design: Design, feeding: Feeding) -> str:
         except StopIteration as end:
             findings = [finding.text for finding in end.value.findings]
             return "\n".join([*findings, *conclude({"test": tally_of(end.value)})[0]])
-        async with running_kit(design) as kit:
+        async with running_kit(design, service) as kit:
             await prepare_shaken_run(kit, step.mishap, baseline)
             await run_test(kit, design, feeding)
             result = Run(False, await mishap_state(kit))
@@ -196,33 +225,54 @@ async def check(design: Design, feeding: Feeding) -> str:
 def clock(mock_clock, monkeypatch):
     mock_clock.jump(1000)
     monkeypatch.setattr(MACHINE, "monotonic", mock_clock.current_time)
+    # Otherwise the deadline of a held fetch would depend on the machine's uptime.
+    monkeypatch.setattr(LoggedExchange, "now", staticmethod(mock_clock.current_time))
     yield mock_clock
     monkeypatch.undo()
     MACHINE.synchronize()
 
 
-@pytest.mark.parametrize("family", FAMILIES)
-@pytest.mark.parametrize("seed", seeds(4))
-async def test_a_faulty_service_never_holds_and_a_correct_one_holds_with_a_good_test(seed, family, clock):
+def following(summary: str, design: Design, feeding: Feeding, service: Service) -> tuple[Design, Feeding, Service]:
+    """Follows one piece of advice, as an author does who declares only what is true."""
+    if "stay in one of the kit's waits" in summary:
+        feeding = feeding._replace(bursts=(sum(feeding.bursts),), ending="wait")
+    elif "Send one more record" in summary or "Send two records" in summary:
+        invalid_at = "" if "without dead letters" in summary else feeding.invalid_at
+        feeding = feeding._replace(bursts=(max(feeding.bursts[0], 2),), invalid_at=invalid_at)
+    elif "Set auto.offset.reset=earliest" in summary:
+        design = design._replace(reset="earliest")
+    elif design.reaction == "retry" and 'after_failure = "waits"' in summary:
+        service = service._replace(after_failure="waits")
+    elif "aise wait_seconds" in summary:
+        service = service._replace(wait_seconds=8)
+    return design, feeding, service
+
+
+def draw(seed: int, family: str) -> tuple[Design, Feeding]:
     random = Random(f"{seed} {family}")
-    design = draw_design(random, **FAMILIES[family])
+    is_late = family in ("gives up late", "is stopped")
+    design = draw_design(random, **FAMILIES[family], **({"retries": ("long", "slow")[seed % 2]} if is_late else {}))
     bursts = tuple(random.choice((1, 1, 2, 3)) for _ in range(random.randint(1, 3)))
-    feeding = Feeding(
-        bursts,
-        random.choice(("output", "commit", "0.3", "1.5")),
-        invalid_at=("end", "start")[seed % 2] * (family == "invalid"),
-    )
-    summary = await check(design, feeding)
-    if await can_lose(design):
-        assert " 0 held, 0 not applicable, 0 not checked" in summary, (design, feeding, summary)
-    elif " 1 held" not in summary:
-        assert " 0 lost, 1 not proven" in summary, (design, feeding, summary)
-        assert bursts[0] == 1 or (feeding.invalid_at == "end" and "without dead letters" in summary), (
-            design,
-            feeding,
-            summary,
-        )
-        assert "Send one more record" in summary or "Send two records" in summary, (design, feeding, summary)
+    between = random.choice(("output", "commit", "0.3", "1.5"))
+    if family == "is stopped":
+        return design, Feeding((2,), between, "", ENDINGS[1 + seed % 3])
+    invalid_at = ("end", "start")[seed % 2] * (family == "invalid")
+    return design, Feeding(bursts, between, invalid_at, random.choice(("wait", "wait", *ENDINGS)))
+
+
+@pytest.mark.parametrize("family", FAMILIES)
+@pytest.mark.parametrize("seed", seeds(3))
+async def test_a_faulty_service_never_holds_and_a_correct_one_holds_after_the_advice(seed, family, clock):
+    (design, feeding), service = draw(seed, family), SERVICE
+    for _ in range(MAX_ATTEMPTS):
+        is_faulty, summary = await can_lose(design), await check(design, feeding, service)
+        case = f"{design}\n{feeding}\n{service}\n{summary}"
+        assert (" 0 held" if is_faulty else " 0 lost") in summary, case
+        assert " 0 not applicable, 0 not checked" in summary, case
+        if (advised := following(summary, design, feeding, service)) == (design, feeding, service):
+            break
+        design, feeding, service = advised
+    assert is_faulty or " 1 held" in summary, case
 
 
 class SlowService(NamedTuple):

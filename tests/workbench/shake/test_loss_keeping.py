@@ -22,7 +22,7 @@ from tests.testing.test_shake_judge import Run
 
 SERVICE, INPUT = Service(("g",), ("out",), ("dead",)), TopicPartition("in", 0)
 IDLE, RETRYING = Ending(False, False, False), Ending(True, False, False)
-HEALED, STOPPED = Ending(False, False, True), Ending(False, True, True)
+HEALED, STOPPED, CLOSED = Ending(False, False, True), Ending(False, True, True), Ending(False, False, True, True)
 
 
 def run_of(script, inputs):
@@ -61,12 +61,13 @@ def result_of(script, ending, *, inputs=3, after_failure="unknown", uncommitted=
     [
         pytest.param("> out:a! dead:a c", IDLE, Kind.HELD, id="writes a dead letter"),
         pytest.param("> > out:a! dead:a c", IDLE, Kind.SUSPECT, id="writes a dead letter for a part of its input"),
-        pytest.param("> out:a! out:a!", RETRYING, Kind.HELD, id="retries"),
+        pytest.param("> out:a! out:a!", RETRYING, Kind.SUSPECT, id="retries"),
         pytest.param("> > out:a! out:b!", RETRYING, Kind.HAS_NEXT, id="only continues with its other record"),
         pytest.param("> out:a!", IDLE, Kind.HAS_NEXT, id="does not commit"),
-        pytest.param("> out:a! out:a c", HEALED, Kind.HELD, id="writes the record again"),
+        pytest.param("> out:a! out:a c", HEALED, Kind.SUSPECT, id="retries after a long pause"),
         pytest.param("> out:a! > out:b c", STOPPED, Kind.SUSPECT, id="skips the record, and stops later"),
         pytest.param("> out:a! >", STOPPED, Kind.HELD, id="stops"),
+        pytest.param("> out:a! >", CLOSED, Kind.WEAK_TEST, id="leaves outside the test's waits"),
         pytest.param("> out:a! >", HEALED, Kind.SUSPECT, id="stays"),
     ],
 )
@@ -81,6 +82,18 @@ def test_only_the_declaration_in_the_message_makes_it_hold(script, needs, other)
     assert result_of(script, HEALED).lines[-1].endswith(f'after_failure = "{needs}"')
     assert result_of(script, HEALED, after_failure=needs).kind is Kind.HELD
     assert result_of(script, HEALED, after_failure=other).kind is Kind.SUSPECT
+
+
+@pytest.mark.parametrize(("script", "ending"), [("> out:a! out:a!", RETRYING), ("> out:a! out:a c", HEALED)])
+def test_a_retrying_service_is_first_advised_to_raise_wait_seconds(script, ending):
+    _, first, second = result_of(script, ending).lines
+    assert first.startswith("Raise wait_seconds in [service] from 6 ")
+    assert second.endswith('Only if the service never gives up, add this line to [service]:  after_failure = "waits"')
+    assert result_of(script, ending, after_failure="waits").kind is Kind.HELD
+
+
+def test_a_service_that_retries_and_combines_needs_only_one_declaration():
+    assert result_of("> out:a! out:a!", RETRYING, after_failure="combines").kind is Kind.HELD
 
 
 def test_a_test_is_too_weak_without_a_next_record_or_without_a_commit():
@@ -125,14 +138,20 @@ def test_each_record_of_a_batch_must_be_kept(script, usual, kind):
     run = run_of(script, 3)
     run.baseline = Baseline({"out": [0] * usual}, {}, [])
     run.history.topics.append("out")
-    assert keeping_of_batch(run, SERVICE, "out", has_stopped=False).kind is kind
+    assert keeping_of_batch(run, SERVICE, "out", IDLE).kind is kind
 
 
-@pytest.mark.parametrize(("has_stopped", "after_failure"), [(True, "unknown"), (False, "waits")])
+def test_an_uncommitted_rest_of_a_batch_needs_a_wait_if_the_test_may_have_stopped_the_service():
+    result = keeping_of_batch(run_of("> > out:a! dead:a", 2), SERVICE, "out", CLOSED)
+    assert result.kind is Kind.WEAK_TEST
+    assert "one of the kit's waits" in result.lines[0]
+
+
+@pytest.mark.parametrize(("ending", "after_failure"), [(STOPPED, "unknown"), (IDLE, "waits")])
 @pytest.mark.parametrize(("start", "kind"), [("first=0", Kind.HELD), ("end=0", Kind.SUSPECT)])
-def test_an_uncommitted_rest_of_a_batch_holds_only_if_a_restart_repeats_it(start, kind, has_stopped, after_failure):
+def test_an_uncommitted_rest_of_a_batch_holds_only_if_a_restart_repeats_it(start, kind, ending, after_failure):
     run, service = run_of(f"{start} > > out:a! dead:a", 2), SERVICE._replace(after_failure=after_failure)
-    assert keeping_of_batch(run, service, "out", has_stopped=has_stopped).kind is kind
+    assert keeping_of_batch(run, service, "out", ending).kind is kind
 
 
 @pytest.mark.parametrize(("more", "kind"), [("", Kind.SUSPECT), ("retry:b", Kind.HELD)])
@@ -140,14 +159,14 @@ def test_a_record_that_is_retried_twice_does_not_count_for_the_rest_of_its_batch
     run, retry = run_of(f"> > out:a! retry:a {more} c out:a! retry:a", 2), TopicPartition("retry", 0)
     run.history.deliveries.append(Delivery(run.history.next_tick(), retry, 0, 0, 1, True, frozenset("g")))
     run.offsets["g"][retry] = 1
-    assert keeping_of_batch(run, SERVICE._replace(retries=("retry",)), "out", has_stopped=False).kind is kind
+    assert keeping_of_batch(run, SERVICE._replace(retries=("retry",)), "out", IDLE).kind is kind
 
 
 def test_a_filter_holds_if_its_batch_is_only_the_first_part_of_the_input():
     run = run_of("> > > out:a! dead:a out:c! dead:c c", 3)
     run.baseline = Baseline({"in": [0] * 4, "out": [0] * 3}, {}, [])
     run.history.topics += [topic for topic in ("in", "out") if topic not in run.history.topics]
-    assert keeping_of_batch(run, SERVICE, "out", has_stopped=False).kind is Kind.HELD
+    assert keeping_of_batch(run, SERVICE, "out", IDLE).kind is Kind.HELD
 
 
 def tally(*facts, topics=("out",), service=None):
@@ -198,10 +217,9 @@ def test_the_exit_code(tallies, code):
     assert conclude({str(number): each for number, each in enumerate(tallies)})[1] == code
 
 
-@pytest.mark.parametrize(
-    ("shown", "line"), [("waits", 'after_failure = "waits"'), ("combines", '# after_failure = "combines"')]
-)
-def test_the_printed_table_has_the_reaction_but_excuses_no_skipped_record(shown, line):
+@pytest.mark.parametrize("shown", ["waits", "combines"])
+def test_the_printed_table_has_the_reaction_only_as_a_comment(shown):
+    line = f'# after_failure = "{shown}"'
     verdict = Verdict(service=SERVICE._replace(is_inferred=True), used_names=[f"after_failure={shown}"])
     lines, code = conclude({"test": tally_of(verdict)})
     assert (code, [each for each in lines if each.lstrip("# ").startswith("after_failure")]) == (2, [line])

@@ -6,13 +6,7 @@ import pytest
 
 from pykbroker.ids import TopicPartition
 from pykbroker.workbench.project.service import Service
-from pykbroker.workbench.shake.loss_check.ending import (
-    Activity,
-    has_given_up,
-    has_stopped_by_itself,
-    may_react,
-    why_over,
-)
+from pykbroker.workbench.shake.loss_check.ending import Activity, has_given_up, may_react, why_over
 from pykbroker.workbench.shake.loss_check.proof import find_proof
 from pykbroker.workbench.shake.observation.history import Start
 from tests.workbench.shake.test_shake_damage import ORDERS, evidence
@@ -155,21 +149,6 @@ def test_every_group_of_the_service_must_have_committed():
 def test_the_end_of_a_run(activity, reason, is_watched_if_committed):
     assert why_over(activity, 6) == reason
     assert may_react(activity, 6) is is_watched_if_committed
-
-
-@pytest.mark.parametrize(
-    ("left_after", "blocked_after", "work_seconds", "has_stopped"),
-    [
-        pytest.param(1, inf, 0, True, id="leaves immediately"),
-        pytest.param(5, inf, 0, False, id="may have been closed by the test's own timeout"),
-        pytest.param(5, inf, 1.5, True, id="is on a slow machine"),
-        pytest.param(5, -3, 0, True, id="leaves late, while the test is in a wait of the kit"),
-        pytest.param(5, 4, 0, False, id="leaves during the test's clean-up"),
-        pytest.param(inf, -3, 0, False, id="stays"),
-    ],
-)
-def test_a_stop_is_told_from_a_close_by_the_test(left_after, blocked_after, work_seconds, has_stopped):
-    assert has_stopped_by_itself(left_after, blocked_after, work_seconds) is has_stopped
 
 
 @pytest.mark.parametrize(

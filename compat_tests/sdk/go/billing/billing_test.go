@@ -25,14 +25,26 @@ func bill(ctx context.Context, addresses []string, onError func(error) bool) err
 	return client.CommitRecords(ctx, orders...)
 }
 
-func check(t *testing.T, onError func(error) bool) {
+func start(t *testing.T) *pykbroker.Kit {
 	kafka := pykbroker.Start(t, pykbroker.Topics("orders", "bills"))
 	kafka.Produce(t, "orders", "tea")
 	kafka.Produce(t, "orders", "rum")
-	if err := bill(t.Context(), kafka.Addresses, onError); err != nil {
+	return kafka
+}
+
+func check(t *testing.T, onError func(error) bool) {
+	kafka, done := start(t), make(chan error)
+	go func() { done <- bill(t.Context(), kafka.Addresses, onError) }()
+	kafka.WaitForRecords(t, "bills", 1)
+	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	kafka.WaitForRecords(t, "bills", 1)
+}
+
+func TestWithoutWait(t *testing.T) {
+	if err := bill(t.Context(), start(t).Addresses, func(error) bool { return false }); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // The panic ends the process, so the later tests need another start.

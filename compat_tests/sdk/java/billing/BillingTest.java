@@ -2,14 +2,14 @@ package billing;
 
 import java.time.Duration;
 import java.util.*;
-import java.util.concurrent.ExecutionException;
+import java.util.concurrent.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.serialization.*;
 import org.junit.jupiter.api.Test;
 import pykbroker.junit.*;
 
-/** Both tests pass on a healthy Kafka. The careless service does not wait for the result of its write. */
+/** All tests pass on a healthy Kafka. The careless service does not wait for the result of its write. */
 @Pykbroker(partitions = 1, topics = {"orders", "bills"})
 class BillingTest {
     @Test
@@ -22,9 +22,26 @@ class BillingTest {
         check(kafka, false);
     }
 
-    static void check(Kit kafka, boolean waits) throws ExecutionException, InterruptedException {
+    @Test
+    void withoutWait(Kit kafka) throws Exception {
+        start(kafka, true).get();
+    }
+
+    static void check(Kit kafka, boolean waits) throws Exception {
+        var service = start(kafka, waits);
+        kafka.waitForRecords("bills", 1, Duration.ofMinutes(1));
+        service.get();
+    }
+
+    static Future<Void> start(Kit kafka, boolean waits) {
         kafka.produce("orders", "tea");
         kafka.produce("orders", "rum");
+        var service = new FutureTask<>(() -> bill(kafka, waits));
+        new Thread(service).start();
+        return service;
+    }
+
+    static Void bill(Kit kafka, boolean waits) throws ExecutionException, InterruptedException {
         Map<String, Object> settings = Map.of("bootstrap.servers", kafka.bootstrapServers(), "group.id", "billing",
             "auto.offset.reset", "earliest", "enable.auto.commit", false);
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
@@ -38,6 +55,6 @@ class BillingTest {
             }
             consumer.commitSync();
         }
-        kafka.waitForRecords("bills", 1);
+        return null;
     }
 }

@@ -323,7 +323,9 @@ async def poll_records(cluster: Cluster, topic: str, offsets: dict[int, int], ti
         return await reader.merged() if await reader.catch_up() and not reader.gap else None
 
     await wait_for_markers(cluster, [topic])
-    if (polled := await cluster.within(timeout, cluster.part(ShakenWaits).until_ended(find))) is None:
+    with (waits := cluster.part(ShakenWaits)).waiting():
+        polled = await cluster.within(timeout, waits.until_ended(find))
+    if polled is None:
         if reader.failures:
             raise BrokerUnavailable(reader.gap)
         if reader.gap:

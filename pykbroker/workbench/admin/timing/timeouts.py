@@ -41,9 +41,11 @@ async def wait_for[T](
 ) -> T:
     """Waits like Cluster.wait(). `timeout` is None if the test has given none."""
     seconds = await extended(cluster, or_default(timeout))
-    find = cluster.part(ShakenWaits).until_ended(find)
-    if timeout is not None:
-        return await cluster.wait(find, missing, seconds)
-    if (result := await cluster.within(seconds, find)) is not None:
-        return result
-    return await cluster.wait(find, missing, await rebalance_allowance(cluster), waited=seconds)
+    waits = cluster.part(ShakenWaits)
+    find = waits.until_ended(find)
+    with waits.waiting():
+        if timeout is not None:
+            return await cluster.wait(find, missing, seconds)
+        if (result := await cluster.within(seconds, find)) is not None:
+            return result
+        return await cluster.wait(find, missing, await rebalance_allowance(cluster), waited=seconds)

@@ -108,9 +108,6 @@ def propose(inferred: Iterable[Service], evidence: Collection[str]) -> tuple[Ser
     groups = {group for service in services for group in service.groups}
     outputs = written - retries - dead_letters
     service = Service(_sorted(groups), _sorted(outputs - is_input), _sorted(dead_letters), retries=_sorted(retries))
-    # "combines" is never proposed, because a service that skips the failed record sends the same requests.
-    if "waits" in names(AFTER_FAILURE):
-        service = service._replace(after_failure="waits")
     return service, sorted(outputs & is_input)
 
 

@@ -1,6 +1,6 @@
 """Decides how long the service is watched after its first rejected write. These times are no part of the proof."""
 
-from math import ceil, inf
+from math import ceil
 from typing import NamedTuple
 
 from pykbroker.workbench.shake.mishaps.text import MAX_SECONDS
@@ -8,8 +8,7 @@ from pykbroker.workbench.shake.mishaps.text import MAX_SECONDS
 MAX_WAITS = 5  # A run ends at the latest after this many times `wait_seconds`.
 IDLE, RETRYING = "is idle", "keeps retrying"
 RESTART_SECONDS = 1.0  # the time for an application to replace a consumer that it has closed
-# A service gets this long to stop, plus a multiple of the time that it took to write, because the machine may be slow.
-_STOP_SECONDS, _SLOW_FACTOR = 2.0, 3
+_SLOW_FACTOR = 3  # A slow service gets this multiple of the time that it took to write.
 _BACKOFF_FACTOR = 2.5  # The next pause between two attempts may be twice the last one, plus jitter.
 _MAX_BACKOFF_FACTOR = 3.5  # Some services triple it.
 _JITTER_SECONDS = 0.5
@@ -44,16 +43,6 @@ def has_given_up(activity: Activity, wait_seconds: float, has_enough_rejections:
 
 def may_be_in_backoff(activity: Activity) -> bool:
     return activity.idle < _BACKOFF_FACTOR * activity.longest_pause + _JITTER_SECONDS
-
-
-def has_stopped_by_itself(left_after: float, blocked_after: float, work_seconds: float) -> bool:
-    """Returns whether the service has left because of the rejection, and was not closed by its test.
-
-    `left_after` and `blocked_after` count from the last rejection, and are inf if the event has not happened.
-    `blocked_after` is the start of a kit's wait that lasted until the run ended. A test in such a wait closes nothing,
-    so the service may then take any time. `work_seconds` is the time from its input to its first rejected write.
-    """
-    return left_after < inf and min(left_after, blocked_after) <= _STOP_SECONDS + _SLOW_FACTOR * work_seconds
 
 
 def longer_pause(work_seconds: float, wait_seconds: float) -> int:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from pykbroker.ids import TopicPartition
 from pykbroker.text import words
 from pykbroker.workbench.project.service import Service, matches
+from pykbroker.workbench.shake.loss_check.ending import MAX_WAITS
 from pykbroker.workbench.shake.loss_check.proof import Input, Proof, Source, deliveries_to_service, diversions
 from pykbroker.workbench.shake.loss_check.restart import Restart, restart_of
 from pykbroker.workbench.shake.observation.baseline import checksum
@@ -54,7 +55,17 @@ _NOT_CONTINUED = "this run had no loss, but it rejected every write to {}. Only 
 _WAITS = (
     "the service did not stop, commit, or repeat each rejected write to {} within {} s after the outage.",
     "To see what it does later, raise wait_seconds in [service], and the timeout of the test.",
-    f"If it never commits past a failed record, {_ADD.format('waits')}",
+    f"Only if it never commits past a failed record, {_ADD.format('waits')}",
+)
+_RETRYING = (
+    "the service was still retrying its write to {} when the outage ended, so it might later give up and commit.",
+    "Raise wait_seconds in [service] from {} to more than all its retries take, and raise the timeout of the test.",
+    f"A declaration would hide that loss. Only if the service never gives up, {_ADD.format('waits')}",
+)
+_NEEDS_WAIT = (
+    "the test may have ended or stopped the service while it could still retry its write to {}. Run the service in the "
+    "background, send all input, and then stay in one of the kit's waits, such as wait_until_consumed(), with a "
+    "timeout of {} s"
 )
 
 
@@ -68,11 +79,10 @@ class Kind(StrEnum):
 
 
 class Ending(NamedTuple):
-    """`has_stopped`: the service has left by itself. `has_healed`: the outage has ended, and all input has followed."""
-
     is_retrying: bool
-    has_stopped: bool
-    has_healed: bool
+    has_stopped: bool  # The service has left by itself.
+    has_healed: bool  # The outage has ended, and all input has followed.
+    may_be_closed: bool = False  # The service has left while its test was in none of the kit's waits.
 
 
 class Keeping(NamedTuple):
@@ -81,6 +91,7 @@ class Keeping(NamedTuple):
     kind: Kind
     lines: list[str]
     needs: str = ""
+    is_retrying: bool = False
 
 
 def keeping_of(
@@ -91,16 +102,25 @@ def keeping_of(
     def held(reason: str) -> Keeping:
         return Keeping(Kind.HELD, [f"held: writes to {topic} were rejected, and {reason}"])
 
+    def retrying() -> Keeping:
+        """No outage is long enough to show that a service never gives up, so that needs a declaration."""
+        if service.after_failure != "unknown":
+            return held(f'the service kept retrying, and declares after_failure = "{service.after_failure}"')
+        lines = [_RETRYING[0].format(topic), _RETRYING[1].format(service.wait_seconds), _RETRYING[2]]
+        return Keeping(Kind.SUSPECT, lines, "waits", is_retrying=True)
+
     hand = _Hand(run, service, topic)
     if proof.diverted_to and not proof.lacks_commit and hand.diverted >= len(hand.records):
+        if ending.is_retrying and matches(proof.diverted_to, service.retries):
+            return retrying()
         return held(f"the service wrote to {proof.diverted_to} instead")
     if ending.is_retrying and ending.has_healed and hand.has_written_fewer and service.after_failure != "combines":
         written, clean = words.count(len(run.checksums(topic)), "record"), len(run.clean_topics[topic])
         return Keeping(Kind.SUSPECT, [_FEWER[0].format(written, topic, clean), *_FEWER[1:]], "combines")
     if ending.is_retrying and (hand.is_read_again or (hand.is_delivered if ending.has_healed else hand.is_repeated)):
-        return held(f"the service was still retrying after {service.wait_seconds} s (wait_seconds)")
-    if ending.has_healed and hand.is_written:
-        return held("the service wrote those records again")
+        return retrying()
+    if ending.has_healed and hand.is_written:  # The retry has followed a long pause.
+        return retrying()
     if hand.committed:
         is_included = bool(hand.diverted or run.checksums(topic))
         if is_included and service.after_failure == "combines":
@@ -117,6 +137,8 @@ def keeping_of(
             return not_continued(topic)
         return Keeping(Kind.WEAK_TEST, [_NEEDS_NEXT.format(topic, words.names(hand.topics) or "its input")])
     if not (ending.has_stopped or service.after_failure == "waits"):
+        if ending.may_be_closed:
+            return needs_wait(service, topic)
         return Keeping(Kind.SUSPECT, [_WAITS[0].format(topic, service.wait_seconds), *_WAITS[1:]], "waits")
     if doubt := _doubt_about_restart(run, hand.inputs):
         return doubt
@@ -129,6 +151,10 @@ def not_continued(topic: str) -> Keeping:
     return Keeping(Kind.HAS_NEXT, [_NOT_CONTINUED.format(topic)])
 
 
+def needs_wait(service: Service, topic: str) -> Keeping:
+    return Keeping(Kind.WEAK_TEST, [_NEEDS_WAIT.format(topic, 2 * MAX_WAITS * service.wait_seconds)])
+
+
 def _doubt_about_restart(run: Evidence, inputs: Sequence[Input]) -> Keeping | None:
     """Returns None if a restarted service would read its uncommitted input again."""
     names = {restart_of(run, *each): (words.name(each[0]), words.name(each[1].topic)) for each in inputs}
@@ -139,7 +165,7 @@ def _doubt_about_restart(run: Evidence, inputs: Sequence[Input]) -> Keeping | No
     return None
 
 
-def keeping_of_batch(run: Evidence, service: Service, topic: str, *, has_stopped: bool) -> Keeping:
+def keeping_of_batch(run: Evidence, service: Service, topic: str, ending: Ending) -> Keeping:
     """Judges a service that diverts a single record, by a run that hands out its input together.
 
     Each received record must be written, diverted or left for a restart. A filter may drop as many as in the clean
@@ -165,7 +191,9 @@ def keeping_of_batch(run: Evidence, service: Service, topic: str, *, has_stopped
         lines = [_PART_OF_BATCH[0].format(*counts, topic), _PART_OF_BATCH[1]]
         if kept < needed:
             return Keeping(Kind.SUSPECT, [*lines, _PART_OF_BATCH[2]], "combines")
-        if not (has_stopped or service.after_failure == "waits"):
+        if not (ending.has_stopped or service.after_failure == "waits"):
+            if ending.may_be_closed:
+                return needs_wait(service, topic)
             return Keeping(Kind.SUSPECT, [*lines, _WAITS[2]], "waits")
         if doubt := _doubt_about_restart(run, hand.inputs):
             return doubt

@@ -72,7 +72,6 @@ class Outage:
         self._began_at = self.rejected_at = inf
         self._longest_pause, self._healed_at = 0.0, -inf
         self._was_probed = False
-        self.is_overdue = False  # The service has had more than `wait_seconds` to stop.
         self.reason = ""  # why the run has ended
 
     @property
@@ -148,7 +147,6 @@ class Outage:
             self._release_input(Phase.PROBING, now, self._longest_pause + FIRST_PAUSE * wait)
             return None
         if reason == IDLE and activity.age <= MAX_WAITS * wait and self._may_be_stopping(seen):
-            self.is_overdue = True
             return None
         return Effect.FIND_PROOF if reason else None
 

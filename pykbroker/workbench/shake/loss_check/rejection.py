@@ -26,13 +26,14 @@ from pykbroker.workbench.shake.loss_check import (
     UNPROVEN_TOPIC,
 )
 from pykbroker.workbench.shake.loss_check.declaration import AFTER_FAILURE, evidence_of_rejection, has_alternative
-from pykbroker.workbench.shake.loss_check.ending import IDLE, MAX_WAITS, RETRYING, has_stopped_by_itself, longer_pause
+from pykbroker.workbench.shake.loss_check.ending import IDLE, MAX_WAITS, RETRYING, longer_pause
 from pykbroker.workbench.shake.loss_check.keeping import (
     Ending,
     Keeping,
     Kind,
     keeping_of,
     keeping_of_batch,
+    needs_wait,
     not_continued,
 )
 from pykbroker.workbench.shake.loss_check.outage import FIRST_PAUSE, Effect, Outage, Seen
@@ -55,11 +56,6 @@ from pykbroker.workbench.shake.runs.table import Fact
 ERROR = ErrorCode.INVALID_REQUEST
 _CHECK_SECONDS = 0.1
 _BATCH_MISSED = "the test or the service did not wait while the broker gathered a batch. Let both wait 2 s for input"
-_NOT_WAITING = "the test was not in one of the kit's waits at the rejection, so it may have closed the service"
-_ENDED_EARLY = (
-    "the test may have ended while the service could still retry its write to {}. Wait for the service, as with "
-    "wait_until_consumed(..., timeout={:g})"
-)
 
 
 class LossCheck(WriteMishap):
@@ -95,7 +91,6 @@ class LossCheck(WriteMishap):
         self._run_at_end: Evidence | None = None  # of a run whose outage has lasted until then
         self._is_commit_open, self._ended_tick = False, inf
         self._known_deliveries = 0
-        self._work_seconds = 0.0  # from the last input to the first rejection
         self._gone_at_end: float | None = None  # A service that leaves after the end of the run was closed by its test.
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
@@ -127,7 +122,6 @@ class LossCheck(WriteMishap):
             self.topic, self._pace.is_stopped = self._topic_in(exchange, request), True
             self.match = self.match._replace(topic=self.topic)
             self.set_error(ERROR)
-            self._work_seconds = MACHINE.monotonic() - self.recorder.active_at
             self.kit.nursery.start_soon(self._watch, name="loss check")
         self._report_deliveries()
         if not self._outage.on_write(MACHINE.monotonic(), self._contents(exchange, request)):
@@ -207,15 +201,13 @@ class LossCheck(WriteMishap):
         proof, facts = self._proof(run), used_names(self.service, run.history)
         [glob] = globs_for([self.topic or ""])
         if self.spec.pace == "batch":  # The writes for several records interleave, so their order proves no loss.
-            keeping = keeping_of_batch(run, self.service, self.topic or "", has_stopped=self._has_stopped())
+            keeping = keeping_of_batch(run, self.service, self.topic or "", self._ending())
             outcome = HELD_TOPIC if keeping.kind is Kind.HELD else UNPROVEN_TOPIC
             return keeping.lines, [keeping.kind.value, outcome + glob, *facts]
         if proof.requests:
             return list(proof.requests), [Fact.LOST.value, *facts]
         keeping = self._keeping(run, clean)
         is_held = keeping.kind is Kind.HELD
-        if self.spec.seconds and keeping.kind is Kind.HAS_NEXT and self._waits.blocked_since > self.reached_at:
-            return [_NOT_WAITING], [Fact.UNCHECKED.value]  # The longer pause may have outlasted the test's timeout.
         if slower := self._slower_run(keeping, clean):
             facts.append(f"{SLOWER_RUN}{slower.text}")
             if clean is None and keeping.kind is Kind.WEAK_TEST:
@@ -226,18 +218,18 @@ class LossCheck(WriteMishap):
         facts += [*self._facts_of(keeping), (HELD_TOPIC if is_held and not needs_batch else UNPROVEN_TOPIC) + glob]
         # A service may commit only after a number of records. One that collects records may have written the dead
         # letter for another record than the last.
-        may_wait = not is_held or at_end.is_diverted_early
+        may_wait = not (is_held or keeping.is_retrying) or at_end.is_diverted_early
         if may_wait and self._outage.reason != RETRYING and self._pace.has_held_back:
             facts.append(NEEDS_ALL_INPUT)
         if needs_batch:
             facts.append(NEEDS_BATCH)
         if self.spec.nth and keeping.kind is Kind.HAS_NEXT:
-            return [_ENDED_EARLY.format(self.topic, 2 * self.seconds)], facts
+            return needs_wait(self.service, self.topic or "").lines, facts
         return keeping.lines, facts
 
     def _slower_run(self, keeping: Keeping, clean: Baseline | None) -> Spec | None:
         """Returns a run to judge instead, if the order of the requests shows that input may have come too early."""
-        spec, is_silent = self.spec, keeping.needs == "waits"
+        spec, is_silent = self.spec, keeping.needs == "waits" and not keeping.is_retrying
         is_weak = keeping.kind is Kind.WEAK_TEST and not (spec.seconds or (clean and clean.uncommitted))
         depends_on_next = (is_silent or keeping.kind is Kind.HELD) if spec.nth else is_weak
         if depends_on_next and self._pace.busy_since < inf:  # The last record has preceded the first write.
@@ -259,11 +251,8 @@ class LossCheck(WriteMishap):
         return [*evidence, *self._facts_of(self._keeping(run, clean))]
 
     def _keeping(self, run: Evidence, clean: Baseline | None) -> Keeping:
-        run, has_stopped = self._run_at_end or run, self._has_stopped()
-        has_healed = self._outage.has_healed or (self.spec.nth is not None and has_stopped)
-        ending = Ending(self._outage.has_kept_retrying, has_stopped, has_healed)
-        uncommitted = clean.uncommitted if clean else ()
-        return keeping_of(run, self.service, self.topic or "", self._proof(run), ending, uncommitted)
+        run, uncommitted = self._run_at_end or run, clean.uncommitted if clean else ()
+        return keeping_of(run, self.service, self.topic or "", self._proof(run), self._ending(), uncommitted)
 
     def _facts_of(self, keeping: Keeping) -> list[str]:
         facts = [keeping.kind.value, *([f"{AFTER_FAILURE}={keeping.needs}"] if keeping.needs else [])]
@@ -271,18 +260,17 @@ class LossCheck(WriteMishap):
             nth = max(self._outage.rejected.total(), 1)
             facts.append(f"{NEXT_RUN}nth={nth}" + (f" seconds={self.spec.seconds:g}" if self.spec.seconds else ""))
             # A job may have ended only because its one poll was short.
-            if self._has_stopped() and not self.history.commits:
+            if self._ending().has_stopped and not self.history.commits:
                 facts.append(f"{NEXT_RUN}nth={nth} pace=off")
         return facts
 
-    def _has_stopped(self) -> bool:
-        left_at, blocked_at = self._gone_at_end or self._gone_at(), self._waits.blocked_since
-        rejected_at = self._outage.rejected_at
-        if self._outage.is_overdue and blocked_at > rejected_at:
-            return False  # The test's own timeout may have run out by now.
-        if self.spec.nth and not self._outage.has_enough_rejections and self._has_continued:
-            return False  # It has continued after a whole wait, so the rejection was not its reason to leave.
-        return has_stopped_by_itself(left_at - rejected_at, blocked_at - rejected_at, self._work_seconds)
+    def _ending(self) -> Ending:
+        outage, left_at = self._outage, self._gone_at_end or self._gone_at()
+        is_waited_for = self._waits.was_waiting(left_at)  # A test that is in a wait closes nothing.
+        # If the service has continued after a whole wait, the rejection was not its reason to leave.
+        has_stopped = is_waited_for and not (self.spec.nth and not outage.has_enough_rejections and self._has_continued)
+        has_healed = outage.has_healed or (self.spec.nth is not None and has_stopped)
+        return Ending(outage.has_kept_retrying, has_stopped, has_healed, left_at < inf and not is_waited_for)
 
     def _proof(self, run: Evidence) -> Proof:
         return Proof() if run.gap else find_proof(run, self.service, self.topic or "")

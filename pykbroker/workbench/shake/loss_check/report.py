@@ -20,6 +20,10 @@ from pykbroker.workbench.shake.runs.tally import (
 
 LOST, NOT_PROVEN, HELD, NOT_APPLICABLE, NOT_CHECKED = "lost", "not proven", "held", "not applicable", "not checked"
 RESULTS = LOST, NOT_PROVEN, HELD, NOT_APPLICABLE, NOT_CHECKED
+ONLY_PROPOSES = (
+    "kafka-loss-check: the project has no [service] table, so this run only proposes that table. It checks only tests "
+    "that have their own declaration."
+)
 _NEEDS_DECLARATION = "The loss check needs that table."
 _CHECK_ALTERNATIVES = (
     "Does each of these topics contain the failed record itself: {}? A write to `dead_letters` or `retries` counts as "
@@ -30,20 +34,23 @@ _LEFT_OUT = (
     "These topics are not in `writes`, because the service reads them or a test may write them: {}. Add those that "
     "only the service writes."
 )
-_CHECK_WAITS = (
-    "Does the service never commit past a record whose write has failed? It did not in these runs. If it continues "
-    'with the next record after a pause, remove after_failure = "waits".'
-)
-_COMBINES = '# after_failure = "combines"'
-_CHECK_COMBINES = (
-    "The service has committed a record whose write had failed. Does a later record include the failed one, as a "
-    'running total does? Only then declare after_failure = "combines". Otherwise the service loses records.'
-)
+# The table has these values only as comments, because a service that loses records sends the same requests.
+_CHECK_AFTER_FAILURE = {
+    "waits": (
+        "The service was still retrying a failed write, or had not reacted, when a run ended. First set wait_seconds "
+        'to more than all its retries take. Only if it never gives up, declare after_failure = "waits", because that '
+        "line would hide a loss after the last retry."
+    ),
+    "combines": (
+        "The service has committed a record whose write had failed. Does a later record include the failed one, as a "
+        'running total does? Only then declare after_failure = "combines". Otherwise the service loses records.'
+    ),
+}
 _NOTHING_CHECKED = "No test was checked, so the exit code is not 0."
 _ADD_TEST = "Add a test in which the service reads two records, writes its results and commits."
 _MEANING_OF_HELD = (
     '"Held" is about one outage of one topic. The check does not try what happens if only some writes fail, if two '
-    "topics fail together, if the outage lasts longer than wait_seconds, or if the service crashes."
+    "topics fail together, or if the service crashes."
 )
 
 
@@ -89,11 +96,10 @@ def _declaration_lines(tallies: Mapping[str, Tally]) -> list[str]:
     if not (service.groups or service.writes):
         return []
     alternatives = [*service.dead_letters, *service.retries]
-    may_combine = f"{AFTER_FAILURE}=combines" in evidence
+    values = [value for value in _CHECK_AFTER_FAILURE if f"{AFTER_FAILURE}={value}" in evidence]
     return [
-        *lines_to_paste(f"{service.as_toml()}\n{_COMBINES}" if may_combine else service.as_toml()),
-        *([_CHECK_WAITS] if service.after_failure == "waits" else []),
-        *([_CHECK_COMBINES] if may_combine else []),
+        *lines_to_paste("\n".join([service.as_toml(), *(f'# {AFTER_FAILURE} = "{value}"' for value in values)])),
+        *(_CHECK_AFTER_FAILURE[value] for value in values),
         *([_CHECK_ALTERNATIVES.format(listed(alternatives))] if alternatives else []),
         *([_LEFT_OUT.format(listed(inputs))] if inputs else []),
         _NEEDS_DECLARATION,

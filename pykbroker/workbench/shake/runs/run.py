@@ -54,9 +54,8 @@ async def prepare_shaken_run(cluster: Cluster, mishap: str | None, baseline: Bas
 
 async def _finish_loss_check(cluster: Cluster) -> None:
     """Keeps a test from stopping the service before it has reacted to a rejection."""
-    began_at = MACHINE.monotonic()
     await let_clients_react(cluster, is_at_result=False)
-    cluster.part(ShakenWaits).raise_if_ended(began_at)
+    cluster.part(ShakenWaits).raise_if_ended()
 
 
 @operation(public=False)

@@ -92,6 +92,10 @@ def test_a_retrying_service_is_first_advised_to_raise_wait_seconds(script, endin
     assert result_of(script, ending, after_failure="waits").kind is Kind.HELD
 
 
+def test_a_retrying_consumer_that_uses_assign_and_has_never_committed_is_judged():
+    assert result_of("> out:a! out:a! out:a", Ending(True, False, True)).needs == "waits"
+
+
 def test_a_service_that_retries_and_combines_needs_only_one_declaration():
     assert result_of("> out:a! out:a!", RETRYING, after_failure="combines").kind is Kind.HELD
 

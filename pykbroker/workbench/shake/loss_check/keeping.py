@@ -249,7 +249,9 @@ class _Hand:
     def has_written_fewer(self) -> bool:
         """Whether the service has committed as much input as in the clean run, with less output."""
         run, topic = self._run, self._topic
-        is_done = run.input_count >= run.clean_input_count and all(map(run.has_committed_all, self._groups))
+        # A group that uses assign() has no known partitions until its first commit.
+        has_committed = all(group in run.partitions_by_group and run.has_committed_all(group) for group in self._groups)
+        is_done = run.input_count >= run.clean_input_count and has_committed
         is_fewer = len(run.checksums(topic)) + self.diverted < len(run.clean_topics.get(topic, ()))
         return bool(self._groups) and is_done and is_fewer
 

@@ -136,4 +136,5 @@ class Load:
         for warning in self._placement.warnings():
             self._warn_of_harm(warning)
         if self._has_timestamps and not limits.keeps_timestamps:
-            self._warn(f"{topic} uses LogAppendTime, so the records get new timestamps, as with {option('now')}")
+            as_now = f", as with {option('now')}" if self._front_end.has_options else ""
+            self._warn(f"{topic} uses LogAppendTime, so the records get new timestamps{as_now}")

@@ -330,13 +330,13 @@ class Placement:
 
     def warnings(self) -> Iterator[str]:
         """Yields the warnings about the records that have passed through placed()."""
-        by_key = self._front_end.option("by_key")
         if self._merged:
             problem = f"the file has {words.count(self._merged, 'key')} in several partitions"
             yield f"{problem}, so the records of each such key are merged by their timestamps"
         elif self._keeps_keys and self.file.split:
             problem = f"the file has {words.count(len(self.file.split), 'key')} in several partitions"
-            yield f"{problem}, and the records keep them; {by_key} puts each key into one partition"
+            advice = f"; {self._by_key('puts each key into one partition')}" if self._front_end.has_options else ""
+            yield f"{problem}, and the records keep them{advice}"
         if self._harm:
             yield self._harm
         if self._target.problem:

@@ -213,7 +213,7 @@ def test_a_report_may_have_no_records(content):
         ("Product,Tea,2026-03-01\nname,city,n\nann,Bonn,1", ".csv", {}, "'2026-03-01' looks like data.* a title"),
         ("Country,2023,2024\nDE,1,2", ".csv", {}, "If line 1 is the header, set `header_row=1`"),
         ("cus_45300eba,\ncus_741ca318,Leeds", ".csv", {}, "line 2 may be a record"),
-        ("080442957X,Dune\n0306406152,Emma\n0140449132,Ulysses", ".csv", {}, "line 1 may be a record"),
+        ("LH61,\nLH42,\nDE23,Leeds", ".csv", {}, "line 3 may be a record"),
         ('2026-01-16 23:00\t\n2026-01-17 18:00\t"Big" box\n2026-01-18 18:00\tx', ".tsv", {}, "line 1 may be a rec"),
         ("Rent,,850\nPay,2000,", ".csv", {}, "If the file has no header, set `no_header`"),
         ("1,2", ".csv", {"no_header": True}, "`no_header` needs `column_names`, or a `schema`"),

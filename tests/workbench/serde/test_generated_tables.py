@@ -28,8 +28,8 @@ HARD = [
 ]
 # The names that a column may have, and its cells.
 DATA = [
-    (["id", "Order ID", "Nr."], lambda r: str(r.randrange(1, 1800))),
-    (["amount", "Preis (EUR, netto)", "Weight, kg", "Q1"], lambda r: f"{r.uniform(-50, 900):.2f}"),
+    (["id", "Order ID", "Nr.", "2xx"], lambda r: str(r.randrange(1, 1800))),
+    (["amount", "Preis (EUR, netto)", "Weight, kg", "Q1", "pm2.5"], lambda r: f"{r.uniform(-50, 900):.2f}"),
     (["day", "Created at", "Datum"], lambda r: f"2026-{r.randint(1, 12):02}-{r.randint(1, 28):02}"),
     (["customer", "SKU", "ref_1"], lambda r: f"C-{r.randrange(1000, 9999)}"),
     (["s3_key", "file_1_name", "2020_scan"], lambda r: f"img/{r.randrange(99)}.png"),
@@ -73,8 +73,9 @@ def pattern(cell):
     if not re.search(r"\d", cell):
         return None
     if re.fullmatch(r"[A-Za-z]\D*\d+\D*", cell):
-        return "like " + re.sub(r"\d", "", cell)
-    return re.sub(r"[A-Za-z]+", "a", re.sub(r"[A-Za-z]*\d[A-Za-z\d]*", "9", cell.lstrip("-")))
+        return "like " + re.sub("[A-Z]", "A", re.sub(r"\d+", "9", cell))
+    words = re.sub(r"[A-Za-z]+", "a", re.sub(r"[A-Za-z]*\d[A-Za-z\d]*", "9", cell.lstrip("-")))
+    return words, cell.lower() != cell.upper()
 
 
 def is_like_a_record(names, rows):
@@ -122,7 +123,11 @@ def generated(r):
         is_usable = any(rows[0]) and not looks_typed(names, rows)
         if form in ("sparse rows", "title", "dated title"):
             is_usable = is_usable and len(names) > 1
-        if is_usable and (form != "no header" or is_like_a_record(rows[0], rows[1:])):
+        elif form == "no header":  # a repetition of the first row looks like that of a header
+            is_usable = is_usable and is_like_a_record(rows[0], [row for row in rows if row != rows[0]])
+        elif form in DOUBTFUL:  # one column with a comma in each row is the same as two
+            is_usable = is_usable and (len(names) > 1 or "," not in names[0])
+        if is_usable:
             break
     is_invalid = not writer.needs_quotes and any(cell.startswith('"') for row in rows for cell in row)
     if writer.has_index:
@@ -158,14 +163,15 @@ def generated(r):
     if writer.counts_rows:
         lines.append("(1 row)" if len(rows) == 1 else f"({len(rows)} rows)")
     elif form == "footer":
-        lines += lines_of([], *r.sample(FOOTERS, r.randint(1, 2)))
+        indent = [""] * r.randrange(len(names))
+        lines += lines_of([], *(indent + footer for footer in r.sample(FOOTERS, r.randint(1, 2))))
     elif form == "sections":
         other_names, other_rows = table(r, writer, needs_data=True)
         lines += lines_of([], ["Part 2: returns"], *r.choice([[names, *rows], [other_names, *other_rows]]))
     rows = [row + [""] * (len(names) - len(row)) for row in rows]
     may_stop = is_invalid or is_like_a_record(names, rows) or has_cell_below_empty_row(shown)
     if len(names) == 1:  # no width tells a title from the header
-        may_stop = may_stop or bool(pattern(names[0])) or not pattern(rows[0][0])
+        may_stop = may_stop or bool(pattern(names[0])) or not is_like_a_record(rows[0], rows[1:] or rows)
     elif len(names) == 2 and any(line.startswith(("Exported:", '"Exported:')) for line in above):
         may_stop = True
     records = [dict(zip(names, row, strict=True)) for row in rows if any(row)]
@@ -173,7 +179,7 @@ def generated(r):
 
 
 def has_cell_below_empty_row(rows):
-    return any(not any(above) and row[:1] != [""] and row and not any(row[1:]) for above, row in pairwise(rows))
+    return any(not any(above) and sum(map(bool, row)) == 1 for above, row in pairwise(rows))
 
 
 def read(data, suffix, **options):

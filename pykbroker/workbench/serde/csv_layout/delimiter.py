@@ -127,7 +127,7 @@ def _is_table(layout: Layout) -> bool:
     if has_names(layout.table):
         return bool(split)
     is_list = layout.faults[0] or (_has_decimals(layout) and data_cell(layout.table))
-    return 2 * split > len(rows) and (header.follows_blank or not is_list)
+    return 2 * split > len(rows) and (header.follows_blank or layout.delimiter == "\t" or not is_list)
 
 
 def _has_decimals(layout: Layout) -> bool:
@@ -144,7 +144,8 @@ def _contains(outer: Layout, inner: Layout) -> bool:
     if outer.is_punctuation and inner.delimiter in above[0].outline:  # a title such as `Orders, March;;`
         return False
     is_split = not any(row.line == line and len(row.cells) < 2 for row in outer.table)
-    if is_split and (len(above) > 2 or not outer.is_punctuation or has_names(outer.table)):
+    has_only_names = has_names(outer.table) and not has_names(inner.table)
+    if is_split and (len(above) > 2 or not outer.is_punctuation or has_only_names):
         return True
     return has_names([row for row in above if len(row.cells) > 1] or above[:1])
 

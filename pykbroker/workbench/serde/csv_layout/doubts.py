@@ -30,6 +30,8 @@ def check_header_row(
         raise _two_headers(other, header, options)
     is_single = len(header.cells) == 1  # then no width tells a title from the header
     cell = header.cells[0] if is_single and is_data(header.cells[0]) else data_cell([header, *rows])
+    if titles and not rows:  # a record with empty cells looks like a title
+        cell = cell or data_cell([header, *titles])
     if not cell and (other := _header_below(header, rows)):
         raise _two_headers(header, other, options)
     if may_be_text := may_be_text and is_single:
@@ -76,21 +78,25 @@ def _single_column_above(titles: list[Cells], table: list[Cells]) -> Cells | Non
         return None
     header = table[0]
     is_prose = header.is_spaced and len(titles[-1].cells) == 1
-    is_grid = header.follows_blank or len(header.cells) > 2 or header.delimiter in ",\t"
+    is_grid = all(len(row.cells) >= len(header.cells) for row in records_of(table))
     if header.delimiter == "|":  # no program quotes a list such as red|new
-        is_grid = header.follows_blank and len(titles) == 1
-    is_ragged = any(len(row.cells) < len(header.cells) for row in records_of(table))
-    if not is_prose and (has_names(table) or (is_grid and not is_ragged)):
+        is_table = is_grid and (has_names(table) or (header.follows_blank and len(titles) == 1))
+    else:
+        is_plain = header.follows_blank or len(header.cells) > 2 or header.delimiter != ";"
+        is_table = has_names(table) or (is_grid and is_plain)
+    if is_table and not is_prose:
         return None
     return next((row for row in reversed(titles) if row.follows_blank), titles[0])
 
 
 def _header_below(header: Cells, rows: list[Cells]) -> Cells | None:
     """Returns the next row if it may have the names, and the header may be a title or a comment."""
-    filled = [row for row in rows if any(row.cells) or row.problem]  # a single column has "" for a missing value
+    filled = [row for row in rows if any(row.cells) or row.problem]  # a single column has "" for an empty row
     if not filled or extent(filled[0].cells) < extent(header.cells) or data_cell(filled):
         return None
     row = filled[0]
     is_set_apart = row.follows_blank and not all(each.follows_blank for each in rows)
-    is_above_names = len(header.cells) == 1 and len(filled) > 1 and has_names(filled)
+    is_set_apart = is_set_apart or (row is not rows[0] and not is_data(row.text))
+    # In a single column, a missing value above numbers has the shape of a name. But a title has a capital.
+    is_above_names = len(header.cells) == 1 and not header.text.islower() and has_names(filled)
     return row if is_set_apart or is_above_names or is_spaced_comment(header) or is_label(header) else None

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from itertools import islice, takewhile
 
 from pykbroker.workbench.serde.csv_cells import Cells
-from pykbroker.workbench.serde.csv_layout.shape import extent, pattern
+from pykbroker.workbench.serde.csv_layout.shape import pattern
 from pykbroker.workbench.serde.options import ReadOptions
 
 _ROW_COUNT = "(9 a)"  # the pattern of (2 rows), with which psql ends a table
@@ -26,7 +26,7 @@ def without_footer(rows: Iterable[Cells], sample: list[Cells], width: int, optio
     for row in rows:
         cells = row.cells
         is_apart = row.follows_blank and not is_double_spaced
-        if is_apart and extent(cells) == 1 and not row.problem and {pattern(cells[0])} != usual:
+        if is_apart and sum(map(bool, cells)) == 1 and not row.problem and {pattern(cells[0])} != usual:
             raise _error(short[0] if short else row, options)
         is_short = len(cells) == 1 and (width > 1 or (row.text[0] == "(" and pattern(cells[0]) == _ROW_COUNT))
         if is_short and not row.problem and row.text[-1] != "\0":  # the reader names such damage

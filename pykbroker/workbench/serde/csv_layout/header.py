@@ -6,7 +6,7 @@ from titles that are narrower than the table.
 
 from pykbroker.workbench.schemas.columns import folded, plain_name
 from pykbroker.workbench.serde.csv_cells import Cells
-from pykbroker.workbench.serde.csv_layout.shape import data_cell, extent, has_names, is_data
+from pykbroker.workbench.serde.csv_layout.shape import data_cell, extent, has_names, is_data, like_cell_below
 
 _MAX_TITLE_ROWS = 30
 
@@ -60,12 +60,12 @@ def _comment_count(rows: list[Cells]) -> int:
 def _title_count(rows: list[Cells]) -> int:
     top, extents = rows[:_MAX_TITLE_ROWS], [extent(row.cells) for row in rows]
     first = next((at for at, row in enumerate(top) if not _is_title(row, max(extents))), 0)
-    # A wider row below is the header, unless it may be a record with a stray delimiter.
+    # A wider row below is the header, unless it may be a record with a stray delimiter, or follow one with gaps.
     for at in reversed([at for at in range(first + 1, len(top) - 1) if extents[at] > max(extents[:at])]):
-        is_above_table = len(rows[at + 1].cells) >= extents[at] and has_names(rows[at:])
-        if (is_above_table and not any(map(is_data, rows[at].cells))) or (
-            rows[at].follows_blank and not data_cell(rows[at:])
-        ):
+        is_above_table = len(rows[at + 1].cells) >= extents[at]
+        if rows[at].follows_blank and (is_above_table or not data_cell(rows[at:])):
+            return at
+        if is_above_table and has_names(rows[at:]) and not like_cell_below(rows[at - 1 :]):
             return at
     return first
 

@@ -7,6 +7,8 @@ from pykbroker.workbench.serde.csv_cells import Cells
 _DATA = re.compile(r"\d|.@|://")
 _ADDRESS = re.compile("@|://")
 _DIGIT = re.compile(r"\d")
+_DIGITS = re.compile(r"\d+")
+_CAPITAL = re.compile("[A-Z]")
 _WORD = re.compile(r"[^\W_]+")
 _NUMBERED_WORD = re.compile(r"[^\W\d][^\d@:]*\d+[^\d@:]*")  # such as address1 or C-1001
 _DATE_PATTERN = re.compile(r"9(\W9){2,}")
@@ -33,23 +35,25 @@ def is_data(cell: str) -> bool:
 
 def data_cell(table: list[Cells]) -> str | None:
     """Returns a cell of the first row that has the pattern of a cell below it, or is the row's only date."""
-    names, rows = table[0].cells, table[1:]
-    patterns = list(map(pattern, names))
-    dates = [name for name, own in zip(names, patterns, strict=True) if _DATE_PATTERN.fullmatch(own)]
-    for at, name in enumerate(names):
+    dates = [name for name in table[0].cells if _DATE_PATTERN.fullmatch(pattern(name))]
+    return like_cell_below(table) or (dates[0] if len(dates) == 1 else None)
+
+
+def like_cell_below(table: list[Cells]) -> str | None:
+    """Returns a cell of the first row that has the pattern of a cell below it. In a single row, that is any data."""
+    rows = table[1:]
+    for at, name in enumerate(table[0].cells):
         if is_data(name):
-            # Most names with a digit are numbered words. So user1 is like user2, but col1 is not like val1.
-            is_numbered = _NUMBERED_WORD.fullmatch(name[:_MAX_LENGTH])
-            form = _without_digits if is_numbered else pattern
-            is_only_record = not rows and not (is_numbered and len(_DIGIT.findall(name)) < 3)  # unlike address1
-            if is_only_record or form(name) in map(form, _column(rows, at)):
+            form = _stem if _is_numbered(name) else _pattern_and_letters
+            if not (rows or _is_word(name)) or form(name) in map(form, _column(rows, at)):
                 return name
-    return dates[0] if len(dates) == 1 else None
+    return None
 
 
 def has_names(table: list[Cells]) -> bool:
     """Returns whether the first row has a word above a column of data, and no cell that is like data."""
-    columns = (_column(table[1:], at) for at, name in enumerate(table[0].cells) if name and not is_data(name))
+    words = (at for at, name in enumerate(table[0].cells) if name and _is_word(name))
+    columns = (_column(table[1:], at) for at in words)
     return any(2 * sum(map(is_data, cells)) > len(cells) for cells in columns) and not data_cell(table)
 
 
@@ -57,5 +61,20 @@ def _column(rows: list[Cells], at: int) -> list[str]:
     return [cell for row in rows for cell in row.cells[at : at + 1] if cell]
 
 
-def _without_digits(cell: str) -> str:
-    return _DIGIT.sub("", cell[:_MAX_LENGTH])
+def _is_word(name: str) -> bool:
+    """Returns whether a cell is like city or address1, and unlike C-1001."""
+    return not is_data(name) or (_is_numbered(name) and len(_DIGIT.findall(name)) < 3)
+
+
+def _is_numbered(name: str) -> bool:
+    return _NUMBERED_WORD.fullmatch(name[:_MAX_LENGTH]) is not None
+
+
+def _stem(cell: str) -> str:
+    """Most names with a digit are numbered words. So user1 is like user2 and LH7 like BA45, but col1 is unlike val1."""
+    return _CAPITAL.sub("A", _DIGITS.sub("9", cell[:_MAX_LENGTH]))
+
+
+def _pattern_and_letters(cell: str) -> tuple[str, bool]:
+    """A name such as 2xx is unlike the number 200."""
+    return pattern(cell), any(map(str.isalpha, cell[:_MAX_LENGTH]))

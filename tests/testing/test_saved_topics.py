@@ -160,3 +160,12 @@ def test_an_earlier_release_accepts_an_inherited_min_isr(tmp_path):
         for topic in ("t", "copied", "loaded", "by-command"):
             kafka.produce(topic, "y")
             assert [record.value for record in kafka.records(topic)] == [b"x", b"y"]
+
+
+def test_a_copy_stops_if_no_hash_is_evident():
+    with KafkaBroker(topics={"source": 3, "t": 5}) as kafka:
+        for number in range(30):
+            kafka.produce("source", key=f"k{number}", partition=number % 3)
+        with pytest.raises(ValueError, match=r"which hash .* use save\(\) and load\(\)"):
+            kafka.copy("source", "t")
+        assert kafka.records("t") == []

@@ -3,7 +3,7 @@
 The target's registry may have given a record's id to another schema, or may do so later.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -26,8 +26,9 @@ _LONG_BYTES: Final = 8
 class ForeignIds:
     """Let all records pass, and call check(). `missing` then has the ids of a saved topic that have no schema."""
 
-    def __init__(self, saved: SavedTopic, topic: str, front_end: FrontEnd) -> None:
-        self._saved, self._topic, self._front_end = saved, topic, front_end
+    def __init__(self, saved: SavedTopic, topic: str, front_end: FrontEnd, typed_roles: Collection[str]) -> None:
+        self._saved, self._topic, self._front_end, self._typed_roles = saved, topic, front_end, typed_roles
+        self._stated = {number for number, _ in saved.origin.guids}
         self._known = {key for own in saved.schemas if not own.is_earlier for key in (own.id, own.guid)}
         self._known.update(saved.encoded.ids)
         self._uses = Uses()
@@ -36,13 +37,13 @@ class ForeignIds:
 
     def passing(self, records: Iterable[NewRecord]) -> Iterator[NewRecord]:
         known = {framed(key, b"") for key in self._known if isinstance(key, int) and key >= 0}
-        uses, firsts = self._uses, self._firsts
+        uses, firsts, stated = self._uses, self._firsts, self._stated
         for record in records:
             value, key = record.value, record.key
             if (
                 record.headers
                 or (value and (value[0] < 2 or len(value) == _LONG_BYTES) and value[:FRAME_BYTES] not in known)
-                or (key and key[0] < 2 and len(key) != _LONG_BYTES and key[:FRAME_BYTES] not in known)
+                or (key and key[0] < 2 and (stated or len(key) != _LONG_BYTES) and key[:FRAME_BYTES] not in known)
             ):
                 uses.add((record,))
                 if len(uses.samples) > len(firsts):
@@ -54,7 +55,7 @@ class ForeignIds:
         for role in self._saved.encoded.plain_roles:
             self._check_plain(role, lookups)
         uses = self._uses
-        likely = [own for own in uses.samples if own.is_likely and own.key not in self._known]
+        likely = [own for own in uses.samples if self._is_likely(own) and own.key not in self._known]
         longs = [own for own in likely if uses.may_be_numbers(own) and not uses.are_numbers(own)]
         suspects = [own for own in likely if not uses.may_be_numbers(own)] + longs[:_MAX_LONGS]
         doubts = lookups.with_registry(partial(self._doubts, suspects)) if suspects else {}
@@ -66,6 +67,10 @@ class ForeignIds:
                     f"use {self._front_end.option('no_schemas')}"
                 )
                 raise ValueError(record.explain(message))
+
+    def _is_likely(self, use: Use) -> bool:
+        """An id with a GUID in the dump always counts. Otherwise a declared type explains the first bytes."""
+        return use.key in self._stated or use.is_in_header or (use.is_likely and use.role not in self._typed_roles)
 
     def _doubts(self, suspects: list[Use], call: "Call") -> dict[Use, str]:
         """Returns the ids that the registry does not confirm, each with the reason."""
@@ -103,6 +108,7 @@ class ForeignIds:
         except RegistryError as error:
             problem = f"the subject {words.name(subject)} cannot be looked up ({error})"
         raise ValueError(
-            f"the dump's {role}s may have been decoded, and {problem}. No record was written. To encode them, add that "
-            f"schema to your project's `schemas`. To load them as they are, use {self._front_end.option('no_schemas')}"
+            f"the dump's {role}s may have been decoded, and {problem}. No record was written. To encode them, declare "
+            "the topic, and add that schema to your project's `schemas`. To load them as they are, use "
+            f"{self._front_end.option('no_schemas')}"
         )

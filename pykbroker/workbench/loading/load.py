@@ -42,7 +42,7 @@ class Load:
         self._schemas = () if options.no_schemas else saved.schemas
         # The ids of records that are written by hand are meant for this registry.
         is_trusted = options.no_schemas or saved.is_handwritten
-        self._foreign_ids = None if is_trusted else ForeignIds(saved, topic, front_end)
+        self._foreign_ids = None if is_trusted else ForeignIds(saved, topic, front_end, rules.typed_roles)
         self._rewriter: Rewriter | None = None
         self._is_read = self._has_timestamps = False
         if partitions is None and not saved.has_settings:

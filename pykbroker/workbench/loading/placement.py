@@ -72,7 +72,6 @@ class Placement:
         self._target = TargetKeys(self.partitions)
         self._chosen: dict[bytes, int] = {}
         self._merged = 0  # the number of keys whose records came from several partitions
-        self._harm = ""  # a conflict that the user has no option to avoid
 
     # Before writing
 
@@ -110,13 +109,12 @@ class Placement:
             self._reject(self._unknown_hash(new_key))
 
     def _reject(self, conflict: _Conflict | None) -> None:
-        if conflict and self._front_end.has_options:
+        if conflict:
             key = conflict.key
             first = (own for own in self._saved.records if key is not None and self._key(own) == key)
-            message = f"{conflict.problem}, {_HARM}. No record was written; {conflict.advice or self._advice()}"
+            advice = (conflict.advice or self._advice()) if self._front_end.has_options else "use save() and load()"
+            message = f"{conflict.problem}, {_HARM}. No record was written; {advice}"
             raise ValueError(next(first, NewRecord()).explain(message))
-        if conflict:
-            self._harm = f"{conflict.problem}, {_HARM}"
 
     def _key(self, record: NewRecord) -> bytes | None:
         return self._inner_key(record.key) if self._inner_key and record.key else record.key
@@ -189,9 +187,10 @@ class Placement:
             return None
         if not any(keys):
             return None
+        cause = "the keys get another schema id here, and " if new_key else ""
         return _Conflict(
-            f"neither {self._topic} nor the file shows which hash the producers use, so they may send the keys to "
-            "other partitions than the load",
+            f"{cause}neither {self._topic} nor the file shows which hash the producers use, so they may send the keys "
+            "to other partitions than the load",
             advice=f"set {self._front_end.name('partitioner')} to {' or '.join(BY_NAME)}",
         )
 
@@ -337,7 +336,5 @@ class Placement:
             problem = f"the file has {words.count(len(self.file.split), 'key')} in several partitions"
             advice = f"; {self._by_key('puts each key into one partition')}" if self._front_end.has_options else ""
             yield f"{problem}, and the records keep them{advice}"
-        if self._harm:
-            yield self._harm
         if self._target.problem:
             yield f"cannot check in which partitions {self._topic} already has the keys: {self._target.problem}"

@@ -68,10 +68,10 @@ def encoders_for_rows(
             raise OptionError(f"{name('key_schema')} needs {name('key')}: name the field or column that has the key")
         keys = keys._replace(is_raw=True)
     chosen = _chosen(source, rules, values, keys, options.front_end)
-    for encoder, choice, option in zip(chosen, (values, keys), ("message", "key_message"), strict=True):
+    for encoder, option in zip(chosen, ("message", "key_message"), strict=True):
         try:
             if encoder and not encoder.codec:
-                encoder.schema.require_message(choice.message, name(option))
+                encoder.schema.require_message(encoder.message, name(option))
         except ValueError as error:
             raise OptionError(f"{words.name(encoder.subject if encoder else '')}: {error}") from None
     try:
@@ -89,9 +89,10 @@ def encoders_for_records(
 ) -> Encoders:
     """Returns the encoders for the decoded values of a dump, or for records that were written by hand."""
     chosen = _chosen(source, rules, values, keys, front_end)
-    for encoder, option in zip(chosen, ("message", "key_message"), strict=True):
+    for encoder, prefix in zip(chosen, ("", "key_"), strict=True):
         if encoder and not encoder.codec:
-            encoder.schema.require_message(encoder.message, f"`{option}` of a project's `records` or of an upload")
+            option = f"`{prefix}message` of an upload, or with `{prefix}schema` of a project's `records`,"
+            encoder.schema.require_message(encoder.message, option)
     return chosen
 
 
@@ -117,18 +118,18 @@ def encode_given(encoder: "Encoder", value: object, role: str) -> bytes:
 
 
 def _chosen(source: SchemaSource, rules: WriteRules, values: Choice, keys: Choice, front_end: FrontEnd) -> Encoders:
-    for_values = _registered(source, values, rules.schema, front_end, "")
-    for_keys = _registered(source, keys, rules.key_schema, front_end, "key_")
+    for_values = _registered(source, values, Choice(rules.schema, rules.message), front_end, "")
+    for_keys = _registered(source, keys, Choice(rules.key_schema, rules.key_message), front_end, "key_")
     needs_values, needs_keys = not (for_values or values.is_raw), not (for_keys or keys.is_raw)
     typed = source.typed(values=needs_values, keys=needs_keys) if needs_values or needs_keys else (None, None)
     return for_values or typed[0], for_keys or typed[1]
 
 
 def _registered(
-    source: SchemaSource, choice: Choice, declared: str | None, front_end: FrontEnd, prefix: str
+    source: SchemaSource, choice: Choice, declared: Choice, front_end: FrontEnd, prefix: str
 ) -> "Encoder | None":
     option, is_default = front_end.name(f"{prefix}message"), choice.schema is None
-    schema = (None if choice.skips_declared or choice.is_raw else declared) if is_default else choice.schema
+    schema = (None if choice.skips_declared or choice.is_raw else declared.schema) if is_default else choice.schema
     if schema is None:
         if choice.message is not None:
             raise OptionError(f"{option} needs {front_end.name(f'{prefix}schema')}")
@@ -138,4 +139,5 @@ def _registered(
     encoder = source.registered(schema)
     if choice.message is not None and encoder.schema.TYPE != PROTOBUF:
         raise OptionError(f"{option} is for Protobuf, and {words.name(encoder.subject)} is {encoder.schema.TYPE}")
-    return encoder._replace(message=choice.message, is_default=is_default)
+    message = choice.message or (declared.message if schema == declared.schema else None)
+    return encoder._replace(message=message, is_default=is_default)

@@ -101,6 +101,24 @@ def test_an_id_is_accepted_if_it_has_the_same_guid_here(kafka, tmp_path, front_e
     assert ("id 1, which means another schema" in outcome.said) == outcome.has_failed
 
 
+def test_a_key_of_eight_bytes_is_compared_by_its_guid(kafka, tmp_path):
+    kafka.register_schema("source-key", ORDER)
+    path = consumed(kafka, tmp_path / "a.json", TEA._replace(key=avro(1, "ab"), value=b"v"))
+    with KafkaBroker() as other:
+        with_people(other)
+        with pytest.raises(ValueError, match="the key has the schema id 1, which means another schema"):
+            other.load(path)
+
+
+def test_a_declared_type_explains_bytes_that_start_like_an_id(tmp_path, file):
+    records = [TEA._replace(value=number.to_bytes(8)) for number in (20_000_000, 25_000_000)]
+    declared = project(tmp_path, "people-value", TOPIC, path := file(TOPIC, *records))
+    declared.write_text(declared.read_text("utf-8") + 'value_type = "long"', "utf-8")
+    with captured_notices(), KafkaBroker(project=declared) as kafka:
+        kafka.load(path)
+        assert [own.decoded for own in kafka.records(TOPIC)] == [20_000_000, 25_000_000] * 2
+
+
 def test_consume_prints_the_guids_of_the_ids_that_the_registry_has(kafka, tmp_path):
     guids = {str(kafka.register_schema(f"{name}-value", text)) for name, text in (("a", ORDER), ("b", PERSON))}
     records = [

@@ -183,9 +183,9 @@ def test_kept_partitions_must_follow_the_declared_partitioner(places, present, i
         assert place(places, present, declared="librdkafka") == (places, "")
 
 
-def test_a_copy_has_no_options_and_so_only_warns():
-    places, warnings = place(hashed(MURMUR2), declared="librdkafka", front_end=COPY)
-    assert (places, "declared partitioner CRC32" in warnings) == (hashed(MURMUR2), True)
+def test_a_copy_has_no_options_and_so_advises_a_load():
+    with pytest.raises(ValueError, match=r"declared partitioner CRC32.* use save\(\) and load\(\)$"):
+        place(hashed(MURMUR2), declared="librdkafka", front_end=COPY)
 
 
 def test_a_declared_partitioner_places_the_records_with_a_warning_if_the_topic_has_too_few_partitions():

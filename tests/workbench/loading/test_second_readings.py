@@ -79,10 +79,11 @@ def test_dead_letters_get_the_advice_for_values_first():
 )
 def test_the_encoding_settles_text_that_looks_garbled(tmp_path, front_end, data, key):
     (path := tmp_path / "a.json").write_bytes(data)
-    refused = front_ends.outcome_of(front_end, path, partitions=3, options={"now": True})
+    options = {"now": True, "by_key": True, "partitioner": "java"}
+    refused = front_ends.outcome_of(front_end, path, partitions=3, options=options)
     assert (refused.records, "encoding" in refused.said, "utf-8" in refused.said) == ([], True, True)
-    loaded = front_ends.outcome_of(front_end, path, partitions=3, options={"now": True, "encoding": "utf-8"})
-    assert [record.key for record in loaded.records] == [key.encode()]
+    loaded = front_ends.outcome_of(front_end, path, partitions=3, options=options | {"encoding": "utf-8"})
+    assert [record.key for record in loaded.records] == [key.encode()], loaded.said
 
 
 @pytest.mark.slow
@@ -97,6 +98,12 @@ def test_a_key_needs_its_protobuf_message(tmp_path, capsys):
         pytest.fail("the project has started")
     project.write_text(text + 'key_message = "B"')
     with KafkaBroker(project=project) as kafka:
+        kafka.produce("t", "v", key={"id": 1})
+        kafka.fill("t", path, "k")
+        front_ends.run(kafka, "produce", "t", path, "--key", "k")
+        assert [record.key[5:] for record in kafka.records("t")] == [b"\2\2\x08\1"] * 4
+    project.write_text('schemas = "schemas"\n[topics.t]')
+    with KafkaBroker(project=project) as kafka:
         with pytest.raises(ValueError, match="set `key_message`"):
             kafka.produce("t", "v", key={"id": 1}, key_schema="t-key")
         with pytest.raises(ValueError, match="set `key_message`"):
@@ -108,7 +115,7 @@ def test_a_key_needs_its_protobuf_message(tmp_path, capsys):
         kafka.produce("t", "v", key={"id": 1}, key_schema="t-key", key_message="B")
         kafka.fill("t", path, "k", key_message="B")
         front_ends.run(kafka, *command, "--key-message", "B")
-        assert [record.key[5:] for record in kafka.records("t")] == [b"\2\2\x08\1"] * 4
+        assert [record.key[5:] for record in kafka.records("t")] == [b"\2\2\x08\1"] * 3
 
 
 @pytest.mark.slow

@@ -16,6 +16,10 @@ PROJECT = """schemas = "."
 [topics.orders]
 [topics.counts]
 value_type = "text.avsc"
+[topics.notes]
+records = "notes.json"
+schema = "notes-value"
+message = "B"
 """
 
 
@@ -24,6 +28,9 @@ def kit(tmp_path_factory):
     folder = tmp_path_factory.mktemp("project")
     for name, schema in {"orders-value": ORDER, "orders-key": "long", "text": "string"}.items():
         (folder / f"{name}.avsc").write_text(json.dumps(schema), "utf-8")
+    messages = 'syntax = "proto3"; message A { int32 n = 1; } message B { string x = 1; }'
+    (folder / "notes-value.proto").write_text(messages, "utf-8")
+    (folder / "notes.json").write_text('{"x": "a"}', "utf-8")
     (folder / "pykbroker.toml").write_text(PROJECT, "utf-8")
     with KafkaBroker(project=folder) as started:
         yield started
@@ -55,6 +62,10 @@ def test_objects_are_encoded_as_with_the_named_subjects(produce):
 def test_text_and_bytes_stay_as_given(produce, given, stored):
     record = produce("orders", given, key=given)
     assert (record.key, record.value) == (stored, stored)
+
+
+def test_the_projects_message_is_the_default(produce):
+    assert produce("notes", {"x": "b"}).decoded == {"x": "b"}
 
 
 def test_an_object_that_does_not_fit_is_rejected(kit, produce):

@@ -56,10 +56,20 @@ def with_rules(state: StartState, project: Project) -> StartState:
     for name, topic in project.topics.items():
         schema, key_schema = usual(f"{name}-value", topic.types.value), usual(f"{name}-key", topic.types.key)
         schema, key_schema = None if "value" in topic.plain else schema, None if "key" in topic.plain else key_schema
+        messages = (topic.records.message, topic.records.key_message) if topic.records else (None, None)
         if topic.records:
             schema, key_schema = topic.records.schema or schema, topic.records.key_schema or key_schema
         shape, window = rules.get(name, NO_RULES).shape, topic.types.window
-        rules[name] = WriteRules(topic.partitioner, schema, key_schema, shape, window, topic.is_left_to_streams)
+        rules[name] = WriteRules(
+            topic.partitioner,
+            schema,
+            key_schema,
+            shape,
+            window,
+            topic.is_left_to_streams,
+            *messages,
+            topic.types.typed_roles,
+        )
     return state._replace(rules={name: own for name, own in rules.items() if any(own)})
 
 

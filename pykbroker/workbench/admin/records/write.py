@@ -83,8 +83,11 @@ async def _encodings(
     """Returns the steps that encode the records: first the schemas, and then the types for what is left."""
     rules, types = (NO_RULES, NO_TYPES) if raw else (rules_of(cluster, topic), await topic_types(cluster, topic))
     steps: list[Callable[[NewRecord], NewRecord]] = []
-    for role, named, declared in ("value", values, rules.schema), ("key", keys, rules.key_schema):
-        subject = declared if named.schema is None else named.schema
+    declarations = _Named(rules.schema, rules.message), _Named(rules.key_schema, rules.key_message)
+    for role, named, declared in zip(("value", "key"), (values, keys), declarations, strict=True):
+        subject = declared.schema if named.schema is None else named.schema
+        if subject == declared.schema:
+            named = named._replace(message=named.message or declared.message)
         if subject is not None and any(_needs_schema(getattr(record, role), named, subject) for record in records):
             found = await (await registry_with(cluster, subject)).by_subject(subject)
             found.schema.require_message(named.message, "`key_message`" if role == "key" else "`message`")

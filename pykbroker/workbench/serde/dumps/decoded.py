@@ -86,7 +86,7 @@ class Declared:
 
 
 def _declare(name: str) -> str:
-    return f"add its schema to your project's `schemas` as the subject TOPIC-{name}"
+    return f"declare the topic, and add its schema to your project's `schemas` as the subject TOPIC-{name}"
 
 
 def _unmarked_value(data: bytes, shown: Shown, encoder: "Encoder") -> Any:

@@ -136,7 +136,7 @@ def generated(r):
             form = "plain"
     if form == "sparse rows":
         rows.insert(r.randint(1, len(rows)), ["Re: Printer broken", *[""] * (len(names) - 1)])
-        rows.insert(0, [rows[0][0] or "x"])  # a short row
+        rows.insert(0, ["Cher"])  # a short row
 
     def lines_of(*notes):
         return [writer.line(cells + [""] * (len(names) - len(cells)) * writer.is_spreadsheet) for cells in notes]

@@ -1,6 +1,7 @@
 """The shape of a table: how wide a row is, and whether a cell has the pattern of the cells below it."""
 
 import re
+from itertools import starmap
 
 from pykbroker.workbench.serde.csv_cells import Cells
 
@@ -52,9 +53,20 @@ def like_cell_below(table: list[Cells]) -> str | None:
 
 def has_names(table: list[Cells]) -> bool:
     """Returns whether the first row has a word above a column of data, and no cell that is like data."""
-    words = (at for at, name in enumerate(table[0].cells) if name and _is_word(name))
-    columns = (_column(table[1:], at) for at in words)
-    return any(2 * sum(map(is_data, cells)) > len(cells) for cells in columns) and not data_cell(table)
+    columns = ((name, _column(table[1:], at)) for at, name in enumerate(table[0].cells) if name)
+    return any(starmap(_is_above_data, columns)) and not data_cell(table)
+
+
+def _is_above_data(name: str, cells: list[str]) -> bool:
+    """A word with digits, such as Q1, shows as a name only above cells without letters."""
+    data = [cell for cell in cells if is_data(cell)]
+    if is_data(name):
+        data = [cell for cell in data if _has_letter(name) and not _has_letter(cell)]
+    return 2 * len(data) > len(cells)
+
+
+def _has_letter(cell: str) -> bool:
+    return any(map(str.isalpha, cell[:_MAX_LENGTH]))
 
 
 def _column(rows: list[Cells], at: int) -> list[str]:
@@ -77,4 +89,4 @@ def _stem(cell: str) -> str:
 
 def _pattern_and_letters(cell: str) -> tuple[str, bool]:
     """A name such as 2xx is unlike the number 200."""
-    return pattern(cell), any(map(str.isalpha, cell[:_MAX_LENGTH]))
+    return pattern(cell), _has_letter(cell)

@@ -169,3 +169,10 @@ def test_a_copy_stops_if_no_hash_is_evident():
         with pytest.raises(ValueError, match=r"which hash .* use save\(\) and load\(\)"):
             kafka.copy("source", "t")
         assert kafka.records("t") == []
+
+
+def test_a_copy_of_the_kits_own_keys_needs_no_proof():
+    with KafkaBroker(topics={"source": 3, "t": 6}) as kafka:
+        kafka.produce("source", key="user-3-0")
+        assert kafka.copy("source", "t") == 1
+        assert kafka.records("t")[0].partition == kafka.produce("t", key="user-3-0").partition

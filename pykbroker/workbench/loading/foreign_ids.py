@@ -69,8 +69,8 @@ class ForeignIds:
                 raise ValueError(record.explain(message))
 
     def _is_likely(self, use: Use) -> bool:
-        """An id with a GUID in the dump always counts. Otherwise a declared type explains the first bytes."""
-        return use.key in self._stated or use.is_in_header or (use.is_likely and use.role not in self._typed_roles)
+        """A declared type explains the first bytes. Otherwise an id with a GUID in the dump always counts."""
+        return use.is_in_header or (use.role not in self._typed_roles and (use.is_likely or use.key in self._stated))
 
     def _doubts(self, suspects: list[Use], call: "Call") -> dict[Use, str]:
         """Returns the ids that the registry does not confirm, each with the reason."""

@@ -177,7 +177,8 @@ class Placement:
     def _unknown_hash(self, new_key: NewKey) -> _Conflict | None:
         """Finds a key that the target lacks, and for which no hash is named or evident."""
         saved, hashes, count = self._saved, self._hashes, self.partitions
-        has_default = saved.is_handwritten or saved.partitions == 1  # such a file cannot show any hash
+        # Such a file cannot show any hash. The kit's copy() has no option, and its produce() uses Java's.
+        has_default = saved.is_handwritten or saved.partitions == 1 or not self._front_end.has_options
         if count == 1 or self._named or self._target.shown or (has_default and (MURMUR2 in hashes or len(hashes) == 1)):
             return None
         keys = self._new_keys(new_key)

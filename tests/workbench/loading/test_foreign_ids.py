@@ -119,6 +119,15 @@ def test_a_declared_type_explains_bytes_that_start_like_an_id(tmp_path, file):
         assert [own.decoded for own in kafka.records(TOPIC)] == [20_000_000, 25_000_000] * 2
 
 
+def test_a_declared_type_overrides_a_guid_that_the_source_had_by_chance(kafka, tmp_path):
+    kafka.register_schema("source-value", ORDER)
+    path = consumed(kafka, tmp_path / "a.json", TEA._replace(key=(20_000_000).to_bytes(8), value=b"v"))
+    declared = project(tmp_path, "people-value", TOPIC, path, PERSON)
+    declared.write_text(declared.read_text("utf-8") + 'key_type = "long"', "utf-8")
+    with KafkaBroker(project=declared) as other:
+        assert [own.decoded_key for own in other.records(TOPIC)] == [20_000_000]
+
+
 def test_consume_prints_the_guids_of_the_ids_that_the_registry_has(kafka, tmp_path):
     guids = {str(kafka.register_schema(f"{name}-value", text)) for name, text in (("a", ORDER), ("b", PERSON))}
     records = [

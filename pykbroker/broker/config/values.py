@@ -82,7 +82,7 @@ class BrokerValues(ConfigValues):
 
     release: "Release | None"  # the Kafka release that the node acts as, or None for the default
     definitions: Definitions
-    has_kafka_timing: bool  # whether groups, empty fetches and followers wait as long as in Kafka
+    has_kafka_timing: bool  # whether groups, empty fetches, followers and transaction markers wait as long as in Kafka
     is_strict: bool  # see KAFKA_STRICT
     has_kafka_producer_ids: bool
     has_kafka_sessions: bool  # see KAFKA_SESSIONS

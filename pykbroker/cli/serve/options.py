@@ -136,7 +136,7 @@ def add_kafka_options(command: Parser) -> None:
     command.add_argument(
         "--kafka-timing",
         action="store_true",
-        help="use Kafka's waits for groups and fetches instead of pykbroker's shorter ones",
+        help="use Kafka's waits for groups, fetches and transactions instead of pykbroker's shorter ones",
     )
 
 

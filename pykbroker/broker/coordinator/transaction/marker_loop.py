@@ -25,6 +25,8 @@ logger = get_logger(__name__)
 RETRY_SECONDS: Final = 0.1
 # Added to the request timeout, so that the remote broker's own timeout error can arrive first.
 GRACE_SECONDS: Final = 1.0
+# Kafka responds to EndTxn before it writes the markers. This gap is shorter than the 20 ms after which clients retry.
+KAFKA_DELAY_SECONDS: Final = 0.01
 # Markers to write before yielding to other tasks (a few milliseconds of work).
 SLICE: Final = 100
 # Errors that mean no marker is needed: the partition was deleted, or the transaction has already ended there, e.g.
@@ -72,18 +74,28 @@ class _MarkerProgress:
 
 
 class MarkerLoop:
-    def __init__(self, transactions: Transactions, writer: Writer, clock: "Clock", timeout: float) -> None:
-        """`timeout` is request.timeout.ms in seconds. A marker that is not committed by then is written again."""
+    def __init__(
+        self, transactions: Transactions, writer: Writer, clock: "Clock", timeout: float, delay: float = 0.0
+    ) -> None:
+        """`timeout` is request.timeout.ms in seconds. A marker that is not committed by then is written again.
+
+        The markers are written `delay` seconds after their transaction has ended. Until then, the producer's next
+        transaction gets CONCURRENT_TRANSACTIONS.
+        """
         self._transactions = transactions
         self._writer = writer
         self._clock = clock
         self._timeout = timeout + GRACE_SECONDS
         self._progress: dict[str, _MarkerProgress | None] = {}
+        self._delay = delay
+        self._due: dict[str, float] = {}  # when the delayed markers are written, by Trio's clock
         self._wakeup = trio.Event()
         self._budget = 0
 
     def add(self, transactional_id: str) -> None:
-        """Queues a transaction in a PREPARE state. The next `step` writes its markers."""
+        """Queues a transaction in a PREPARE state. The next `step` after the delay writes its markers."""
+        if self._delay and transactional_id not in self._progress:
+            self._due[transactional_id] = trio.current_time() + self._delay
         self._progress.setdefault(transactional_id, None)
         self._wakeup.set()
 
@@ -109,14 +121,17 @@ class MarkerLoop:
             self.step()
             if self._budget <= 0:
                 continue
-            with trio.move_on_after(RETRY_SECONDS if self._progress else inf):
+            retry_at = trio.current_time() + RETRY_SECONDS if self._progress else inf
+            with trio.move_on_at(min([retry_at, *self._due.values()])):
                 await self._wakeup.wait()
             self._wakeup = trio.Event()
 
     def step(self) -> None:
         """Writes up to SLICE markers, and completes the transactions that have all their markers."""
         self._budget = SLICE
-        for transactional_id in list(self._progress):
+        if self._due:
+            self._due = {key: due for key, due in self._due.items() if due > trio.current_time()}
+        for transactional_id in [key for key in self._progress if key not in self._due]:
             try:
                 is_over = self._advance(transactional_id)
             except KafkaError as error:

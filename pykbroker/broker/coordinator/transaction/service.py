@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 from pykbroker.broker.coordinator.context import Settings
 from pykbroker.broker.coordinator.errors import error_for_client
 from pykbroker.broker.coordinator.runtime_loop import CoordinatorRuntime
-from pykbroker.broker.coordinator.transaction.marker_loop import MarkerLoop
+from pykbroker.broker.coordinator.transaction.marker_loop import KAFKA_DELAY_SECONDS, MarkerLoop
 from pykbroker.broker.coordinator.transaction.marker_router import MarkerRouter
 from pykbroker.broker.coordinator.transaction.transaction_metadata import (
     EPOCH_BUMP,
@@ -95,7 +95,8 @@ class TransactionCoordinatorService:
         self.is_recovering = False
         self.on_loaded_record: Callable[[TransactionMetadata], None] | None = None
         router = marker_writer if elsewhere is None else _router(marker_writer, elsewhere)
-        self.markers = MarkerLoop(self, router, clock, config.request_timeout_ms / 1000)
+        delay = KAFKA_DELAY_SECONDS if config.has_kafka_timing else 0.0
+        self.markers = MarkerLoop(self, router, clock, config.request_timeout_ms / 1000, delay)
         settings = Settings(
             "transaction", NO_COMPRESSION, COMMIT_TIMEOUT, config.transaction_state_log_load_buffer_size
         )

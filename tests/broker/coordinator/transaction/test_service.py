@@ -3,7 +3,10 @@
 from collections.abc import Awaitable, Callable
 
 import pytest
+import trio
+import trio.testing
 
+from pykbroker.broker.coordinator.transaction.marker_loop import KAFKA_DELAY_SECONDS
 from pykbroker.broker.coordinator.transaction.service import ClusterAccess
 from pykbroker.broker.coordinator.transaction.transaction_metadata import COMPLETE_COMMIT, NEVER_MS, ProducerIdentity
 from pykbroker.broker.pending import Pending
@@ -30,6 +33,20 @@ async def test_transaction_is_complete_when_end_txn_returns() -> None:
     assert await service.end(ID, producer, commit=True, client_version=2) == (producer.producer_id, 1)
     assert service.describe(ID).state == COMPLETE_COMMIT
     assert [metadata.transactional_id for metadata in service.all()] == [ID]
+
+
+async def test_with_kafkas_timing_the_next_transaction_has_to_retry(nursery, mock_clock) -> None:
+    service = TransactionPlay(has_kafka_timing=True).service
+    nursery.start_soon(service.markers.run)
+    producer = await service.init_producer_id(ID, 1000, None)
+    for _ in range(2):
+        await service.add_partitions(ID, producer, [A], 0)
+        await service.end(ID, producer, commit=True, client_version=0)
+        await trio.testing.wait_all_tasks_blocked()
+        assert await code_of(service.add_partitions(ID, producer, [A], 0)) == E.CONCURRENT_TRANSACTIONS
+        mock_clock.jump(KAFKA_DELAY_SECONDS)
+        await trio.testing.wait_all_tasks_blocked()
+        assert service.describe(ID).state == COMPLETE_COMMIT
 
 
 async def test_producer_ids_are_fetched_when_there_are_none() -> None:

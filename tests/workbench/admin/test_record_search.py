@@ -1,6 +1,7 @@
 """Record searches in real logs, compared with a plain list of the records."""
 
 import time
+from pathlib import Path
 from random import Random
 from types import SimpleNamespace
 
@@ -15,32 +16,33 @@ from pykbroker.workbench.admin.records import reader, scanner
 from pykbroker.workbench.admin.records.search import MAX_STEP_WORK, Search, step
 from tests.broker.log.test_legacy_logs import LINES, records_of, stored
 from tests.support.topic_logs import NOW, append, batch, open_log
+from tests.support.work_meter import WorkMeter
 
 
-def fake_cluster(logs):
-    """Returns a fake cluster of two brokers. Broker 0 leads the even partitions and broker 1 the odd ones."""
+def fake_cluster(logs, brokers=2):
+    """Returns a fake cluster, whose brokers take turns to lead the partitions."""
     image = SimpleNamespace(topics={"t": SimpleNamespace(id="id", partitions=logs)})
     for number, log in enumerate(logs):
         log.topic_partition = TopicPartition("t", number)
 
     def inside(broker):
         replicas = SimpleNamespace(
-            find=lambda _, number: SimpleNamespace(log=logs[number], is_leader=number % 2 == broker)
+            find=lambda _, number: SimpleNamespace(log=logs[number], is_leader=number % brokers == broker)
         )
         return SimpleNamespace(broker=SimpleNamespace(image=image, replicas=replicas, clock=time))
 
     async def call_all(probe, search):
-        return {broker: await probe(inside(broker), search) for broker in (0, 1)}
+        return {broker: await probe(inside(broker), search) for broker in range(brokers)}
 
     return SimpleNamespace(brokers=SimpleNamespace(call_all=call_all))
 
 
-def find_all(logs, **options):
+def find_all(logs, brokers=2, **options):
     async def run(search):
         records = []
         for _ in range(300):
-            found = await step(fake_cluster(logs), search)
-            assert len(found.records) <= search.limit
+            found = await step(fake_cluster(logs, brokers), search)
+            assert len(found.records) <= search.limit * (brokers if search.is_limit_per_broker else 1)
             records += found.records
             if not found.left:
                 return records
@@ -97,6 +99,15 @@ def test_a_paged_search_returns_every_record_once(irregular_logs, oldest_first, 
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("limit", "work"), [(17, MAX_STEP_WORK), (50, 1), (5000, MAX_STEP_WORK)])
+def test_reading_to_the_end_keeps_the_order_of_each_partition(irregular_logs, limit, work):
+    logs, rows = irregular_logs
+    records = find_all(logs, limit=limit, work=work, oldest_first=True, is_limit_per_broker=True)
+    by_partition = sorted(records, key=lambda record: record.partition)
+    assert [(one.partition, one.offset) for one in by_partition] == sorted(row[1:3] for row in rows)
+
+
+@pytest.mark.slow
 def test_legacy_message_formats_are_searched(tmp_path):
     for number, line in enumerate(LINES):
         data = bytes.fromhex(line["hex"])
@@ -149,3 +160,46 @@ def test_few_other_records_are_decoded_and_reads_are_bounded(log, monkeypatch):
     assert [one.offset for one in find_all([log], text="needle")] == [100_000]
     assert len(decoded) == 1
     assert max(read) <= 2**20 + len(hay)
+
+
+@pytest.fixture(scope="module")
+def spread_logs(tmp_path_factory):
+    """The same 1,200 records in 3 and in 40 partitions, between which their timestamps alternate."""
+
+    def spread(partitions):
+        folder = tmp_path_factory.mktemp("spread")
+        logs = [open_log(folder / f"t-{number}") for number in range(partitions)]
+        for number, log in enumerate(logs):
+            for timestamp in range(NOW - 1200 + number, NOW, partitions):
+                append(log, build_batch([(None, b"value", [], timestamp)]))
+        return logs
+
+    return spread(3), spread(40)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("brokers", [1, 3])
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"oldest_first": True, "is_limit_per_broker": True, "limit": 400},
+        {"oldest_first": True, "is_limit_per_broker": True, "limit": 400, "traced_id": "value"},
+        {"limit": 600},
+    ],
+    ids=["download", "trace", "search"],
+)
+def test_many_partitions_cost_at_most_twice_as_much_as_few(spread_logs, monkeypatch, options, brokers):
+    async def in_this_thread(function):
+        return function()
+
+    monkeypatch.setattr(reader, "in_thread", in_this_thread)  # where the meter counts
+    lines = []
+    for logs in spread_logs:
+        with (meter := WorkMeter()).counting(calls_only_in=str(Path(reader.__file__).parents[3] / "record")):
+            # This work is not enough to read every partition once.
+            records = find_all(logs, brokers, work=MAX_STEP_WORK // 32, **options)
+        lines.append(meter.lines)
+        times = [record.timestamp for record in records]
+        assert sorted(times) == list(range(NOW - 1200, NOW))
+        assert options.get("is_limit_per_broker") or times == sorted(times, reverse=True)
+    assert lines[1] < 2 * lines[0]

@@ -43,6 +43,7 @@ MAX_DECODED_BYTES = 1_000_000  # bytes of JSON text for one key or value
 MAX_DECODING_SECONDS = 1.0  # CPU seconds for the records of one response
 MAX_FILTERING_SECONDS = 0.25  # CPU seconds for one search step; the current record is still finished
 MAX_FILTERED_RECORDS = 4000  # records per search step
+_MIN_PARTITION_RECORDS = 30  # a step reads every partition again, which costs about as much as filtering ten records
 _SAMPLED_KEYS, _SAMPLED_BYTES = 20, 1000
 
 _Parts = tuple[bytes | None, bytes | None, Headers]  # the key, the value and the headers
@@ -197,7 +198,8 @@ async def filtered_step(cluster: Cluster, search: Search, where: str, given: Giv
         elif len(first.records) < search.limit:
             result = first
     if result is None:  # Records that need a schema may not match, so the step reads more than the limit of them.
-        limit = max(search.limit, MAX_FILTERED_RECORDS * search.work // MAX_STEP_WORK)
+        records = max(MAX_FILTERED_RECORDS, _MIN_PARTITION_RECORDS * len(search.low or search.high or ()))
+        limit = max(search.limit, records * search.work // MAX_STEP_WORK)
         result = await step(cluster, search._replace(limit=limit, cut=UNCUT), field_filter)
     known = await _schemas_of(cluster, search.topic, result.records)
     doubts: list[Notice] = []  # the first about a record whose text may be missed, because it is decoded wrongly

@@ -255,13 +255,20 @@ class Scanner:
             return next(iterate_payload(single, payload[starts[index] : starts[index + 1]]))
 
         indexes = range(len(starts) - 1)
+        has_gaps = len(indexes) <= header.last_offset - header.base_offset
+
+        def offset_at(index: int) -> int:
+            return decode(index).offset if has_gaps else header.base_offset + index
+
         if header.base_offset < self.low:
-            indexes = indexes[bisect_left(indexes, self.low, key=lambda index: decode(index).offset) :]
+            indexes = indexes[bisect_left(indexes, self.low, key=offset_at) :]
         if header.last_offset >= self.high:
-            indexes = indexes[: bisect_left(indexes, self.high, key=lambda index: decode(index).offset)]
+            indexes = indexes[: bisect_left(indexes, self.high, key=offset_at)]
         if query.filter.matches_all:
             direction = self._direction
             runs = prefilter and prefilter.runs(payload, starts, indexes, direction)
+            if not query.fields:  # every record is a hit
+                indexes = indexes[::direction][: query.limit][::direction]
             for run in runs or split(indexes, _RUN_RECORDS)[::direction]:
                 self.work += 0 if query.fields else _DECODING_WORK * len(run)  # a field filter's work is timed
                 yield from list(iterate_run(header, payload, starts, run))[::direction]

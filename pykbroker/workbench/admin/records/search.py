@@ -3,6 +3,8 @@
 import heapq
 from collections import deque
 from collections.abc import Iterator
+from functools import partial
+from itertools import groupby
 from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -38,8 +40,9 @@ class Search(NamedTuple):
 
     For `schema_signs`, `clue` and `other_key`, see RecordFilter. `where` is a field filter; see Query.
     Only filtered_step() applies `shown_key`, which replaces `key` if it cannot be compared as bytes. It decodes the
-    keys if `has_key_schemas`. With `is_limit_per_broker`, a step may have more records than `limit`, and so discards
-    few of those that the brokers have sent. `traced_id` replaces `key` and `text`; see IdFilter.
+    keys if `has_key_schemas`. `is_limit_per_broker` is for a caller that reads to the end, and needs only each
+    partition's own order. Each broker then reads one partition after the other, and the step returns all that they
+    have found. `traced_id` replaces `key` and `text`; see IdFilter.
     `prefixes` are those of the schemas with which the brokers may rule out records for `where`; see Prefilter.
     """
 
@@ -136,8 +139,6 @@ async def step(cluster: Cluster, search: Search, field_filter: "FieldFilter | No
         reached[mark.partition] = mark.reached
         if mark.record is not None:
             records.append(mark.record)
-            if len(records) == search.limit and not search.is_limit_per_broker:
-                break
     low, high = (begun, reached) if search.oldest_first else (reached, begun)
     searched = sum(high.values()) - sum(low.values())
     notices: list[Notice] = []
@@ -174,18 +175,28 @@ def _has_late_record(records: list[FoundRecord], start_time: int, search: Search
 
 
 def _merged(results: list[BrokerResult], search: Search) -> Iterator[Mark]:
-    """Yields the brokers' marks by timestamp.
+    """Yields the brokers' marks by timestamp, as far as the step covers them.
 
-    Stops at the last mark of a broker that has not finished, because its next records may come before the others'.
+    The records end at the limit, or at the last mark of a broker that has not finished, because its next records may
+    come before the others'. After that, each partition still advances up to its next record.
     """
     # During an election two brokers may both respond for a partition.
     leaders = {number: result for result in results for number in result.bounds}
     lists = [[mark for mark in result.marks if leaders[mark.partition] is result] for result in results]
+    merge = partial(heapq.merge, key=attrgetter("timestamp", "partition"), reverse=not search.oldest_first)
+    if search.is_limit_per_broker:
+        yield from merge(*(list(own) for marks in lists for _, own in groupby(marks, attrgetter("partition"))))
+        return
     stops = [marks[-1] for marks, result in zip(lists, results, strict=True) if marks and not result.is_complete]
-    for mark in heapq.merge(*lists, key=attrgetter("timestamp", "partition"), reverse=not search.oldest_first):
-        yield mark
+    missing, ended = search.limit, set()
+    for mark in merge(*lists):
+        if mark.record is not None and not missing:
+            ended.add(mark.partition)
+        elif mark.partition not in ended:
+            yield mark
+            missing -= mark.record is not None
         if mark in stops:
-            return
+            missing = 0
 
 
 @broker_call
@@ -247,6 +258,7 @@ class _Cursor:
     def __init__(self, partition: int, reader: PartitionReader, cut: int) -> None:
         self.scanner = reader.scanner
         self.hits: deque[Hit] = deque()
+        self.reads = 0
         self._partition = partition
         self._reader = reader
         self._cut = cut
@@ -262,10 +274,10 @@ class _Cursor:
     def before_hits(self, timestamp: int) -> Mark:
         return Mark(timestamp, self._partition, self.hits[0].record.offset + int(not self.scanner.oldest_first), None)
 
-    async def read(self, query: Query) -> Mark | None:
-        """Reads the next piece into `hits`. Returns a mark if it has none."""
-        timestamp = self.next_timestamp()
+    async def read(self, query: Query, timestamp: int) -> Mark | None:
+        """Reads the next piece, which starts at `timestamp`, into `hits`. Returns a mark if it has none."""
         hits, self._transactions = await self._reader.read(query)
+        self.reads += 1
         self.hits += hits
         return None if hits else Mark(timestamp, self._partition, self.scanner.position, None)
 
@@ -290,7 +302,8 @@ async def _merge_partitions(
 
     def enqueue(number: int, cursor: _Cursor) -> None:
         if not cursor.is_done:
-            heapq.heappush(queue, (sign * cursor.next_timestamp(), sign * number))
+            timestamp = 0 if search.is_limit_per_broker else cursor.next_timestamp()
+            heapq.heappush(queue, (sign * timestamp, sign * number))
 
     for number, cursor in cursors.items():
         enqueue(number, cursor)
@@ -299,23 +312,24 @@ async def _merge_partitions(
     marks: list[Mark] = []
     missing, work, room = search.limit, search.work, _MAX_STEP_BYTES
     while queue and missing and room > 0:
-        number = abs(heapq.heappop(queue)[1])
-        cursor = cursors[number]
+        place, signed_number = heapq.heappop(queue)
+        cursor = cursors[number := abs(signed_number)]
         if cursor.hits:
             mark, size = cursor.take()
             marks.append(mark)
             missing, room = missing - 1, room - size
         elif work > 0:
-            before = cursor.scanner.work
-            if passed := await cursor.read(Query(record_filter, missing, fields, prefilter)):
+            # The step discards the hits that it does not return. So a partition first gets only its share of the
+            # limit, and more each time that it has used it up.
+            share = missing if search.is_limit_per_broker else (search.limit // len(cursors) + 2) << cursor.reads
+            before, query = cursor.scanner.work, Query(record_filter, min(share, missing), fields, prefilter)
+            if passed := await cursor.read(query, sign * place):
                 marks.append(passed)
-            work -= cursor.scanner.work - before
-        elif marks:
-            break
+            # The merge needs a hit of each partition. If these reads counted, it could end before its first record.
+            if passed or cursor.reads > 1:
+                work -= cursor.scanner.work - before
         else:
-            # The step has no result yet. It tries the other partitions so that it makes progress, even if their records
-            # are then out of timestamp order.
-            continue
+            break
         enqueue(number, cursor)
         if turn.is_over:
             await turn.pass_on()

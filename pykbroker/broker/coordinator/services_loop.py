@@ -62,6 +62,7 @@ class CoordinatorServices:
             partitions=lambda: self._partitions_of(TRANSACTION_STATE_TOPIC),
             transaction_version=lambda: broker.image.features.finalized.get(TRANSACTION_VERSION, 0),
             elsewhere=ClusterAccess(broker.node_id, self._leader_of, others, self._is_replicated),
+            restored_ms=broker.restored_ms,
         )
         self._elections = (
             Elections(GROUP_METADATA_TOPIC, self.groups, broker.node_id),

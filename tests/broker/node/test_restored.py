@@ -245,6 +245,22 @@ def test_tombstones_schemas_and_a_commit_behind_an_open_transaction_stay(tmp_pat
         assert kafka.register_schema("other", '"long"') == schema + 1
 
 
+def test_the_age_of_an_open_transaction_counts_from_the_restore(tmp_path):
+    with a_year_ago() as kafka:
+        asker = SocketAsker(kafka.bootstrap_servers)
+        with asker.client:
+            producer = begun(asker, "open", timeout_ms=600_000)
+            assert producer.add(ORDERS, 0) == 0
+        file = save(kafka, tmp_path / "old.zip")
+    with KafkaBroker(snapshot=file) as kafka:
+        producer.asker = SocketAsker(kafka.bootstrap_servers)
+        with producer.asker.client:
+            kafka.clock.advance(minutes=5)
+            assert producer.at_rest().transaction_state == "Ongoing"
+            kafka.clock.advance(minutes=6)
+            assert producer.ended().transaction_state == "CompleteAbort"
+
+
 def test_old_records_are_kept_on_a_broker_that_gets_their_partition_after_the_restore(tmp_path):
     with a_year_ago(brokers=2) as kafka:
         kafka.create_topic("single", replicas=1)

@@ -82,6 +82,7 @@ class TransactionCoordinatorService:
         partitions: Callable[[], int | None],
         transaction_version: Callable[[], int],
         elsewhere: ClusterAccess | None = None,
+        restored_ms: Callable[[], int | None] = lambda: None,
     ) -> None:
         self._config = config
         self._clock = clock
@@ -91,6 +92,7 @@ class TransactionCoordinatorService:
         self.transaction_version = transaction_version
         self.marker_writer = marker_writer
         self._elsewhere = elsewhere
+        self._restored_ms = restored_ms
         # Both are set by TransactionRecovery. Clients retry until it has finished, and no marker is written.
         self.is_recovering = False
         self.on_loaded_record: Callable[[TransactionMetadata], None] | None = None
@@ -108,7 +110,7 @@ class TransactionCoordinatorService:
         # Imported lazily, because most brokers never see a transaction.
         from pykbroker.broker.coordinator.transaction.transaction_shard import TransactionShard
 
-        return TransactionShard(self._config, self._clock, self, self.on_loaded_record)
+        return TransactionShard(self._config, self._clock, self, self.on_loaded_record, self._restored_ms)
 
     def finish_recovery(self) -> None:
         """Writes the markers that have waited for the recovery, and admits clients."""

@@ -99,6 +99,10 @@ class TransactionMetadata(NamedTuple):
     def is_epoch_exhausted(self) -> bool:
         return self.epoch >= LAST_EPOCH
 
+    def age_ms(self, now_ms: int, restored_ms: int | None) -> int:
+        """Returns the age of the transaction. If it is from a snapshot, that counts from the restore."""
+        return max(now_ms - max(self.start_timestamp, restored_ms or 0), 0)
+
     def is_timed_out(self, age_ms: float) -> bool:
         """Returns whether a transaction is open and its `age_ms` exceeds the timeout."""
         return age_ms > self.timeout_ms and self.state == ONGOING and self.timeout_ms != NEVER_MS

@@ -72,6 +72,7 @@ class TransactionShard:
         "_decided",
         "_inherited",
         "_on_loaded_record",
+        "_restored_ms",
         "_timed_out",
         "_timers",
         "table",
@@ -84,9 +85,11 @@ class TransactionShard:
         clock: "Clock",
         callbacks: ShardCallbacks,
         on_loaded_record: Callable[[TransactionMetadata], None] | None = None,
+        restored_ms: Callable[[], int | None] = lambda: None,
     ) -> None:
         """`on_loaded_record` gets each state in the log, including those that a later one replaces."""
         self._on_loaded_record = on_loaded_record
+        self._restored_ms = restored_ms
         self.timeline = Timeline()
         self.table: TimelineDict[str, TransactionMetadata] = TimelineDict(self.timeline)
         self._config = config
@@ -186,7 +189,7 @@ class TransactionShard:
         known = self._begun.get(metadata.transactional_id)
         if known is not None and known[0] == metadata.start_timestamp:
             return known
-        age = max(self._clock.wall_ms() - metadata.start_timestamp, 0)
+        age = metadata.age_ms(self._clock.wall_ms(), self._restored_ms())
         return metadata.start_timestamp, self._clock.monotonic() - age / 1000
 
     def _age_ms(self, metadata: TransactionMetadata) -> float:

@@ -139,13 +139,14 @@ def _open_first(metadata: TransactionMetadata) -> tuple[bool, str]:
 
 
 def _described(local: LocalBroker, metadata: TransactionMetadata) -> Transaction:
+    age_ms = metadata.age_ms(local.broker.clock.wall_ms(), local.broker.restored_ms())
     return Transaction(
         metadata.transactional_id,
         STATE_NAMES[metadata.state],
         metadata.producer_id,
         metadata.epoch,
         local.broker.node_id,
-        None if metadata.state in IDLE_STATES else max(0, local.broker.clock.wall_ms() - metadata.start_timestamp),
+        None if metadata.state in IDLE_STATES else age_ms,
         None if metadata.timeout_ms == NEVER_MS else metadata.timeout_ms,
         len(metadata.partitions),
         nsmallest(_MAX_PARTITIONS, metadata.partitions),

@@ -103,6 +103,19 @@ def test_a_file_that_another_program_has_packed_again_is_accepted(tmp_path):
     Snapshot(path).check(0)
 
 
+def test_a_snapshot_inside_a_zip_file_or_below_a_folder_is_named_as_such(tmp_path):
+    with ZipFile(outer := tmp_path / "outer.zip", "w") as archive:
+        archive.writestr("__MACOSX/._stuck.zip", b"")
+        archive.write(GOLDEN, "stuck.zip")
+    with pytest.raises(ConfigError, match=r"has the zip file 'stuck\.zip' inside: unpack it"):
+        Snapshot(str(outer))
+    with ZipFile(outer, "w") as archive:
+        for name, content in entries_of(GOLDEN).items():
+            archive.writestr(f"stuck/{name}", content)
+    with pytest.raises(ConfigError, match="packed again, below the folder 'stuck/'"):
+        Snapshot(str(outer))
+
+
 def test_a_file_that_exceeds_the_free_space_is_rejected(tmp_path, monkeypatch):
     monkeypatch.setattr(system, "disk_space", lambda _: (10**9, 10_000))
     with pytest.raises(ConfigError, match="has only 10"):

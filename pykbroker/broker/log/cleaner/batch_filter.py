@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from enum import IntEnum
 from typing import NamedTuple
 
-from pykbroker.broker.log.records.spans import END, START, TAIL, TIMESTAMP_DELTA, Span, record_spans
+from pykbroker.broker.log.records.spans import END, OFFSET_DELTA, START, TAIL, TIMESTAMP_DELTA, Span, record_spans
 from pykbroker.protocol.primitives import write_varint, write_varlong
 from pykbroker.protocol.sentinels import NO_TIMESTAMP
 from pykbroker.record.batch import (
@@ -21,6 +21,7 @@ from pykbroker.record.batch import (
     BatchHeader,
     Buffer,
     pack_header,
+    set_max_timestamp,
     unpack_header,
 )
 from pykbroker.record.builder import empty_batch
@@ -94,6 +95,21 @@ def with_records(
     horizon = new_horizon_ms if needs_horizon else header.base_timestamp if header.has_delete_horizon else None
     rebuilt = _rebuild(header, payload, kept, horizon)
     return Filtered(rebuilt, unpack_header(rebuilt), header.record_count, len(kept))
+
+
+def from_offset(data: bytes, header: BatchHeader, offset: int) -> bytes:
+    """Returns the batch without its records below `offset`. Raises as filter_batch() does.
+
+    Unlike compaction, this sets no delete horizon, and keeps the max timestamp, which the time index may have.
+    """
+    if header.base_offset >= offset:
+        return data
+    spans = record_spans(payload := records_of(data, header), header.record_count)
+    if not (kept := [span for span in spans if header.base_offset + span[OFFSET_DELTA] >= offset]):
+        return bytes(empty_batch(header))
+    rebuilt = _rebuild(header, payload, kept, header.base_timestamp if header.has_delete_horizon else None)
+    set_max_timestamp(rebuilt, 0, header.is_log_append_time, header.max_timestamp)
+    return bytes(rebuilt)
 
 
 def as_it_is(data: Buffer, header: BatchHeader) -> Filtered:

@@ -118,9 +118,18 @@ def read_meta_properties(files: Files, directory: str, *, adds_directory_id: boo
     path = f"{directory}/{META_PROPERTIES}"
     with as_log_dir_error(directory):
         try:
-            written = _written_fields(files.read_bytes(path))
+            data = files.read_bytes(path)
         except FileNotFoundError:
             return None
+    properties = parse_meta_properties(data, directory)
+    if adds_directory_id and "directory.id" not in _written_fields(data):
+        write_meta_properties(files, directory, properties)
+    return properties
+
+
+def parse_meta_properties(data: bytes, directory: str) -> MetaProperties:
+    """Parses meta.properties. A missing directory id is a random one. Raises LogDirError, which names `directory`."""
+    path, written = f"{directory}/{META_PROPERTIES}", _written_fields(data)
     fields = {name: value.strip() for name, value in written.items()}
     if not fields:
         raise LogDirError(
@@ -135,12 +144,9 @@ def read_meta_properties(files: Files, directory: str, *, adds_directory_id: boo
         raise LogDirError(f"{path}: unsupported version {fields.get('version')}, expected 1 (KRaft)")
     try:
         directory_id = Uuid.parse(fields["directory.id"]) if "directory.id" in fields else Uuid.random()
-        properties = MetaProperties(read_cluster_id(written["cluster.id"]), int(fields["node.id"]), directory_id)
+        return MetaProperties(read_cluster_id(written["cluster.id"]), int(fields["node.id"]), directory_id)
     except (KeyError, ValueError) as error:
         raise LogDirError(f"{path}: incomplete: {error}") from None
-    if adds_directory_id and "directory.id" not in fields:
-        write_meta_properties(files, directory, properties)
-    return properties
 
 
 def read_cluster_id(text: str) -> str:

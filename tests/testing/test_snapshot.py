@@ -1,6 +1,7 @@
 """Kits start from a snapshot: as KafkaBroker, as pytest fixtures, and over HTTP."""
 
 import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -25,7 +26,7 @@ def save(kafka, path):
     kafka.stop()
     nodes = kafka._running._nodes
     brokers = len(nodes.all) if nodes.controller else 0
-    pack(nodes.folder if brokers else f"{nodes.folder}/1", brokers, str(path))
+    pack(nodes.folder if brokers else f"{nodes.folder}/{min(nodes.all)}", brokers, str(path))
     return path
 
 
@@ -53,10 +54,68 @@ def test_each_kit_has_the_saved_state(file, process, monkeypatch):
     assert file.read_bytes() == content
 
 
-def test_the_project_adds_only_its_settings_and_types(file):
-    with KafkaBroker(snapshot=file, project=file.parent, topics=["orders", "more"]) as kafka:
-        assert (kafka.topics(), kafka.describe_topic("more").partitions) == (["more", "orders"], 4)
+@pytest.mark.parametrize("project_records", [True, False])
+def test_the_project_adds_the_topics_that_the_snapshot_lacks(file, project_records):
+    options = {"project": file.parent, "project_records": project_records, "topics": ["orders", "more"]}
+    with KafkaBroker(snapshot=file, **options) as kafka:
+        assert (kafka.topics(), kafka.describe_topic("more").partitions) == (["deleted", "more", "orders"], 4)
         assert sorted(record.decoded_key for record in kafka.records("orders")) == [1, 2]
+        assert len(kafka.records("deleted")) == project_records
+
+
+def test_the_project_adds_its_schemas_after_those_of_the_snapshot(tmp_path):
+    with KafkaBroker() as kafka:
+        saved = kafka.register_schema("counts-value", '"int"')
+        file = save(kafka, tmp_path / "bug.zip")
+    project = 'schemas = "."\ntopics.audit = { records = "audit.jsonl", schema = "audit-value" }'
+    (tmp_path / "pykbroker.toml").write_text(project, encoding="utf-8")
+    (tmp_path / "audit.jsonl").write_text('{"id": 7}\n', encoding="utf-8")
+    audit = '{"type": "record", "name": "Audit", "fields": [{"name": "id", "type": "int"}]}'
+    (tmp_path / "audit-value.avsc").write_text(audit, encoding="utf-8")
+    (counts := tmp_path / "counts-value.avsc").write_text('"long"', encoding="utf-8")
+    with KafkaBroker(snapshot=file, project=tmp_path) as kafka:
+        assert kafka.register_schema("later", '"boolean"') == saved + 3
+        assert kafka.register_schema("counts-value", '"int"') == saved
+        assert [record.decoded for record in kafka.records("audit")] == [{"id": 7}]
+    counts.write_text('"string"', encoding="utf-8")
+    with pytest.raises(ConfigError, match=r"does not fit the snapshot: .*counts-value\.avsc"):
+        KafkaBroker(snapshot=file, project=tmp_path).start()
+
+
+@pytest.fixture
+def checkout(file, tmp_path):
+    """A repository with the saved snapshot `stuck`, and with bug.zip beside its project file."""
+    for folder in (".git", "tests", ".pykbroker/snapshots"):
+        (tmp_path / folder).mkdir(parents=True)
+    for name in ("pykbroker.toml", ".pykbroker/broker.lock"):
+        (tmp_path / name).touch()
+    for name in ("bug.zip", ".pykbroker/snapshots/stuck.zip"):
+        shutil.copyfile(file, tmp_path / name)
+    return tmp_path
+
+
+async def test_a_name_is_a_saved_snapshot_of_the_checkout_over_http(checkout):
+    for project in (True, False):
+        options = {"snapshot": "stuck", "directory": str(checkout / "tests"), "project": project}
+        assert len(await fresh(KitProjects(True), records, {"topic": "orders"}, **options)) == 2
+
+
+def test_a_name_is_a_saved_snapshot_of_the_checkout(checkout, monkeypatch):
+    monkeypatch.chdir(checkout / "tests")
+    with KafkaBroker(snapshot="stuck") as kafka:
+        assert len(kafka.records("orders")) == 2
+    with pytest.raises(ConfigError, match=r"snapshots.typo\.zip\. `pykbroker snapshot list`"):
+        KafkaBroker(snapshot="typo")
+
+
+@pytest.mark.parametrize("snapshot", ["bug.zip", "stuck"])
+@pytest.mark.parametrize("has_project", [True, False])
+def test_the_marker_finds_its_snapshot_from_any_folder(checkout, request, monkeypatch, snapshot, has_project):
+    monkeypatch.chdir(checkout.parent)
+    if not has_project:
+        monkeypatch.setattr(request.config, "_rootpath", checkout)
+    request.applymarker(pytest.mark.kafka(snapshot=snapshot, project=has_project and checkout))
+    assert len(request.getfixturevalue("kafka").records("orders")) == 2
 
 
 @pytest.mark.parametrize(
@@ -98,4 +157,4 @@ def test_a_caller_can_name_only_a_snapshot_of_this_user(file, monkeypatch):
 
     monkeypatch.setattr(os, "stat", of_stranger)
     with pytest.raises(ValueError, match="belongs to another user"):
-        KitProjects(True).find_snapshot(str(file), None)
+        KitProjects(True).find_snapshot(str(file), None, None)

@@ -24,15 +24,15 @@ from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple
 
 from pykbroker import system
-from pykbroker.cli.serve.directories import default_directory, shown
+from pykbroker.cli.serve.directories import shown
 from pykbroker.system.paths import is_desktop_file
 from pykbroker.system.processes import create_private
 from pykbroker.text.advice import Target
-from pykbroker.workbench.project.location import FILE_NAME, find_checkout, folder_in, is_broker_folder
+from pykbroker.workbench.project.location import FILE_NAME, default_folder, find_checkout, folder_in, is_broker_folder
 
 POLL_INTERVAL = 0.01
 REPAIR_INTERVAL = 2.0  # between a running broker's checks of its state file
-DECLARED, LAST_PROJECT, SNAPSHOTS = "declared.json", "last-project.json", "snapshots"
+DECLARED, LAST_PROJECT = "declared.json", "last-project.json"
 _UNFINISHED_RESET = "last-reset-unfinished.json"
 _HELD_TIMEOUT = 5.0
 _STATE, _COMMAND_LOCK, _IGNORE = "broker.json", "command.lock", ".gitignore"
@@ -76,7 +76,7 @@ class Folder:
         self.project, self.checkout = project, checkout
         self.is_default = checkout is None
         self.is_named = is_named  # an option has selected it
-        self.path = default_directory("pykbroker-up") if checkout is None else folder_in(checkout)
+        self.path = default_folder() if checkout is None else folder_in(checkout)
         self.parent = os.path.dirname(self.path)
         self.broker_lock = self.file("broker.lock")
         self.log = self.file("broker.log")

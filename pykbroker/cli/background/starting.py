@@ -294,10 +294,9 @@ def check_restart(folder: Folder, known: Remembered, environ: Mapping[str, str])
     check_start(folder)
     _reject_harmful_differences(folder, state)
     if topics := _shrinking_topics(folder, known, environ):
-        steps = [f"`{folder.command('down')}`"] * (state is not None) + [f"`{folder.command('up')} --yes`"]
         raise Failure(
             f"the retention is shorter than at the last start, so the broker would delete records of "
-            f"{words.names(topics)}. To accept that, run {words.listed(steps)}. Nothing was changed."
+            f"{words.names(topics)}. To accept that, run {up_steps(folder, '--yes')}. Nothing was changed."
         )
 
 
@@ -319,12 +318,12 @@ def check_start(folder: Folder, *, is_reset: bool = False) -> None:
     known, environ = last_start(folder)
     try:
         with as_broker(folder, known, environ) as start:
-            _check_config(start, own_ports, is_empty=is_reset or known.is_ephemeral)
+            _check_config(folder, start, own_ports, is_empty=is_reset or known.is_ephemeral)
     except ConfigError as error:
         raise Failure(f"{words.ended(error)} Nothing was changed.") from None
 
 
-def _check_config(start: serve_config.Start, own_ports: Collection[int], *, is_empty: bool) -> None:
+def _check_config(folder: Folder, start: serve_config.Start, own_ports: Collection[int], *, is_empty: bool) -> None:
     """Raises ConfigError if a start would find a mistake in the settings, the project or its files.
 
     `own_ports` are those of the running broker, which the start replaces.
@@ -340,7 +339,23 @@ def _check_config(start: serve_config.Start, own_ports: Collection[int], *, is_e
     start_step(options, project, lambda: config, is_empty=is_empty)
     for name, port in serve_config.use_declared_ports(options, project).items() if project and project.ports else ():
         if port and port not in own_ports and not is_free(port):
-            raise ConfigError(f"the project declares {name} = {port} in [ports], and that port is in use")
+            problem = f"the project declares {name} = {port} in [ports], and that port is in use"
+            raise ConfigError(f"{problem}{_port_remedies(folder, port)}")
+
+
+def _port_remedies(folder: Folder, port: int) -> str:
+    from pykbroker.cli.background.finding import stop_command
+    from pykbroker.workbench.discovery.projects import broker_with_port
+
+    owner = broker_with_port(port)
+    freeing = ": free it" if owner is None else f" by another broker: stop it with `{stop_command(owner)}`"
+    return f"{freeing}, or first choose free ports with {up_steps(folder, '--port 0')}"
+
+
+def up_steps(folder: Folder, options: str = "") -> str:
+    """Returns the commands that start the broker with further options, for a message."""
+    up = f"{folder.command('up')} {options}".rstrip()
+    return words.listed([f"`{folder.command('down')}`"] * folder.is_running() + [f"`{up}`"])
 
 
 def _reject_harmful_differences(folder: Folder, state: State | None) -> None:

@@ -21,9 +21,10 @@ func NoProjectRecords() Option {
 	return func(args Args) { args["project_records"] = false }
 }
 
-// Snapshot starts the kit from a file of `pykbroker snapshot save`. A relative path begins at the package's directory.
-func Snapshot(path string) Option {
-	return func(args Args) { args["snapshot"] = path }
+// Snapshot starts the kit from a file or a name of `pykbroker snapshot save`. A relative path begins at the package's
+// directory.
+func Snapshot(pathOrName string) Option {
+	return func(args Args) { args["snapshot"] = pathOrName }
 }
 
 // dependOnFiles makes `go test` run the test again if the snapshot or a file of the project changes, or a project file

@@ -13,7 +13,7 @@ export interface KitOptions {
   project?: string | boolean;
   /** If false, the kit has the project's topics and schemas, but not its records. */
   projectRecords?: boolean;
-  /** A file of `pykbroker snapshot save` to start from. A relative path begins at the working directory. */
+  /** A file or a name of `pykbroker snapshot save` to start from. A relative path begins at the working directory. */
   snapshot?: string;
   /** SASL passwords by user name. If an authorizer is set, the first user is a super user. */
   users?: Readonly<Record<string, string>>;

@@ -27,11 +27,14 @@ def check_project(path: str) -> tuple[list[str], list[str], list[str]]:
     return project.notices, project.files, [file for file in read if not os.path.isdir(file)]
 
 
-def locate_snapshot(path: str) -> tuple[str, int]:
-    """Returns a snapshot's absolute path, and its number of brokers. Raises ConfigError."""
-    from pykbroker.workbench.admin.local.snapshot import find_snapshot
+def locate_snapshot(choice: str, project: str | None, *folders: str) -> tuple[str, int]:
+    """Returns a snapshot's absolute path, and its number of brokers. Raises ConfigError.
 
-    return find_snapshot(path)
+    The search begins at the working directory, and continues with `folders`.
+    """
+    from pykbroker.workbench.admin.local.snapshot import count_brokers, find_snapshot
+
+    return (path := find_snapshot(choice, project, [os.curdir, *folders])), count_brokers(path)
 
 
 QUERIES: dict[str, Callable[..., Any]] = {

@@ -77,8 +77,8 @@ class KitOptions(NamedTuple):
     project's partition counts take precedence over the given ones. If `project_records` is false, the project's topics
     start empty.
 
-    `snapshot` is the path of a file of `pykbroker snapshot save`, relative to `directory`. The default of `brokers` is
-    the snapshot's number, or else 1.
+    `snapshot` is a name of `pykbroker snapshot save`, or the path of such a file, relative to `directory`. The default
+    of `brokers` is the snapshot's number, or else 1.
     """
 
     settings: Mapping[str, str] = {}
@@ -99,7 +99,7 @@ class KitOptions(NamedTuple):
 
 
 class FreshKit(NamedTuple):
-    """Only a kit that was created with `test` has `test` and `schema_registry_url`."""
+    """Only a kit that was created with `test` has `test` and `schema_registry_url`. `snapshot` is a path."""
 
     id: str
     path: str
@@ -107,6 +107,7 @@ class FreshKit(NamedTuple):
     test: str | None = None
     schema_registry_url: str | None = None
     project: UsedProject | None = None
+    snapshot: str | None = None
 
 
 class KitTestResult(NamedTuple):
@@ -170,7 +171,7 @@ class FreshKits:
     async def make(self, options: KitOptions) -> FreshKit:
         """Starts a new kit. Raises HttpError, ValueError, ConfigError, StartError."""
         defaults = self._hook.defaults.of_unnamed() if options.test is None else self._hook.defaults
-        projects, loaded, used = self._hook.projects, None, None
+        projects, path, loaded, used = self._hook.projects, None, None, None
         if projects is None and isinstance(options.project, str):
             raise HttpError(403, "project: only `pykbroker run`, `kits`, `serve` and `up` read a project file")
         if projects and (path := projects.find(options.project, options.directory)):
@@ -180,7 +181,7 @@ class FreshKits:
         if options.snapshot is not None:
             if projects is None:
                 raise HttpError(403, "snapshot: only `pykbroker run`, `kits`, `serve` and `up` read a snapshot")
-            find = partial(projects.find_snapshot, options.snapshot, options.directory)
+            find = partial(projects.find_snapshot, options.snapshot, options.directory, path)
             file, saved = await trio.to_thread.run_sync(find, limiter=self._threads)
             options = options._replace(snapshot=file, brokers=saved if options.brokers is None else options.brokers)
         chosen = _chosen(options, defaults.options, loaded.declared if loaded else None)
@@ -206,7 +207,7 @@ class FreshKits:
             used = UsedProject(str(declared.path), [*declared.topics], loaded.files, projects.unshown(loaded.notices))
         elif projects and (lines := projects.unshown()):
             used = UsedProject("", [], [], lines)
-        kit = FreshKit(name, f"/api/kits/{name}", servers, options.test, registry, used)
+        kit = FreshKit(name, f"/api/kits/{name}", servers, options.test, registry, used, options.snapshot)
         self._kits[name] = kit, link
         return kit
 

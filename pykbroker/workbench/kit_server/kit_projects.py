@@ -39,13 +39,13 @@ class KitProjects:
         nearest = find_project(True, directory, self._note) if directory and self._choice is True else None
         return own if nearest in (None, own) else _allowed(nearest)
 
-    def find_snapshot(self, path: str, directory: str | None) -> tuple[str, int]:
+    def find_snapshot(self, choice: str, directory: str | None, project: str | None) -> tuple[str, int]:
         """Returns the file, and its number of brokers. Raises ConfigError, HttpError or ValueError."""
-        from pykbroker.workbench.admin.local.snapshot import find_snapshot
+        from pykbroker.workbench.admin.local.snapshot import count_brokers, find_snapshot
 
-        path = os.path.abspath(os.path.join(directory or "", os.path.expanduser(path)))
+        path = find_snapshot(choice, project, [directory or os.curdir])
         _allowed(path, "snapshot", ".zip", "Use a copy of your own, in a folder of your own")
-        return find_snapshot(path)
+        return path, count_brokers(path)
 
     def unshown(self, notices: Iterable[str] = ()) -> list[str]:
         """Returns the lines of `ignored` and `notices` that no earlier call has returned."""
@@ -81,10 +81,10 @@ class ServedKitProjects(KitProjects):
         # The directory of a test in a container does not exist here.
         return _allowed(find_project(True, directory, self._note)) if os.path.isdir(directory or "") else self._own
 
-    def find_snapshot(self, path: str, directory: str | None) -> tuple[str, int]:
+    def find_snapshot(self, choice: str, directory: str | None, project: str | None) -> tuple[str, int]:
         if self._has_remote_clients:
             raise HttpError(403, "snapshot: a broker with --http-host reads no file that a client names")
-        return super().find_snapshot(path, directory)
+        return super().find_snapshot(choice, directory, project)
 
 
 def _allowed(

@@ -4,6 +4,7 @@ Every start runs this module, so it must be quick to import.
 """
 
 import os
+import re
 from collections.abc import Callable
 
 from pykbroker.system.paths import is_desktop_file
@@ -14,6 +15,7 @@ NO_PROJECT = "none"
 _REPOSITORY_MARKS = (".git", ".hg", ".jj", ".svn")
 FOLDER_NAME = ".pykbroker"
 _SPARE_FOLDER_NAME = ".pykbroker-up"  # for a project that has a .pykbroker of its own
+SNAPSHOTS = "snapshots"  # in the broker's folder
 _BEFORE_FIRST_START = {".gitignore", "command.lock", "broker.log", "last-stop.json", "last-stop.json.tmp"}
 
 
@@ -80,6 +82,29 @@ def folder_in(checkout: str) -> str:
     """Returns the path of the broker's folder in a checkout. The folder need not exist."""
     usual, spare = (os.path.join(checkout, name) for name in (FOLDER_NAME, _SPARE_FOLDER_NAME))
     return spare if is_broker_folder(spare) or (os.path.lexists(usual) and not is_broker_folder(usual)) else usual
+
+
+def default_folder() -> str:
+    """Returns the broker's folder outside any checkout. It begins with ~ if the home directory is unknown."""
+    from pykbroker.system import terminal
+
+    return os.path.expanduser(os.path.join(terminal.data_home(), "pykbroker-up"))
+
+
+def folders_above(*starts: str) -> list[str]:
+    """Returns the folder of each checkout that one of `starts` is in, nearest first, or else the default one."""
+    checkouts = (each for start in starts for each in _searched_folders(os.path.abspath(start)))
+    own = [each for each in checkouts if _has_served(each) or os.path.lexists(os.path.join(each, FILE_NAME))]
+    return list(map(folder_in, own)) or [default_folder()]
+
+
+def is_snapshot_name(text: str) -> bool:
+    """Returns whether `text` can name a snapshot in a broker's folder. With .zip, it is the path of a file."""
+    return bool(re.fullmatch(r"\w[\w.-]{0,99}", text)) and not text.lower().endswith(".zip")
+
+
+def saved_snapshot(folder: str, name: str) -> str:
+    return os.path.join(folder, SNAPSHOTS, f"{name}.zip")
 
 
 def is_broker_folder(path: str) -> bool:

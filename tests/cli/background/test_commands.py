@@ -242,7 +242,7 @@ def test_a_reset_whose_start_fails_says_that_the_data_is_deleted(cli, make_proje
     cli(shop, "up --http-port 0 --set listeners=PLAINTEXT://127.0.0.1:0")
     with socket.create_server(("127.0.0.1", 0)) as taken:
         (shop / "pykbroker.toml").write_text(f"ports.registry = {taken.getsockname()[1]}")
-        assert "that port is in use. Nothing was changed." in cli(shop, "reset --yes", 1)
+        assert "that port is in use: free it, or first choose" in cli(shop, "reset --yes", 1)
         monkeypatch.setattr(kept_ports, "is_free", lambda _: True)  # as if it were taken after the check
         assert "the data has been deleted, but the broker did not start again" in cli(shop, "reset --yes", 1)
     assert "Its last start has failed: localhost:" in cli(shop, "status", 1)

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import socket
 from copy import deepcopy
 from itertools import count, cycle
 from pathlib import Path
@@ -15,9 +16,12 @@ import pytest
 
 from pykbroker import system
 from pykbroker.broker.log.directory import log_dir
+from pykbroker.broker.node.snapshot.file import Snapshot
+from pykbroker.cli.background import control
 from pykbroker.cli.background.folder import Folder
-from pykbroker.cli.background.snapshots import store
+from pykbroker.cli.background.snapshots import saving, store
 from pykbroker.protocol.messages.metadata import MetadataRequest
+from pykbroker.testing import KafkaBroker
 from tests.cli.background.conftest import contents, http
 from tests.support.golden_data import golden_path
 from tests.support.raw_client import RawClient
@@ -25,6 +29,7 @@ from tests.support.seeds import seeds
 
 pytestmark = pytest.mark.slow
 GOLDEN = golden_path("released", "8", "snapshot.zip")
+FULL = pytest.mark.full
 SMALL = '[settings]\n"offsets.topic.num.partitions" = 1\n'
 
 
@@ -123,6 +128,76 @@ def test_a_restore_that_has_changed_nothing_starts_the_broker_again(cli, shop):
     cli(shop, "topics create Payments")
     assert "nothing was restored" in cli(shop, "snapshot restore 'bug (1).ZIP' --yes", 1)
     assert "Payments" in cli(shop, "topics")
+
+
+@pytest.mark.parametrize(
+    ("command", "owner", "step", "error"),
+    [
+        ("restore 'bug (1).ZIP'", Snapshot, "unpack", OSError(errno.ENOSPC, "No space left")),
+        pytest.param("restore 'bug (1).ZIP'", control, "start", control.StartFailed("No space"), marks=FULL),
+        pytest.param("restore 'bug (1).ZIP'", Snapshot, "unpack", KeyboardInterrupt(), marks=FULL),
+        pytest.param("save one", saving, "pack", KeyboardInterrupt(), marks=FULL),
+        pytest.param("save one", saving, "pack", MemoryError(), marks=FULL),
+    ],
+)
+def test_after_a_failure_the_broker_runs_again_with_its_data(cli, shop, monkeypatch, command, owner, step, error):
+    cli(shop, "up --port 0")
+    cli(shop, "produce lines orders.csv")
+
+    def fail_once(*_):
+        patch.undo()
+        raise error
+
+    with monkeypatch.context() as patch:
+        patch.setattr(owner, step, fail_once)
+        output = cli(shop, f"snapshot {command} --yes", 130 if isinstance(error, KeyboardInterrupt) else 1)
+    assert ("nothing was restored. The cause: No space" in output) == ("No space" in str(error))
+    assert json.loads(cli(shop, "consume lines -e -o earliest")) == {"id": "1", "shop": "shop"}
+
+
+def test_a_snapshot_keeps_its_node_id_in_a_kit_and_in_a_checkout(cli, shop, make_project, monkeypatch):
+    zero = make_project("zero", SMALL + '"node.id" = 0\n')
+    cli(zero, "up --port 0")
+    cli(zero, "produce lines orders.csv")
+    cli(zero, "down")
+    cli(zero, "snapshot save ../zero.zip")
+    with KafkaBroker(snapshot="../zero.zip", project=zero) as kafka:
+        kafka.kill(0)
+        kafka.start(0)
+        assert (kafka.leader("lines"), len(kafka.records("lines"))) == (0, 1)
+    before = data_of(shop)
+    assert "Write node.id = 0 below [settings]" in cli(shop, "snapshot restore ../zero.zip", 1)
+    (shop / "pykbroker.toml").write_text(SMALL + '"node.id" = 0\n')
+    with monkeypatch.context() as patch:
+        patch.setenv("CLUSTER_ID", "other")
+        assert "without that variable" in cli(shop, "snapshot restore ../zero.zip", 1)
+    assert data_of(shop) == before
+    cli(shop, "snapshot restore ../zero.zip")
+
+
+@pytest.mark.full
+def test_the_advice_for_another_node_id_works_if_an_option_has_set_it(cli, make_project):
+    cli(shop := make_project(text=SMALL), "up --port 0 --set node.id=5")
+    rejection = cli(shop, restore := f"snapshot restore {quote(str(GOLDEN))} --yes", 1)
+    for command in ("down", "up"):
+        cli.follow(shop, rejection, command)
+    cli(shop, restore)
+    assert "payments" in cli(shop, "topics")
+
+
+@pytest.mark.parametrize("follows", [False, pytest.param(True, marks=pytest.mark.full)])
+def test_a_second_clone_gets_the_remedies_for_the_declared_port(cli, make_project, follows):
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        text = f"ports.kafka = {free.getsockname()[1]}\n{SMALL}"
+    first, second = (make_project(name, text) for name in ("first", "second"))
+    cli(first, "up")
+    rejection = cli(second, restore := f"snapshot restore {quote(str(GOLDEN))} --yes", 1)
+    assert re.search(r"`pykbroker down --project \S*first`.*`pykbroker up --port 0`. Nothing was changed", rejection)
+    assert not (second / ".pykbroker").exists()
+    if follows:
+        cli.follow(second, rejection, "up")
+        cli(second, restore)
+        assert "payments" in cli(second, "topics")
 
 
 class Killed(BaseException):

@@ -11,7 +11,7 @@ from pykbroker.broker.config.errors import ConfigError
 from pykbroker.broker.log.directory import log_dir
 from pykbroker.broker.node.snapshot.file import pack
 from pykbroker.cli.background import control, starting, status, wiping
-from pykbroker.cli.background.folder import SNAPSHOTS, Folder
+from pykbroker.cli.background.folder import Folder
 from pykbroker.cli.background.interruption import unfinished_change
 from pykbroker.cli.background.snapshots import store
 from pykbroker.cli.client.screen import Failure, UsageError, confirm, remark, result
@@ -19,6 +19,7 @@ from pykbroker.cli.common.progress import shown_if_slow
 from pykbroker.cli.serve import config as serve_config
 from pykbroker.cli.serve.directories import shown
 from pykbroker.text import words
+from pykbroker.workbench.project.location import SNAPSHOTS
 
 
 def save(folder: Folder, options: Namespace) -> None:
@@ -43,9 +44,8 @@ def save(folder: Folder, options: Namespace) -> None:
         known, environ = starting.last_start(folder)
         if was_running := folder.is_running():
             starting.check_restart(folder, known, environ)
-            control.stop(folder)
         start_again = partial(control.start_again, folder, known, let_others_in, environ)
-        with started_after_failure(folder, start_again if was_running else None):
+        with stopped(folder, start_again if was_running else None):
             with wiping.locked([directory]):
                 write(folder, options, directory, brokers, path)
             size = os.path.getsize(path)
@@ -56,16 +56,21 @@ def save(folder: Folder, options: Namespace) -> None:
 
 
 @contextmanager
-def started_after_failure(folder: Folder, start_again: Callable[[], object] | None) -> Iterator[None]:
-    """Starts the broker again if the block fails and leaves whole data."""
-    try:
+def stopped(folder: Folder, start_again: Callable[[], object] | None) -> Iterator[None]:
+    """Stops the broker, and calls `start_again` after any failure or Ctrl-C. None means that no broker runs."""
+    if start_again is None:
         yield
-    except (Failure, OSError):
-        if start_again is not None and not folder.has_unfinished_reset:
-            try:
-                start_again()
-            except (Failure, OSError) as failure:
-                remark(f"The broker did not start again: {failure}")
+        return
+    try:
+        control.stop(folder)
+        yield
+    except (Exception, KeyboardInterrupt):
+        try:
+            if folder.is_running():  # the stop itself was interrupted
+                control.stop(folder)
+            start_again()
+        except (Failure, OSError) as failure:
+            remark(f"The broker did not start again: {failure}")
         raise
 
 

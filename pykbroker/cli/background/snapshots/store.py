@@ -9,14 +9,14 @@ from pathlib import Path
 from pykbroker import system
 from pykbroker.broker.config.errors import ConfigError
 from pykbroker.broker.node.snapshot.file import Snapshot
-from pykbroker.cli.background.folder import SNAPSHOTS, Folder
+from pykbroker.cli.background.folder import Folder
 from pykbroker.cli.client.screen import UsageError, remark, table
 from pykbroker.cli.common.output import as_json
 from pykbroker.cli.serve.directories import shown
 from pykbroker.text import words
+from pykbroker.workbench.project.location import SNAPSHOTS, is_snapshot_name, saved_snapshot
 
 MAX_AUTOMATIC = 10
-_NAME = r"\w[\w.-]{0,99}"
 _AUTOMATIC = r"before-restore-([0-9]+)\.zip"
 
 
@@ -24,15 +24,15 @@ def path_of(folder: Folder, name: str) -> str:
     """Returns the file that a NAME on the command line means. Raises UsageError."""
     if name.lower().endswith(".zip"):
         return os.path.abspath(name)
-    if not re.fullmatch(_NAME, name):
+    if not is_snapshot_name(name):
         raise UsageError("give a NAME of letters, digits, dots and dashes, or a file that ends in .zip")
-    return os.path.join(folder.file(SNAPSHOTS), f"{name}.zip")
+    return saved_snapshot(folder.path, name)
 
 
 def name_of(folder: Folder, path: str) -> str:
     """Returns the NAME of the file, for a shell."""
     name = Path(path).stem
-    return name if re.fullmatch(_NAME, name) and path_of(folder, name) == path else shown(path)
+    return name if is_snapshot_name(name) and path_of(folder, name) == path else shown(path)
 
 
 def restore_command(folder: Folder, path: str) -> str:

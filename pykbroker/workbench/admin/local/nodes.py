@@ -64,6 +64,7 @@ class Nodes:
         self._options = options
         self.folder: str | None = None
         self._controller_port = 0
+        self._first_number = 1
         self._settings: NodeSettings
 
     # Start and end
@@ -76,7 +77,8 @@ class Nodes:
         if options.snapshot is not None:
             from pykbroker.workbench.admin.local.snapshot import unpack
 
-            is_cluster = unpack(options.snapshot, options.brokers, self.folder)
+            single = unpack(options.snapshot, options.brokers, self.folder)
+            is_cluster, self._first_number = (True, 1) if single is None else (False, single)
         self._settings = NodeSettings(options, self.secured, self.folder, is_cluster=is_cluster)
         if self._settings.is_cluster:
             await nursery.start(self._run_controller)
@@ -104,7 +106,7 @@ class Nodes:
 
     def add(self) -> Node:
         """Adds a broker without starting it. Raises ConfigError."""
-        number = max(self.all, default=0) + 1
+        number = max(self.all) + 1 if self.all else self._first_number
         config = self._settings.broker(number, self._controller_port)
         node = self.all[number] = Node(self, config, self._options.host, UnsyncedFiles())
         return node

@@ -48,14 +48,14 @@ class KitProject:
     def start_of(self, options: Options) -> tuple[Options, StartState]:
         """Adds the project to a kit's options, which take precedence. Raises ConfigError."""
         state, version = self._state_with(options.topics), options.version
-        if options.snapshot is not None:  # it decides which of the project's topics exist
-            state = state._replace(topics=prepare(None, options.topics, self._warn).topics)
-        elif not options.project_records:
+        if not options.project_records:
             state = state._replace(topics={name: _emptied(topic) for name, topic in state.topics.items()})
         if version is None and KAFKA_VERSION not in options.settings:
             version = self.declared.kafka_version
         # Shaking adds partitions to the listed topics that have no count, which is possible only without records.
         topics = {name: topic.partitions for name, topic in state.topics.items() if not topic.records}
+        if options.snapshot is not None:  # any of the project's topics may have records in it
+            topics = dict(options.topics)
         return options._replace(settings={**self._settings, **options.settings}, version=version, topics=topics), state
 
     def _state_with(self, topics: Mapping[str, int | None]) -> StartState:

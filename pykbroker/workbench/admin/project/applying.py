@@ -22,7 +22,7 @@ from pykbroker.workbench.admin.local_broker import BrokerUnavailable
 from pykbroker.workbench.admin.project import dormant
 from pykbroker.workbench.admin.project.served import LEVELS, ServedProject
 from pykbroker.workbench.admin.project.state import Conflict, SchemaFolder, StartState, Warn
-from pykbroker.workbench.admin.project.topics import check_missing, create_missing
+from pykbroker.workbench.admin.project.topics import check_missing, create_missing, survey_topics
 from pykbroker.workbench.admin.reachability import absence_note
 from pykbroker.workbench.discovery.running import Publication, publish_again
 from pykbroker.workbench.discovery.waiting_brokers import WaitingBroker, published_as_waiting
@@ -66,9 +66,14 @@ async def apply(cluster: Cluster, state: StartState, *, is_shared: bool = False)
 
 
 async def add_to_snapshot(cluster: Cluster, state: StartState) -> None:
-    """Declares the types and rules to a kit that has its data from a snapshot, and creates the missing topics."""
-    await apply(cluster, StartState({}, types=state.types, rules=state.rules))
-    await create_missing(cluster, state.topics, lambda message: LOG.warning("%s", message))
+    """Adds the topics and schemas that a kit's snapshot lacks. Only those topics get records. Raises ConfigError."""
+    existing = (await cluster.brokers.call_any(survey_topics, list(state.topics))).existing
+    topics = state.topics | {name: state.topics[name]._replace(records=None) for name in existing}
+    try:
+        await apply(cluster, state._replace(topics=topics))
+    except Conflict as error:  # its advice is for a broker that keeps its data
+        problem = f"the project does not fit the snapshot: {words.ended(error.problem)}"
+        raise ConfigError(f"{problem} Change the project, or start this kit without one") from None
 
 
 def declare_subjects(cluster: Cluster, folder: SchemaFolder) -> None:

@@ -50,7 +50,7 @@ public @interface Pykbroker {
     /** If false, the kit has the project's topics and schemas, but not its records. */
     boolean projectRecords() default true;
 
-    /** A file of {@code pykbroker snapshot save} to start from. A relative path begins at the working directory. */
+    /** A file or a name of {@code pykbroker snapshot save}. A relative path begins at the working directory. */
     String snapshot() default "";
 
     /** The port of each broker. The ports must be consecutive (default: free ports). */

@@ -1,9 +1,9 @@
-// Traces an order in a kit that starts from a snapshot.
+// Traces an order in a kit that starts from a saved snapshot.
 import assert from "node:assert/strict";
 import { startKafka } from "pykbroker";
 
 process.chdir(".."); // must not change which file is meant
-const kafka = await startKafka({ snapshot: "bug.zip" });
+const kafka = await startKafka({ snapshot: "bug" });
 const common = { partition: 0, offset: 0, transaction: null };
 const order = {
   ...common, topic: "orders", timestamp: 1000, gapMs: null, foundIn: ["key"], value: null,

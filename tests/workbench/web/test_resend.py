@@ -104,6 +104,17 @@ def test_a_dead_letter_goes_back_to_its_partition(api):
 
 
 @pytest.mark.slow
+def test_an_edit_keeps_a_small_long_in_its_union_branch(api):
+    fields = [{"name": "id", "type": ["int", "long"]}, {"name": "note", "type": "string"}]
+    frame = register(api, "union-value", json.dumps({"type": "record", "name": "U", "fields": fields}), "AVRO")
+    place = store(api, "union", binary(frame + b"\2\x08\2x"))
+    draft = api.call("records/draft", **place)
+    api.call("records/resend", **place, value=draft["text"].replace('"x"', '"y"'))
+    assert list(both(api, "union")) == [frame + b"\2\x08\2x", frame + b"\2\x08\2y"]
+    assert draft["note"] is None
+
+
+@pytest.mark.slow
 def test_a_value_too_large_to_edit_is_copied_with_binary_header_names(api):
     headers = [[binary(b"\xff"), binary(b"\xfe" * 30_000)], ["a", None], ["a", ""]]
     place = store(api, "gone.dlq", "x" * 1_000_001, key="", headers=headers)

@@ -1,4 +1,4 @@
-"""Decodes Avro into JSON forms, which the encoder turns back into the same value."""
+"""Decodes Avro into JSON forms, which the encoder turns back into the same value and union branches."""
 
 import json
 import math
@@ -13,7 +13,7 @@ from pykbroker.workbench.schemas.avro.logical import family, is_unconverted_deci
 from pykbroker.workbench.schemas.avro.model import Collection, Node, RecordSchema, Union
 from pykbroker.workbench.schemas.avro.scalars import Form, scalar_encoder
 from pykbroker.workbench.schemas.base import DataError
-from pykbroker.workbench.schemas.floats import nearest_float, shorten_float
+from pykbroker.workbench.schemas.floats import shorten_float
 
 _WIDE_NUMBERS = ("double", "decimal")
 
@@ -44,7 +44,7 @@ class JsonDecoder(Decoder):
             return value
         branch = union.branches[position]
         if branch.kind == "float" and isinstance(value, float) and self._has_wider_number(union):
-            return nearest_float(value)  # the encoder would store the short form in the wider branch, as another number
+            return {branch.label: value}  # the encoder would store the short form in the wider branch
         may_look_named = type(value) is dict and len(value) == 1
         if (may_look_named and self._branches.named(union, value)) or (
             has_choice and self._needs_name(union, position, value)
@@ -73,10 +73,8 @@ class JsonDecoder(Decoder):
     def _needs_name(self, union: Union, position: int, value: Any) -> bool:
         """Returns whether the JSON form of `value` must name its union branch.
 
-        It must if the encoder could otherwise select another branch, which would change the value.
+        It must if the encoder could otherwise select another branch, which would change the value or its type.
         """
-        if isinstance(value, int | float) and union.branches[position].logical is None:
-            return False
         if self._steps > self._max_items:
             return True  # the work limit is reached, and naming the branch is always correct
         for candidate in self._branches.candidates(union, value, Form.VALUE):

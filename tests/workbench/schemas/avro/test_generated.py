@@ -166,7 +166,9 @@ def test_round_trips_agree_with_fastavro():
         assert schema.decode(data) == value, seed
         assert stock_decode(data, json.loads(schema.normalized())) == value, seed
         shown = json.dumps(schema.decode(data, as_json=True), allow_nan=False)
-        assert stock_decode(schema.encode(loads(shown.encode())), source) == value, seed
+        again = schema.encode(loads(shown.encode()))
+        assert stock_decode(again, source) == value, seed
+        assert schema.decode_standard(again) == schema.decode_standard(data), seed  # which names each branch
         plain = Generator(seed)
         source = plain.top()
         named = plain.value(source)

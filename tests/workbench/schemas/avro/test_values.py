@@ -160,6 +160,14 @@ def test_encoder_picks_the_lossless_union_branch(union, value, position):
 @pytest.mark.parametrize(
     ("union", "value", "shown"),
     [
+        (["int", "long"], 4, 4),
+        (["int", "long"], {"long": 4}, {"long": 4}),
+        (["int", "long"], 2**31, 2**31),
+        (["null", "long", "double"], 4, 4),
+        (["long", "double"], 4.0, 4.0),
+        (["long", "float"], 1.5, 1.5),
+        (["float", "double"], 1.5, 1.5),
+        (["float", "double"], {"float": 0.1}, {"float": 0.1}),
         (["string", "bytes"], "x", "x"),
         (["string", "bytes"], b"x", {"bytes": "x"}),
         (["string", MONEY], Decimal(1), {"bytes": "1.00"}),

@@ -166,6 +166,7 @@ def test_apis_and_errors_can_be_given_by_name_number_or_enum(kafka, api, error):
         (lambda kafka: kafka.hold("Prodcue"), "did you mean Produce"),
         (lambda kafka: kafka.fail("Fetch", "NOT_COORDINATER"), "did you mean NOT_COORDINATOR"),
         (lambda kafka: kafka.fail("Fetch", 0), "means success"),
+        (lambda kafka: kafka.hold("Produce", topic="orders,payments"), "Name one topic"),
         (lambda kafka: kafka.hold("Fetch", group="g"), "Fetch requests have no group field"),
         (lambda kafka: kafka.hold("Fetch", times=0), "times must be"),
         (lambda kafka: kafka.hold("Fetch", probability=50), "between 0 and 1"),

@@ -1,11 +1,12 @@
 """Which requests a fault applies to.
 
 `topic` also matches a topic id, and a topic in a fetch session. In requests about configs, `topic` and `group` select
-the resource. A filter for a field that the API lacks raises ValueError.
+the resource. A filter for a field that the API lacks, or for an invalid topic name, raises ValueError.
 """
 
 from typing import NamedTuple, TypedDict
 
+from pykbroker.broker.metadata.topic_names import why_invalid
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.workbench.admin.faults.names import api_names
 from pykbroker.workbench.capture.entries import Place, roles_in
@@ -60,6 +61,8 @@ class Match(NamedTuple):
                 raise ValueError(f"{name} must be a whole number, {least} or more, not {value!r}")
         if not 0 <= self.probability <= 1:
             raise ValueError(f"probability must be between 0 and 1, not {self.probability!r}")
+        if self.topic is not None and (problem := why_invalid(self.topic)):
+            raise ValueError(f"{problem}. Name one topic, and add a fault for each further topic")
         apis = sorted(API_TABLE[key].name for key in self.keys)
         for role, value in self.place._asdict().items():
             if value is not None and not any(role in roles_in(f"{api}Request") for api in apis):

@@ -98,7 +98,8 @@ def test_schemas_are_registered_and_deleted(page, broker):
     for label in "Delete", "Delete permanently":
         press(page, f"{label} version 1")
         submit(page, label)
-    expect(page.get_by_text("1 version", exact=True)).to_be_visible()
+        expect(page.get_by_text("1 version", exact=True)).to_be_visible()
+        expect(page.get_by_text("1 soft-deleted", exact=True)).to_have_count(int(label == "Delete"))
     page.goto(f"{broker.url}/#schemas")
     press(page, "Register a schema")
     content = 'syntax = "proto3";\r\nmessage A { int32 n = 1; }'.encode("utf-16")

@@ -58,13 +58,15 @@ class SchemaVersion(NamedTuple):
 
 
 class SubjectDetail(NamedTuple):
-    """`versions` is one page of all `total` versions, newest first. An unknown `shown` or `other` is null.
+    """`versions` is one page of all `total` versions, newest first. `deleted` of them are softly deleted.
 
+    An unknown `shown` or `other` is null.
     `topic` is the existing topic that the subject is named after, or null. `is_deleted`: all versions are deleted.
     """
 
     compatibility: str
     total: int
+    deleted: int
     versions: list[SchemaVersion]
     shown: SchemaVersion | None
     other: SchemaVersion | None
@@ -136,7 +138,8 @@ async def describe_subject(
             return None
         listed = [_described(stored) for stored in versions[page]]
         level, topic, is_deleted = _level(state, name), topic_of(state, versions[0]), state.latest(name) is None
-        return SubjectDetail(level, len(versions), listed, chosen(version), chosen(other), topic, is_deleted)
+        deleted = len(versions) - len(state.versions(name))
+        return SubjectDetail(level, len(versions), deleted, listed, chosen(version), chosen(other), topic, is_deleted)
 
     subject = await _read(cluster, detail)
     if subject and subject.topic and await cluster.brokers.call_any(topic_id, subject.topic) is None:

@@ -32,13 +32,14 @@ export default function (view) {
     const title = h("h1", name);
     const all = h("a", { href: href("schemas") }, "See all subjects");
     if (!subject) return view.show(title, empty("This subject does not exist. ", all));
-    const { shown, other, total } = subject;
+    const { shown, other, total, deleted } = subject;
     const missing = shown ? from && !other && from : version;
     const head = [
       h("div.schema-head.tools", title,
         button("Register a new version", () => registerSchema(view, name, shown), { class: "push main" }),
         button(deleteLabel(subject, "Delete subject"), () => deleteSchema(view, name, subject))),
-      facts(count(total, "version"), ["compatibility ", h("b", subject.compatibility)],
+      facts(count(total - deleted, "version"), deleted > 0 && `${deleted} soft-deleted`,
+        ["compatibility ", h("b", subject.compatibility)],
         subject.topic && ["topic ", topicLink(subject.topic)]),
       h("h2", "Versions"),
       table("Versions", columns(view, subject), subject.versions, { key: (row) => row.version }),

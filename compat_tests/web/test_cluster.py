@@ -196,6 +196,15 @@ def test_users_acls_and_quotas_are_shown_for_a_secured_broker(page, secured):
     page.get_by_label("User, client or resource").fill("shop.orders")
     expect(rows(page, "ACLs")).to_contain_text(["every topic that begins with shop."])
 
+    for_all = kafka_admin.AclBinding("TOPIC", "wages", "LITERAL", "User:*", "*", "READ", "DENY")
+    admin.create_acls([for_all])[for_all].result(30)
+    set_quota(secured, None, OpData("consumer_byte_rate", 1e6))
+    page.get_by_label("User, client or resource").fill("eve")
+    expect(rows(page, "ACLs")).to_have_text(["User:*deny readtopic wagesany host", denial])
+    expect(rows(page, "Quotas")).to_contain_text(["user=<default>"])
+    page.get_by_label("User, client or resource").fill("eve group")
+    expect(rows(page, "ACLs")).to_have_text([denial])
+
 
 def test_settings_view_marks_ignored_settings_and_hides_secrets(page, secured):
     page.goto(f"{secured.url}/#settings?token={TOKEN}")

@@ -35,6 +35,10 @@ class Listing(NamedTuple):
         text = " ".join(str(field) for field in fields if field is not None).casefold()
         return all(word in text for word in self.match.casefold().split())
 
+    def missing(self, *fields: object) -> list[str]:
+        """Returns the words of `match` that appear in none of the fields."""
+        return [word for word in self.match.split() if not Listing(word).fits(*fields)]
+
     def cut[R: tuple[Any, ...]](self, rows: list[R]) -> list[R]:
         return rows[page_of(self.skip, self.limit)]
 

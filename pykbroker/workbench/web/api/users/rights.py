@@ -3,12 +3,15 @@
 from typing import NamedTuple
 
 from pykbroker.broker.metadata.image import AclImage, QuotaEntity
+from pykbroker.broker.security.authorizer import WILDCARD_PRINCIPAL
 from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.local_broker import LocalBroker
 from pykbroker.workbench.admin.operation import broker_call
 from pykbroker.workbench.web.api.endpoint import endpoint
 from pykbroker.workbench.web.api.listing import Listing
+
+_DEFAULT = "<default>"
 
 
 class Acl(NamedTuple):
@@ -52,7 +55,9 @@ async def stored_acls(local: LocalBroker, listing: Listing) -> Acls:
         return acl.resource == "*" and acl.resource_type == ResourceType.TOPIC.name and name in image.topics.by_name
 
     def fields(acl: Acl) -> list[str]:
-        return [*acl, *(word for word in words if covers(acl, word))]
+        own = [*acl, *(word for word in words if covers(acl, word))]
+        # The broker has no list of the users with a certificate or a token, so any word may be a user's name.
+        return own + listing.missing(*own)[:1] if acl.principal == WILDCARD_PRINCIPAL else own
 
     return Acls(*await listing.page(map(_in_words, image.acls.values()), fields))
 
@@ -74,22 +79,29 @@ async def acls(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 10
     """Lists the ACLs that contain every word of `match`, sorted by principal and resource.
 
     A word may also be a name that has the ACL's prefix, or an existing topic if the ACL is for all topics.
+    If the ACL is for all users, one word may be any user.
     """
     return await cluster.brokers.call_any(stored_acls, Listing(match, skip, limit).checked())
 
 
 @broker_call
 async def stored_quotas(local: LocalBroker, listing: Listing) -> Quotas:
+    def fields(quota: Quota) -> list[object]:
+        return [*quota, *listing.missing(*quota)[: quota.entity.count(_DEFAULT)]]
+
     stored = local.broker.image.client_quotas
     rows = (Quota(_named(entity), *quota) for entity, values in stored.items() for quota in values.items())
-    return Quotas(*await listing.page(rows))
+    return Quotas(*await listing.page(rows, fields))
 
 
 def _named(entity: QuotaEntity) -> str:
-    return ", ".join(f"{kind}={'<default>' if name is None else name}" for kind, name in entity)
+    return ", ".join(f"{kind}={_DEFAULT if name is None else name}" for kind, name in entity)
 
 
 @endpoint("GET", "/api/users/quotas")
 async def quotas(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Quotas:
-    """Lists the quotas of users, client ids and IP addresses. Each broker enforces them separately."""
+    """Lists the quotas of users, client ids and IP addresses. Each broker enforces them separately.
+
+    Each default in a quota's entity fits any one word of `match`.
+    """
     return await cluster.brokers.call_any(stored_quotas, Listing(match, skip, limit).checked())

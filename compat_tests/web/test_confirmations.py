@@ -43,6 +43,28 @@ def test_a_deletion_by_pattern_sees_stopped_members_and_new_names(page, broker):
     expect(page.get_by_text("Deleted 2 groups.")).to_be_visible()
 
 
+@pytest.mark.parametrize(
+    ("view", "label", "action", "offset", "change"),
+    [
+        ("groups?match", "Delete by pattern", "Delete", 2, "has been used or created again"),
+        ("group?name", "Delete group", "Delete group", 5, "has changed from 2 to 5"),
+    ],
+)
+def test_a_group_that_was_created_again_is_kept(page, broker, view, label, action, offset, change):
+    stopped_group(broker, name := f"again-{offset}", 2)
+    eventually(lambda: fresh(broker, name))
+    page.goto(f"{broker.url}/#{view}={name}")
+    press(page, label)
+    expect(page.get_by_role("dialog")).to_contain_text(re.compile("matches 1 group|deletes its committed offsets"))
+    broker.call("groups/delete", name=name)
+    stopped_group(broker, name, offset, topic=name)
+    submit(page, action)
+    expect(problem(page)).to_contain_text(change)
+    assert fresh(broker, name)
+    submit(page, action)
+    expect(page.get_by_text(re.compile(f"Deleted (1 group|the group {name})"))).to_be_visible()
+
+
 @pytest.mark.parametrize(("view", "label"), [("topics?match", "Delete by pattern"), ("topic?name", "Delete topic")])
 def test_a_topic_that_was_shown_as_empty_is_kept_once_it_has_records(page, broker, view, label):
     name = label.replace(" ", "-")

@@ -69,6 +69,12 @@ class GroupView:
         return {} if offsets is None else {partition: commit.offset for partition, commit in offsets.items()}
 
     @property
+    def last_commit(self) -> int:
+        """Returns the time of the newest committed offset, or -1."""
+        offsets = self.shard.offsets.offsets.of_group(self.name)
+        return -1 if offsets is None else max((each.commit_timestamp for _, each in offsets.items()), default=-1)
+
+    @property
     def is_streams(self) -> bool:
         """Returns whether the group belongs to Kafka Streams. Without members, only its commits show that."""
         if self.group.group_type == "streams" or self._without_offsets.assignor == "stream":

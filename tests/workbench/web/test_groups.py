@@ -71,7 +71,10 @@ def test_a_group_is_changed_only_while_it_has_no_members(api, kind):
             status, answer = api.ask(f"/api/groups/{path}", {"name": kind, **more})
             assert (status, answer["message"].endswith(f"Stop {kind}-1 first.")) == (409, True)
     eventually(lambda: not fresh(api, kind)["members"])
+    shown = {kind: api.get("groups/preview", name=kind)["basis"]}
+    api.call("groups/check_preview", shown=shown)
     api.call("groups/delete", name=kind)
+    assert "has been deleted since" in api.ask("/api/groups/check_preview", {"shown": shown})[1]["message"]
     assert api.get("groups", match=kind) == {"total": 0, "groups": []}
 
 

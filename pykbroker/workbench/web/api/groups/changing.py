@@ -15,11 +15,10 @@ from pykbroker.protocol.messages import delete_share_group_offsets, offset_delet
 from pykbroker.protocol.messages import offset_commit as commit
 from pykbroker.protocol.messages.delete_groups import DeleteGroupsRequest
 from pykbroker.text import words
-from pykbroker.text.globs import select
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.local_broker import LocalBroker
 from pykbroker.workbench.admin.operation import broker_call
-from pykbroker.workbench.admin.recent_clients import assigned_by_group, assigned_partitions
+from pykbroker.workbench.admin.recent_clients import assigned_partitions
 from pykbroker.workbench.admin.records.group_progress import count_spans, progress_of
 from pykbroker.workbench.admin.records.reader import PartitionReader
 from pykbroker.workbench.admin.records.scanner import Scanner
@@ -67,14 +66,6 @@ class OffsetPlan(NamedTuple):
     moves: list[OffsetMove]
     offsets: Offsets
     warnings: list[str]
-
-
-class MatchingGroup(NamedTuple):
-    """A group that a glob matches. It can be deleted only if it has no `members`, and no other `obstacle`."""
-
-    name: str
-    members: int
-    obstacle: str | None
 
 
 @broker_call
@@ -380,18 +371,3 @@ async def delete_topic_offsets(cluster: Cluster, name: str, topic: str) -> None:
         await _require_no_assigned(cluster, name, [TopicPartition(topic, number) for number in numbers])
         await cluster.brokers.call(coordinator, delete_committed_offsets, name, topic, numbers)
     await cluster.part(Flow).picture(fresh=True)
-
-
-@endpoint("GET", "/api/groups/matching")
-async def matching_groups(cluster: Cluster, glob: str, kind: str = "") -> list[MatchingGroup]:
-    """Lists the groups whose whole name matches `glob`, such as `test-*,tmp-*`.
-
-    `kind` is classic, consumer, share or streams.
-    """
-    assigned = await assigned_by_group(cluster)
-    groups = (await cluster.part(Flow).picture(fresh=True)).groups
-    names = select(glob, (name for name, group in groups.items() if kind in ("", group.state.type))).names
-    return [
-        MatchingGroup(name, len(groups[name].state.members), overwrite_problem(name, assigned.get(name, ())))
-        for name in names
-    ]

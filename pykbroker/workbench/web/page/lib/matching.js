@@ -9,11 +9,15 @@ const TYPING_PAUSE = 250;
 const HINT = "Must match the whole name, including case. * matches any text, and ? one character. " +
   "Separate several patterns with commas.";
 
+// Fails if a topic or a group is no longer as its preview has shown it.
+export const checkPreview = (noun, previews) =>
+  post(`${noun}s/check_preview`, { shown: Object.fromEntries(previews.map(({ name, basis }) => [name, basis])) });
+
 // `path` changes one topic or group. `obstacle(row)` returns why it cannot, and `warnings(row)` the side effects.
 // `uncounted` is a warning that applies while the page cannot reach a broker.
-// `check(rows)` fails if the rows are outdated. `listed` has the rows that the list shows.
+// `listed` has the rows that the list shows.
 export function changeMatching(view, change, listed) {
-  const { action, done, path, effect, columns, obstacle, warnings, uncounted, check } = change;
+  const { action, done, path, effect, columns, obstacle, warnings, uncounted } = change;
   const kind = change.noun === "group" ? view.query.kind : null;
   const noun = kind ? `${kind} group` : change.noun;
   const [outcome, list] = [h("p.say", { role: "status" }), h("div.offset-plan")];
@@ -59,7 +63,7 @@ export function changeMatching(view, change, listed) {
     }
     const [chosen, problem] = [rows, obstacle && rows.map(obstacle).find(Boolean)];
     if (problem) throw new Error(`Nothing was changed. ${problem}`);
-    await check?.(shownRows);
+    await checkPreview(change.noun, shownRows);
     let changed = 0;
     try {
       for (const { name } of chosen) {

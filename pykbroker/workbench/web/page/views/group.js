@@ -45,7 +45,7 @@ function content(view, detail, events) {
       button("Reset offsets", () => resetOffsets(view, detail)),
       button("Shift offsets", () => shiftOffsets(view, detail)),
       group.topic_count > 0 && button("Delete offsets", () => deleteOffsets(view, detail)),
-      !group.members && button("Delete group", () => deleteGroup(group.name))),
+      !group.members && button("Delete group", () => deleteGroup(view, group.name))),
     chart(detail),
     section("Members", detail.members, () => memberTable(detail)),
     section("Partitions", detail.partitions, () => [

@@ -4,7 +4,7 @@ import { h } from "../lib/dom.js";
 import { bytes, count, counted, number, rate, topicCount } from "../lib/format.js";
 import { changeMatching } from "../lib/matching.js";
 import { button, choice, empty, facts, filter, groupLink, pager, table, topicLink } from "../lib/parts.js";
-import { checkPreview, createTopic, some } from "./topic/manage.js";
+import { createTopic, some } from "./topic/manage.js";
 
 const ORDERS = [["", "Sort by name"], ["readable", "Sort by records"],
   ...["size", "rate", "partitions"].map((one) => [one, `Sort by ${one}`])];
@@ -24,7 +24,6 @@ const DELETING = {
   path: "topics/delete",
   effect: "All records and committed offsets will be permanently deleted.",
   columns: [["Records", (topic) => counted(topic.readable), "n"]],
-  check: checkPreview,
   uncounted: "The page cannot reach every broker, so these topics may have more records than it shows.",
 };
 const EMPTYING = {

@@ -3,6 +3,7 @@
 import { post } from "../../lib/api.js";
 import { h, prose, show } from "../../lib/dom.js";
 import { count, counted, number, recordCount } from "../../lib/format.js";
+import { checkPreview } from "../../lib/matching.js";
 import { dialog, field, input, table, toast, warning } from "../../lib/parts.js";
 import { zoneFor } from "../../lib/typed.js";
 
@@ -116,10 +117,17 @@ export function deleteOffsets(view, { summary: { name, topics }, partitions }) {
   });
 }
 
-export function deleteGroup(name) {
+export async function deleteGroup(view, name) {
+  const preview = () => view.get("groups/preview", { name });
+  let shown = await preview();
+  if (document.querySelector("dialog")) return; // after a double click
   const loss = h("p", "This deletes its committed offsets, so its consumers will start as a new group. ",
     "Topics and records are kept.");
   dialog(`Delete the group ${name}?`, loss, "Delete group", async () => {
+    await checkPreview("group", [shown]).catch(async (error) => {
+      shown = await preview();
+      throw error;
+    });
     await post("groups/delete", { name });
     toast(`Deleted the group ${name}.`);
     location.hash = "#groups";

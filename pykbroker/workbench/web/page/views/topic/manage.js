@@ -3,6 +3,7 @@
 import { MAX_SAVED_BYTES, post, upload } from "../../lib/api.js";
 import { h, show } from "../../lib/dom.js";
 import { count, number, topicCount } from "../../lib/format.js";
+import { checkPreview } from "../../lib/matching.js";
 import { area, commas, dialog, download, field, href, input, report, toast, warning } from "../../lib/parts.js";
 import { configsOf, numberOf } from "../../lib/typed.js";
 import { Notices } from "./notices.js";
@@ -31,9 +32,6 @@ export function createTopic(view) {
   });
 }
 
-export const checkPreview = (previews) =>
-  post("topics/check_preview", { shown: Object.fromEntries(previews.map(({ name, basis }) => [name, basis])) });
-
 // Runs `act` only if the topic is still as the dialog shows it. `describe` gets the lost records and the side effects.
 async function confirmLoss(view, name, action, describe, act) {
   const content = h("div");
@@ -46,7 +44,7 @@ async function confirmLoss(view, name, action, describe, act) {
   }
   await preview();
   dialog(`${action} the topic ${name}?`, content, action, async () => {
-    await checkPreview([shown]).catch(async (error) => {
+    await checkPreview("topic", [shown]).catch(async (error) => {
       await preview();
       throw error;
     });

@@ -22,6 +22,8 @@ from pykbroker.broker.coordinator.timeline import Timeline
 from pykbroker.broker.coordinator.timers import Timers
 from pykbroker.broker.metadata.image import MetadataImage
 from pykbroker.errors import KafkaError
+from pykbroker.events.group_members import GroupsLoaded
+from pykbroker.events.journal import note
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.isolation.kit import get_logger
 from pykbroker.protocol.error_codes import ErrorCode
@@ -204,6 +206,8 @@ class GroupShard:
 
     def on_loaded(self) -> list[Outcome[Any]]:
         self._schedule_expiration(self._check_interval)
+        if names := tuple(group.group_id for group in self.groups if group.members):
+            note(GroupsLoaded(names))
         self._modern.on_loaded()
         return [*self.classic.on_loaded()]
 

@@ -6,11 +6,13 @@ topic is usually intended, so only `pykbroker why GROUP` mentions it.
 skipped_records.py adds the resets of a group that already reads the topic.
 
 The rule cannot tell a reset from a deliberate seek to the end. In a cluster, it may count only one leader's records.
+It misses a group that has outlived its coordinator, if the partition's leader has also restarted or changed.
 """
 
 from dataclasses import dataclass, field
 from math import inf
 
+from pykbroker.events.group_members import GroupsLoaded
 from pykbroker.events.topics import PartitionsAdded
 from pykbroker.ids import Uuid
 from pykbroker.text import words
@@ -28,6 +30,7 @@ from pykbroker.workbench.state.topics import RecordCounter, count_from, led_logs
 _QUIET = 5.0  # seconds
 # This limit bounds the periodic check, which reads the end offset of every partition for every waiting group.
 _MAX_WAITING_GROUPS = 20
+_MAX_LOADED_GROUPS = 5000
 _MAX_HEADERS = 2000  # batch headers that one sweep may read
 
 
@@ -46,24 +49,30 @@ class _Waiting:
 
 
 class StartsAtEnd(PositionRule):
-    EVENTS = (*PositionRule.EVENTS, PartitionsAdded)
+    EVENTS = (*PositionRule.EVENTS, PartitionsAdded, GroupsLoaded)
     CAUSED_BY = ("expired_offsets", "earlier_cluster")
 
     def __init__(self) -> None:
         super().__init__()
         self._waiting: Recent[tuple[str, str], _Waiting] = Recent(_MAX_WAITING_GROUPS)
         self._served: Recent[tuple[str, Uuid], None] = Recent()
+        self._loaded: Recent[str, None] = Recent(_MAX_LOADED_GROUPS)
         self._skipped = SkippedRecords()
 
     def on_event(self, event: object, view: View) -> Findings:
         if isinstance(event, PartitionsAdded):
             self._skipped.add(event, view)
+        elif isinstance(event, GroupsLoaded):
+            for name in event.names:
+                self._loaded[name] = None
         return super().on_event(event, view)
 
     def started(self, start: Start, view: View) -> None:
         name, number = start.partition
         key, topic = (start.group, name), view.broker.image.topics.get(name)
-        if _may_continue(start, view):  # it may have listed the end for its lag
+        # A running group that does not commit resets after a long outage, although it may have read everything.
+        may_have_read = start.group in self._loaded and start.committed < 0 and not start.is_at_first_leader
+        if may_have_read or _may_continue(start, view):  # it may have listed the end for its lag
             start = start._replace(reset=None)
         self._skipped.started(start, self.positions, view)
         if (waiting := self._waiting.get(key)) and waiting.is_reported:

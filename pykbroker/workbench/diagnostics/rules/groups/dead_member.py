@@ -128,8 +128,8 @@ class DeadMember(Rule):
         if seconds + _RECONNECT < max(_SILENCE, getattr(member, "session_timeout_ms", 0) / 3000):
             return None
         text = (
-            f"Group {name} waits for a {'static ' if is_static else ''}{consumer} that is not connected, so its "
-            f"partitions stay unread {timeout}. If its application has ended, run {evict}."
+            f"Group {name} waits for a {'static ' if is_static else ''}{consumer} that sends no heartbeats, so its "
+            f"partitions stay unread {timeout}. If it has ended, or has joined again as a new member, run {evict}."
         )
         return Finding(key, text, "info", group.name, after=_RECONNECT, may_be_cause=False)
 
@@ -157,6 +157,9 @@ class DeadMember(Rule):
             # The subject is the group, so that a series of restarts gets one note.
             text, name = _removed_early(expired, view), expired.group
             yield Finding(name, text, "info", name, lasts=600, may_be_cause=False)
+            return
+        # This coordinator has never heard from the member. After a long outage, running clients join as new members.
+        if address is None:
             return
         is_connected = address in self._connected
         # A session that expires this soon after a request was ended by the test kit.

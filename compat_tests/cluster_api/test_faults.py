@@ -169,7 +169,16 @@ def test_a_broker_with_a_full_disk_returns_when_the_fault_is_lifted(api):
     with connect(api, leader) as wire:
         wire.send(produce("large"))
         api.call("wait_until_fired", id=fault["id"])
+
+    def full_disks():
+        return [(each["ended"], each["resolved"]) for each in api.get("events") if each["rule"] == "full_disk"]
+
+    eventually(full_disks)
+    api.call("kill", id=leader)  # so that its process has certainly exited
+    assert full_disks() == [(False, False)]
+    assert "full_disk" in [event["rule"] for event in api.get("why")["events"]]
     api.call("lift", id=fault["id"])
+    assert full_disks() == [(True, True)]
     with connect(api, leader) as wire:
         assert wire.ask(MetadataRequest()) is not None
     assert write(api, api.call("leader", topic="large"), "large") == 0

@@ -220,10 +220,15 @@ class Cluster(HasParts, ABC):
             with suppress(BrokerUnavailable):  # the log has them, and `why` fails while no broker runs
                 await self.brokers.call_any(note_bugs, bugs)
 
+    def stop_causes(self) -> dict[int, list[Event]]:
+        """Returns the open problems that stop a broker, for brokers that cannot report them after their stop."""
+        return {}
+
     async def reasons(self) -> list[str]:
         """Returns the brokers' current diagnoses, including unconfirmed ones, because tests are often short."""
         await self.hand_over_bugs()
-        diagnoses = [(bool(event.id), event.text) for event in distinct(await self.brokers.call_all(open_diagnoses))]
+        by_broker = self.stop_causes() | await self.brokers.call_all(open_diagnoses)
+        diagnoses = [(bool(event.id), event.text) for event in distinct(by_broker)]
         first = sorted(dict.fromkeys(diagnoses), key=lambda diagnosis: not diagnosis[0])[:MAX_REASONS]
         return [f"{'why' if is_confirmed else 'perhaps'}: {self.direct(text)}" for is_confirmed, text in first]
 

@@ -14,6 +14,7 @@ from pykbroker.workbench.admin.local.listener_security import ListenerSecurity
 from pykbroker.workbench.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.workbench.admin.operation import AsyncFunction, broker_call, is_in_process_only
 from pykbroker.workbench.admin.rpc.remote import send
+from pykbroker.workbench.diagnostics.event import Event
 from pykbroker.workbench.supervisor.exited_brokers import ExitedBrokers
 from pykbroker.workbench.supervisor.supervisor import State
 
@@ -83,6 +84,9 @@ class SupervisedCluster(Cluster):
                 'POST /api/kits with {"brokers": 3} creates a cluster that has every operation'
             )
         return await super().run(function, arguments)
+
+    def stop_causes(self) -> dict[int, list[Event]]:
+        return self._supervisor.findings.stop_causes()
 
     async def begin_test(self) -> None:
         async with self._test_begins:

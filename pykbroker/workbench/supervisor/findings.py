@@ -8,7 +8,7 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from pykbroker.broker.observability.line_writer import say
-from pykbroker.workbench.diagnostics.event import Event
+from pykbroker.workbench.diagnostics.event import Event, has_stopped_broker
 from pykbroker.workbench.diagnostics.merging import Merger
 
 if TYPE_CHECKING:
@@ -52,7 +52,8 @@ class Findings:
     """Runs in the supervisor, and logs each diagnosis once for all brokers.
 
     `ports` has each broker's RPC URL and token, or None after its process has exited.
-    `on_exit` gets the broker's id and the latest events of that process.
+    `on_exit` gets the broker's id and the latest events of that process. It gets the cause of the stop only when the
+    broker serves again, because that problem lasts until then.
     """
 
     def __init__(self) -> None:
@@ -60,6 +61,7 @@ class Findings:
         self.on_exit: Callable[[int, Iterable[Event]], None] = lambda number, events: None
         self._merger = Merger()
         self._events: dict[int, dict[int, Event]] = {}  # by broker and event id
+        self._stopped_by: dict[int, list[Event]] = {}  # by broker, after its process has exited
 
     def take(self, number: int, line: str) -> bool:
         """Handles a line of a broker's output. Returns False if ToSupervisor did not write it."""
@@ -86,4 +88,16 @@ class Findings:
     def exited(self, number: int) -> None:
         self.ports[number] = None
         self._merger.forget_reporter(number)
-        self.on_exit(number, self._events.pop(number, {}).values())
+        events = self._events.pop(number, {}).values()
+        if causes := list(filter(has_stopped_broker, events)):
+            self._stopped_by[number] = causes
+        self.on_exit(number, [event for event in events if event not in causes])
+
+    def serves(self, number: int) -> None:
+        if causes := self._stopped_by.pop(number, None):
+            self.on_exit(number, [event._replace(resolved=True) for event in causes])
+
+    def stop_causes(self) -> dict[int, list[Event]]:
+        """Includes those of running processes, because a broker stops responding before it exits."""
+        running = {number: list(filter(has_stopped_broker, own.values())) for number, own in self._events.items()}
+        return self._stopped_by | {number: causes for number, causes in running.items() if causes}

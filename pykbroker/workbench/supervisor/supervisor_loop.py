@@ -287,6 +287,7 @@ class SupervisorLoop:
         if address is None:
             self._show(number, line)
         else:
+            self.findings.serves(number)
             self.nursery.start_soon(partial(self._prepare, number, address, is_restoring=is_restoring))
 
     async def _prepare(self, number: int, address: str, *, is_restoring: bool) -> None:

@@ -21,7 +21,8 @@ async def sweeps(query):
         asked.append(sweep)
         return {}
 
-    cluster = SimpleNamespace(brokers=SimpleNamespace(call_all=call_all), part=lambda kind: kind(None))
+    brokers = SimpleNamespace(call_all=call_all)
+    cluster = SimpleNamespace(brokers=brokers, part=lambda kind: kind(None), stop_causes=dict)
     [route] = [one for one in diagnostic_routes(cluster) if one.path.endswith("/events")]
     await route.answer(Request("GET", "/api/events", query, {}), None)
     return asked
@@ -41,7 +42,8 @@ async def test_the_problems_of_a_broker_outlast_its_process(capsys):
         return dict(running)
 
     async def listed():
-        cluster = SimpleNamespace(brokers=SimpleNamespace(call_all=call_all), part=lambda _: exited, direct=str)
+        brokers = SimpleNamespace(call_all=call_all)
+        cluster = SimpleNamespace(brokers=brokers, part=lambda _: exited, direct=str, stop_causes=findings.stop_causes)
         [route] = [route for route in diagnostic_routes(cluster) if route.path.endswith("/events")]
         response = await route.answer(Request("GET", "/api/events", "", {}), None)
         return [(event["broker"], event["text"], event["ended"]) for event in json.loads(response.body)]
@@ -75,7 +77,7 @@ async def test_many_streams_share_a_limited_number_of_polls(autojump_clock, stre
 
     [route] = [
         one
-        for one in diagnostic_routes(SimpleNamespace(brokers=SimpleNamespace(call_all=call_all)))
+        for one in diagnostic_routes(SimpleNamespace(brokers=SimpleNamespace(call_all=call_all), stop_causes=dict))
         if one.path.endswith("/stream")
     ]
     with trio.move_on_after(10):

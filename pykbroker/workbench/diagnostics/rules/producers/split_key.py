@@ -96,7 +96,7 @@ class SplitKey(Rule):
         self._splits: Recent[tuple[str, frozenset[_Producer]], _Split] = Recent(50)
         # In a cluster, the pairs of producers that have new keys, with the time of the latest.
         self._pairs: Recent[tuple[str, frozenset[_Producer]], float] = Recent(50)
-        self._reported_at: Recent[str, float] = Recent(_MAX_TOPICS)
+        self._reported: Recent[str, tuple[Finding, float]] = Recent(_MAX_TOPICS)  # with the time of the latest split
 
     def on_request(self, sampled: SampledRequest, view: View) -> Findings:
         if sampled.key == ApiKey.API_VERSIONS and sampled.request and sampled.request.client_software_name:
@@ -142,14 +142,14 @@ class SplitKey(Rule):
             self._defaults.pop(event.peer.connection, None)
             # Forget the closed producer, so that it is not compared with itself when it restarts with the advised
             # config.
-            for topic, reported_at in self._reported_at.items():
-                if view.now - reported_at <= _EPISODE_SECONDS and topic in self._topics:
+            for topic in self._reported:
+                if topic in self._topics:
                     self._topics[topic].pop(event.peer.connection, None)
         elif isinstance(event, (TopicsDeleted, PartitionsAdded)):
             for topic in event.names:
                 self._forget(topic)
                 if isinstance(event, TopicsDeleted):
-                    self._reported_at.pop(topic, None)
+                    self._reported.pop(topic, None)
                     yield Over(topic)
 
     def sweep(self, view: View) -> Findings:
@@ -160,12 +160,17 @@ class SplitKey(Rule):
                     self._splits.setdefault(subject, splits[0])
         for _ in range(_MAX_COMPARISONS):
             if not self._splits:
-                return
+                break
             (topic, _), split = self._splits.popitem(last=False)
             if sides := _disagreeing(split, _partition_count(topic, view)):
                 self._forget(topic)
-                self._reported_at[topic] = view.now
-                yield _diagnosis(topic, split.key, *sides)
+                self._reported[topic] = _diagnosis(topic, split.key, *sides), view.now
+        # An episode ends with the first sweep that does not repeat it, and a split is seen only now and then.
+        for topic, (finding, seen_at) in list(self._reported.items()):
+            if view.now - seen_at > _EPISODE_SECONDS:
+                del self._reported[topic]
+            else:
+                yield finding
 
     def _forget(self, topic: str) -> None:
         self._topics.pop(topic, None)
@@ -277,7 +282,7 @@ def _diagnosis(topic: str, key: bytes, stays: _Side, changes: _Side) -> Finding:
         f"partition {changes.partition} from {second}, so its records have no common order. "
         f"Probably the first uses {stays.partitioner.name} and the second {other}. {remedy}."
     )
-    return Finding(topic, text, topic=topic, client=changes.producer.peer.client or None, lasts=_EPISODE_SECONDS)
+    return Finding(topic, text, topic=topic, client=changes.producer.peer.client or None)
 
 
 def _label(side: _Side, other: _Side) -> str:

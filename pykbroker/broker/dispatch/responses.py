@@ -243,7 +243,13 @@ def encode_error(
         error = KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, UNEXPECTED)
     if request is None:
         request, _ = api.request_class.decode(frame, ctx.api_version, decode_request_header(frame).body_position)
-    return encode_response_frame(api, ctx, error_message(api, request, error, ctx.api_version))
+    try:
+        response = error_message(api, request, error, ctx.api_version)
+    except MalformedFrame:
+        if ctx.history is not None:  # the connection closes, so no sampled response shows this error
+            ctx.history.on_error(ctx.api_key, error.code)
+        raise
+    return encode_response_frame(api, ctx, response)
 
 
 def error_message(api: ServedApi, request: Any, error: KafkaError, version: int) -> Message:

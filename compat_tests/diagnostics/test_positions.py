@@ -297,3 +297,27 @@ def test_a_stuck_record_is_a_note_after_rebalances_and_keeps_the_group_from_bein
         events_by_rule(kafka)
         [about] = kafka._call(diagnose, "billing")["about"]
     assert about == "Group billing: 1 member, 1 partition of orders, 0 behind, stuck at a record earlier."
+
+
+def test_a_retry_loop_with_automatic_commits_has_its_record_named(kafka):
+    kafka.create_topic("payments", partitions=3)
+    kafka.produce("payments", "good", partition=1)
+    kafka.produce("payments", "bad", partition=1)
+    settings = {"group.id": "billing", "auto.offset.reset": "earliest", "auto.commit.interval.ms": 10}
+    with closing(Consumer(kafka.client_config() | settings | {"fetch.wait.max.ms": 20})) as one:
+        one.subscribe(["payments"])
+        assert one.poll(60).value() == b"good"
+        for _ in range(4):
+            assert one.poll(60).value() == b"bad"
+            one.seek(TopicPartition("payments", 1, 1))
+        assert one.poll(60).value() == b"bad"
+        kafka.wait_until_consumed("billing")  # the commit has passed the record
+        with pytest.raises(TimeoutError) as timeout:
+            kafka.wait_for_records("orders", 4, timeout=0)
+        with pytest.raises(TimeoutError) as filtered:
+            kafka.wait_for_records("orders", where=lambda _: False, timeout=0)
+        report = kafka._call(diagnose, "billing")
+    for text in (str(timeout.value), str(filtered.value), *report["recent"]["lines"]):
+        assert " times in payments-1, last to offset 1" in text
+    assert report["about"][0].endswith("0 behind, its fetches went back repeatedly in payments-1.")
+    assert not report["events"]

@@ -98,7 +98,7 @@ def test_a_consumer_from_latest_misses_nothing_after_wait_until_assigned(kafka: 
         with pytest.raises(TimeoutError, match=f"1 of 2 members, member {protocol}-1 last polled .* s ago"):
             kafka.wait_until_assigned(group, 2, timeout=0)
         kafka.wait_for_request("Fetch", 2, client_id=f"{protocol}-1")
-        with pytest.raises(TimeoutError, match="automatic commits come up to 5 s after the work"):
+        with pytest.raises(TimeoutError, match=r"fetches have reached the end, but its commits have not$"):
             kafka.wait_until_consumed(group, timeout=0)
         with kafka.fail("OffsetCommit", "GROUP_AUTHORIZATION_FAILED"), pytest.raises(KafkaException):
             reader.commit(asynchronous=False)

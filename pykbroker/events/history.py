@@ -64,12 +64,13 @@ class PartitionRead:
         "start",
         "started_at",
         "topic_id",
+        "went_back_to",
     )
 
     def __init__(self, topic_id: Uuid, start: int, log_start: int, end: int, compactions: int, now: float) -> None:
         self.topic_id, self.compactions, self.started_at = topic_id, compactions, now
         self.start, self.log_start, self.end = start, log_start, end
-        self.first = self.seek_offset = start
+        self.first = self.seek_offset = self.went_back_to = start
         self.latest: Response | None = None
         self.earlier: dict[int, Response] | None = None
         # The fetch offset of the latest response that reached its size limit, and the file and position of its end.
@@ -289,6 +290,7 @@ class ConnectionHistory:
                 self.has_gaps = True
         if offset <= (read.first - 1 if read.latest is None else read.latest[0]):
             read.seeks_back += 1
+            read.went_back_to = offset
         elif leader_epoch == read.leader_epoch:
             read.seeks_forward += 1
             read.skipped_to = (*read.skipped_to, offset)[-MAX_RANGES:]

@@ -9,6 +9,7 @@ from pykbroker.text.near_names import closest
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.local_broker import LocalBroker
 from pykbroker.workbench.admin.operation import broker_call, operation
+from pykbroker.workbench.admin.recent_clients import clients_that_went_back
 from pykbroker.workbench.admin.timing.timeouts import wait_for
 from pykbroker.workbench.diagnostics.bugs_loop import has_unowned_bugs
 from pykbroker.workbench.diagnostics.event import Event, has_stopped_broker
@@ -59,7 +60,11 @@ def _after_stop(event: Event) -> Event:
 async def events_by_broker(cluster: Cluster, *, sweep: bool) -> dict[int, BrokerEvents]:
     if has_unowned_bugs():
         await cluster.hand_over_bugs()
-    return await cluster.brokers.call_all(broker_events, sweep)
+    by_broker = await cluster.brokers.call_all(broker_events, sweep)
+    for number, causes in cluster.stop_causes().items():
+        if (own := by_broker.get(number)) is None or not (own.is_serving or own.events):
+            by_broker[number] = BrokerEvents(f"stopped {number}", is_serving=False, events=causes, earlier=[])
+    return by_broker
 
 
 def news_of(merger: Merger, by_broker: dict[int, BrokerEvents]) -> list[EventFields]:
@@ -117,4 +122,4 @@ def _explain_missing_event(rule: str) -> str:
 @operation
 async def reasons(cluster: Cluster) -> list[str]:
     """Returns the current problems, as the message of a timed-out wait lists them."""
-    return await cluster.reasons()
+    return [*await cluster.reasons(), *await clients_that_went_back(cluster)]

@@ -9,11 +9,13 @@ from typing import Final
 
 from pykbroker.broker.node.advanceable_clock import MACHINE
 from pykbroker.broker.pending import Turn, in_thread
+from pykbroker.text.escaping import one_line
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.local.cluster import LocalCluster
 from pykbroker.workbench.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.workbench.admin.operation import broker_call
 from pykbroker.workbench.admin.registry_rejections import RegistryRejections
+from pykbroker.workbench.diagnostics.clients import layout
 from pykbroker.workbench.diagnostics.clients.model import Account, BrokerClients, RegistryError
 
 RECENT_SECONDS: Final = 15 * 60.0
@@ -81,6 +83,14 @@ async def account(cluster: Cluster, seconds: float = RECENT_SECONDS, *, without:
 async def whole_account(cluster: Cluster) -> Account:
     """Returns all that the brokers remember, because a test may have advanced their clock."""
     return await account(cluster, inf)
+
+
+async def clients_that_went_back(cluster: Cluster) -> list[str]:
+    """Returns the account's lines for the connected clients whose fetches went back, as those of a retry loop do."""
+    connected = (client for client in (await whole_account(cluster)).clients if client.left_at is None)
+    seeking = [client for client in connected if any(read.seeks_back for read in client.reads)]
+    seeking.sort(key=lambda client: -sum(read.seeks_back for read in client.reads))
+    return [one_line(line.lstrip()) for line in layout.client_lines(seeking[: layout.ONE_SCREEN])]
 
 
 async def assigned_partitions(cluster: Cluster, group: str) -> list[tuple[str, str, int]]:

@@ -63,10 +63,7 @@ async def wait_until_consumed(
         if topic is not None and ids and not any(ids.values()):
             parts.append(await no_such_topic(cluster, topic))
         if late and not blocked and await _are_fetched(cluster, group, late):
-            parts.append(
-                "and its members are at the end without a commit: automatic commits come up to 5 s after the work "
-                "(auto.commit.interval.ms), and a new group skips older records (auto.offset.reset=latest)"
-            )
+            parts.append("and its members' fetches have reached the end, but its commits have not")
         return f"group {group}: {', '.join(parts)}"
 
     try:

@@ -1,12 +1,20 @@
 """One application's history: harmless steps while its consumers read everything, and then a planted problem."""
 
 import time
+from contextlib import ExitStack
 from typing import NamedTuple
 
+import pytest
+
 from pykbroker.ids import ZERO_UUID
+from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
+from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.protocol.sentinels import LATEST
+from pykbroker.record.batch import MAGIC_OFFSET
+from pykbroker.record.builder import build_batch
 from pykbroker.workbench.client import Client, admin
-from tests.support.raw_client import RawClient
+from pykbroker.workbench.serde.partitioners import CRC32, MURMUR2
+from tests.support.raw_client import ConnectionClosed, RawClient
 from tests.support.requests.asker import Topic
 from tests.support.requests.transactions import TransactionalProducer
 from tests.support.waiting import eventually
@@ -65,8 +73,8 @@ class History:
 
         eventually(has_read_everything)
 
-    def broker(self, number):
-        return RawClient(self._addresses[number - 1], f"shop{self.tag}")
+    def broker(self, number, client="shop"):
+        return RawClient(self._addresses[number - 1], client + self.tag)
 
     def client(self):
         return Client(self._addresses, {"client.id": f"admin{self.tag}"})
@@ -159,11 +167,55 @@ def move_leader(history):
         history.kafka.move_leader(history.topic, number, first)
 
 
+# Other clients that come by. They leave the history's own random steps as they are.
+
+
+def read_once(history):
+    """A consumer of another group reads everything and leaves. More records follow."""
+    visitor = history.start("export", "exporter")
+    eventually(lambda: visitor.step() and history.written <= visitor.read)
+    history.consumers.pop().leave()
+    history.started.pop()  # catch_up() must not count what it has read
+    history.write()
+
+
+def _batch(keys):
+    return bytes(build_batch([(key, b"v", [], time.time_ns() // 1_000_000) for key in keys]))
+
+
+def _produce(topic, number, batch, acks=1):
+    entries = [PartitionProduceData(number, batch)]
+    return ProduceRequest(None, acks, 30_000, [TopicProduceData(topic, partition_data=entries)])
+
+
+def send_invalid_batch(history):
+    """With acks=0, the broker closes the connection instead of responding."""
+    batch = bytearray(_batch([None]))
+    batch[MAGIC_OFFSET] = 9
+    with history.broker(history.kafka.leader(history.topic), "sensor") as sensor:
+        sensor.ask(ApiVersionsRequest(), 0)
+        with pytest.raises(ConnectionClosed):
+            sensor.ask(_produce(history.topic, 0, bytes(batch), acks=0), 9)
+
+
+def follow_without_commits(history):
+    """Returns a consumer that has read a new topic completely. It starts at the end, and never commits."""
+    topic = history.kafka.create_topic(f"events{history.tag}")
+    follower = history.start("follow", "follower", "events", reset=LATEST, commits=False)
+    history.started.remove(history.consumers.pop())
+    eventually(lambda: follower.step() and follower.fetched)
+    history.kafka.produce(topic, "v")
+    eventually(lambda: follower.step() and follower.read)
+    return follower
+
+
 # Planted problems. Each yields what the front ends must report next, or None to let some seconds pass.
 
 
 class Expected(NamedTuple):
-    rule: str
+    """Without a `rule`, the words are expected in the list of clients and in a timeout."""
+
+    rule: str | None
     words: str
     group: str = "billing"
     level: str = "warning"
@@ -234,3 +286,35 @@ def no_commits(history):
     yield None
     history.start("audit", "auditor", commits=False)
     yield Expected("no_commits", "got no commit from its last run", "audit", "info")
+
+
+def retry_loop(history):
+    """No rule reports it, because a consumer that waits until a record is due sends the same requests."""
+    history.write()
+    history.catch_up()
+    consumer = history.random.choice([each for each in history.consumers if each.owned])
+    number = history.random.choice(consumer.owned)
+    offset = consumer.retries[number] = max(offset for each, offset in history.written if each == number)
+    for _ in range(3):
+        eventually(consumer.step)
+    yield Expected(None, f" times in {history.topic}-{number}, last to offset {offset}")
+    assert not [each for each in history.kafka.events() if (each.rule, each.group) == ("stuck_record", history.group)]
+
+
+def two_partitioners(history):
+    kafka, count, keys = history.kafka, 6, [b"user-%d" % number for number in range(40)]
+    topic = kafka.create_topic(f"users{history.tag}", partitions=count)
+    leaders = {number: kafka.leader(topic, number) for number in range(count)}
+    with ExitStack() as stack:
+        producers = {
+            (partitioner, leader): stack.enter_context(history.broker(leader, client))
+            for partitioner, client in ((MURMUR2, "java"), (CRC32, "rdkafka"))
+            for leader in set(leaders.values())
+        }
+        for _ in range(3):
+            for partitioner in (MURMUR2, CRC32):
+                for number, leader in leaders.items():
+                    batch = _batch(key for key in keys if partitioner.partition(key, count) == number)
+                    producers[partitioner, leader].ask(_produce(topic, number, batch), 9)
+            yield None
+        assert [(each.rule, each.ended) for each in kafka.events() if each.topic == topic] == [("split_key", False)]

@@ -51,7 +51,8 @@ def _checked(response):
 class SteppedConsumer:
     """A member with the consumer protocol. With `lists_ends`, it asks for the end before each fetch, as for a metric.
 
-    `read` has the partition and offset of everything that it has fetched.
+    `read` has the partition and offset of everything that it has fetched. `retries` has the offset to which it
+    seeks back after each commit, by partition.
     """
 
     def __init__(self, kafka, group, client_id, topic, *, reset=EARLIEST, fetches=True, commits=True, lists_ends=False):
@@ -62,7 +63,7 @@ class SteppedConsumer:
         self._id, self._epoch, self._assigned = uuid4().hex, 0, []
         self._coordinator, self._leaders, self._leader_epochs = None, {}, {}
         self._positions, self._committed = {}, {}
-        self._pid = next(_PIDS)
+        self._pid, self.retries = next(_PIDS), {}
 
     @property
     def fetched(self):
@@ -102,6 +103,11 @@ class SteppedConsumer:
         """Disconnects without leaving the group. A further step connects again."""
         while self._connections:
             self._connections.popitem()[1].close()
+
+    def give_up_session(self):
+        """Begins as a new member, as a classic consumer does if its coordinator is away for a whole session."""
+        self._id, self._epoch = uuid4().hex, 0
+        self._assign([])
 
     def kill(self, processes):
         """Ends the consumer so that its coordinator sees the end of the process."""
@@ -186,6 +192,7 @@ class SteppedConsumer:
         moved = [number for number in numbers if self._positions[number] != self._committed[number]]
         if moved and self.commits:
             self._commit({number: self._positions[number] for number in moved})
+        self._positions |= {number: offset for number, offset in self.retries.items() if number in numbers}
 
     def _start(self, leader, numbers):
         request = offset_fetch.OffsetFetchRequest(

@@ -77,9 +77,9 @@ def test_records_that_another_member_has_read_are_neither_skipped_nor_unfetched(
 def test_a_member_that_has_left_does_not_miss_what_its_successor_was_sent(kafka, connect):
     with Wire(kafka, "first") as first:
         join(first, "a")
-        fetch(first, 0)
+        write(kafka, 6)
+        fetch(first, 0, max_bytes=1)
     all_have_left(kafka)
-    write(kafka, 5)
     assert "it has not fetched 5 later records" in text_of(kafka, "first")
     join(second := connect("second"), "b")
     fetch(second, 0)

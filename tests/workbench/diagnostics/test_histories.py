@@ -8,18 +8,22 @@ from collections import Counter
 from contextlib import ExitStack, closing, contextmanager
 from functools import cached_property
 from inspect import isgeneratorfunction
+from itertools import filterfalse
 from random import Random
 from typing import NamedTuple
+from unittest.mock import patch
 
 import pytest
 
 from pykbroker.cli.main import main
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin.timing.members import Members
 from pykbroker.workbench.diagnostics.why_loop import Why
 from pykbroker.workbench.web.api.flow.sampling import Flow
-from pykbroker.workbench.web.diagnostics.report import _Report
+from pykbroker.workbench.web.diagnostics.report import _Report, diagnose
 from pykbroker.workbench.web.diagnostics.status import status
 from tests.support.seeds import seeds
+from tests.support.waiting import eventually
 from tests.workbench.diagnostics import histories as step
 from tests.workbench.diagnostics.histories import History
 from tests.workbench.diagnostics.stepped_consumers import Processes, RealConsumer, SteppedConsumer
@@ -30,9 +34,11 @@ SETTINGS = {
 }
 FALSE_CLAIMS = re.compile(
     r"\bskip|\blos[est]\b|(began|started) at the end|past.the.end|past_end|beyond.end|starts_at_end"
-    r"|[Rr]eset (its|the)|groups (reset|delete)|topics delete|broker-\d-why"
+    r"|[Rr]eset (its|the)|groups (reset|delete)|topics delete|broker-\d-why|sensor_.*neither wrote"
 )
 NOTHING = re.compile(r"receive[sd] nothing|has not fetched \d|fetched no(thing|ne)")
+# After a long outage, this consumer does start at the end again. The list of clients says so, and advises nothing.
+FOLLOWER = re.compile(r"  follower_\d\d ")
 TAG = re.compile(r"(?<=[a-z])_\d\d")
 TICK_SECONDS = 10
 FETCHES_WITHOUT_A_MEMBER = 212655776  # a seed in which a connection that fetches fits two members
@@ -44,6 +50,7 @@ class Clients(NamedTuple):
     steps: tuple
     problems: tuple
     max_ticks: int  # until a problem is reported
+    bystanders: tuple = ()
 
 
 REAL = Clients(
@@ -57,8 +64,12 @@ SIMULATED = Clients(
     SteppedConsumer,
     10,  # a failed test's report lists ten problems
     (*REAL.steps, step.kill_consumer, step.lose_consumer, step.suspend_consumer),
-    (*REAL.problems, step.stalled_member, step.member_that_never_fetches, step.misspelt_topic, step.no_commits),
+    (
+        *(*REAL.problems, step.stalled_member, step.member_that_never_fetches, step.misspelt_topic, step.no_commits),
+        *(step.retry_loop, step.two_partitioners),
+    ),
     15,
+    (step.read_once, step.send_invalid_batch),
 )
 
 
@@ -98,6 +109,15 @@ class Shown:
         return self._kafka.report().splitlines()
 
     @cached_property
+    def timeout(self):
+        with pytest.raises(TimeoutError) as timeout:
+            self._kafka.wait_for_records("absent", timeout=0)
+        return str(timeout.value).splitlines()
+
+    def clients_of(self, group):
+        return self._kafka._call(diagnose, group)["recent"]["lines"]
+
+    @cached_property
     def cards(self):
         return self._kafka._call(cards)
 
@@ -133,6 +153,8 @@ class World:
 
     def run_harmless_steps(self):
         faults, steps = [self.restart, self.crash], self.clients.steps
+        if self.clients is SIMULATED and self.seed % 4 == 1:
+            faults = [self.long_outage, self.crash]
         if len(self.ids) > 1:
             faults, steps = [self.one_down, self.two_down, self.move_coordinator], (*steps, step.move_leader)
         quick, plans = [each for each in steps if not isgeneratorfunction(each)], {}
@@ -151,6 +173,8 @@ class World:
             if is_early := self.random.random() < 0.3:
                 self.check()
             self.run_own_steps({history: plan.pop() for history, plan in plans.items()})
+            if not is_early:
+                self.run_bystanders()
             self.read_everything()
             if not is_early:
                 self.check()
@@ -169,6 +193,31 @@ class World:
         for history, rest in waiting.items():
             with self.within(history):
                 next(rest, None)
+
+    def run_bystanders(self):
+        for happen in self.clients.bystanders:
+            history = Random(f"{self.seed} {self.done[happen.__name__]} {happen.__name__}").choice(self.histories)
+            with self.within(history):
+                self.note(happen.__name__, history)
+                happen(history)
+
+    def long_outage(self):
+        """The broker is down for longer than a session, so the running consumers come back as new members."""
+        with closing(step.follow_without_commits(self.random.choice(self.histories))) as follower:
+            consumers = [follower, *(each for history in self.histories for each in history.consumers)]
+            self.random.choice([self.restart, self.crash])()
+            for consumer in consumers:
+                consumer.give_up_session()
+            for _ in range(2):  # the earlier members expire in the second period
+                for consumer in consumers:
+                    eventually(consumer.step)
+                with patch.object(Members, "postpone"):  # the kit would wait for them to reconnect
+                    self.kafka.clock.advance(seconds=25)
+            eventually(lambda: follower.step() and follower.fetched)
+            self.read_everything()
+            self.kafka.clock.advance(seconds=TICK_SECONDS)
+            self.check(other_groups=[follower.group])
+            follower.leave()
 
     def restart(self):
         self.kafka.stop()
@@ -207,9 +256,9 @@ class World:
                     history.write()
                     history.catch_up()
 
-    def check(self, is_available=True):
+    def check(self, is_available=True, other_groups=()):
         names, by_tag = [history.group for history in self.histories], {each.tag: each for each in self.histories}
-        now = Shown(self.kafka, names, self.capsys)
+        now = Shown(self.kafka, [*names, *other_groups], self.capsys)
         (result, statuses), (by_group, lone_readers) = now.why, now.cards
         shown = {
             "why": [*(event["text"] for event in result["events"]), *result["cluster"], *result.get("notes", ())],
@@ -223,7 +272,7 @@ class World:
                 assert all(name in "\n".join(lines) for name in names), (front_end, lines)
         wrong = []
         for front_end, lines in shown.items():
-            for line in lines:
+            for line in filterfalse(FOLLOWER.match, lines):
                 may_wait = not is_available or not all(by_tag[tag].have_all_received for tag in TAG.findall(line))
                 if FALSE_CLAIMS.search(line) or (NOTHING.search(line) and not may_wait):
                     wrong.append(f"{front_end}: {line}")
@@ -231,7 +280,8 @@ class World:
             named = [by_tag[tag] for tag in TAG.findall(f"{event.group} {event.topic} {event.client}")]
             # The clock may have jumped before a real client has reconnected to its coordinator.
             is_late = self.clients is REAL and event.rule == "dead_member"
-            if not (is_late or any(event.rule in history.true_rules for history in named)):
+            is_true = event.rule == "dead_member" and event.level == "info" and self.done["long_outage"]  # it waits
+            if not (is_late or is_true or any(event.rule in history.true_rules for history in named)):
                 wrong.append(f"the rule {event.rule}: {event.text}")
         assert not wrong, "\n".join(["These statements are false:", *wrong])
 
@@ -279,6 +329,9 @@ class World:
 def missing(history, expected, now):
     """Returns the first front end that lacks the problem, with what it shows. Returns None if all have it."""
     group = expected.group + history.tag
+    if expected.rule is None:
+        shown = {"why": now.clients_of(group), "the report": now.report, "a timeout": now.timeout}
+        return next((each for each in shown.items() if not any(expected.words in line for line in each[1])), None)
     found = [each for each in now.events if (each.rule, each.group, each.ended) == (expected.rule, group, False)]
     if expected.level == "over":
         return ("the ended events", found) if found else None

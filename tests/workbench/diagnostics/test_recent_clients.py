@@ -118,12 +118,13 @@ def test_an_injected_error_is_one_that_the_client_got(kafka):
             3,
             [0, 0, 0],
             "read t from the beginning, and was sent 3 records; "
-            "its fetches went back at least 2 times, last to offset 0",
+            "its fetches went back at least 2 times in t-0, last to offset 0",
         ),
         (
             3,
             [END, 1],
-            "started at the end of t, after 3 records, and was sent 2 records; its fetches went back to offset 1",
+            "started at the end of t, after 3 records, and was sent 2 records; "
+            "its fetches went back to offset 1 of t-0",
         ),
         (3, [9, 0], "read t from the beginning, and was sent 3 records; got OFFSET_OUT_OF_RANGE for Fetch of t"),
     ],
@@ -159,7 +160,16 @@ def test_a_fetch_that_still_waits_after_its_client_has_left_sends_it_nothing(mon
             eventually(lambda: texts(kafka) == ["no group: read t, which was empty, and received nothing"])
         write(kafka, 1)
         ((_, _, text),) = all_have_left(kafka)
-    assert text.endswith("received nothing in TIME; it has not fetched 1 later record")
+    assert text.endswith("received nothing in TIME")
+
+
+def test_a_client_that_has_left_has_missed_only_the_records_that_existed_before(kafka):
+    write(kafka, 3)
+    with Wire(kafka) as wire:
+        fetch(wire, 0, max_bytes=1)
+    all_have_left(kafka)
+    write(kafka, 5)
+    assert texts(kafka)[0].endswith("was sent 1 record; it has not fetched 2 later records")
 
 
 def test_records_that_can_no_longer_be_counted_give_a_range(kafka):

@@ -232,14 +232,18 @@ def test_a_transaction_is_not_called_uncommitted_because_its_coordinator_may_hav
     assert clause == "committed at least 2 transactions with transactional.id x"
 
 
-def test_seeks_in_several_partitions_are_called_a_sum():
+def test_seeks_back_name_each_partition_and_its_offset():
     with KafkaBroker(topics={"t": 2}) as kafka, Wire(kafka) as wire:
         for partition in (0, 1):
             kafka.produce("t", "v", partition=partition)
         for offset in (1, 0):
             partitions = [FetchPartition(each, fetch_offset=offset, partition_max_bytes=1000) for each in (0, 1)]
             wire.ask(FetchRequest(topics=[FetchTopic("t", partitions=partitions)]), 12)
-        assert "went back at least 2 times, summed over the partitions" in why(kafka)["recent"]["lines"][0]
+        partitions = [FetchPartition(1, fetch_offset=0, partition_max_bytes=1000)]
+        wire.ask(FetchRequest(topics=[FetchTopic("t", partitions=partitions)]), 12)
+        assert why(kafka)["recent"]["lines"][0].endswith(
+            "its fetches went back at least 2 times in t-1, last to offset 0; its fetches went back to offset 0 of t-0"
+        )
 
 
 def test_a_start_that_was_the_end_is_not_called_the_end_after_further_writes():

@@ -7,6 +7,7 @@ from pykbroker.workbench.admin.cluster import Cluster, Find
 from pykbroker.workbench.admin.groups import describe_groups
 from pykbroker.workbench.admin.local_broker import LocalBroker
 from pykbroker.workbench.admin.operation import broker_call, operation
+from pykbroker.workbench.admin.recent_clients import clients_that_went_back
 from pykbroker.workbench.admin.shaken_waits import ShakenWaits, extended, mishap_delay
 
 DEFAULT_TIMEOUT = 10.0
@@ -44,8 +45,11 @@ async def wait_for[T](
     waits = cluster.part(ShakenWaits)
     find = waits.until_ended(find)
     with waits.waiting():
-        if timeout is not None:
-            return await cluster.wait(find, missing, seconds)
-        if (result := await cluster.within(seconds, find)) is not None:
-            return result
-        return await cluster.wait(find, missing, await rebalance_allowance(cluster), waited=seconds)
+        try:
+            if timeout is not None:
+                return await cluster.wait(find, missing, seconds)
+            if (result := await cluster.within(seconds, find)) is not None:
+                return result
+            return await cluster.wait(find, missing, await rebalance_allowance(cluster), waited=seconds)
+        except TimeoutError as error:
+            raise TimeoutError("\n".join([str(error), *await clients_that_went_back(cluster)])) from None

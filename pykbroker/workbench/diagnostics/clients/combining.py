@@ -20,6 +20,7 @@ from pykbroker.workbench.diagnostics.clients.model import (
     PartitionFacts,
     RecentClient,
     RegistryError,
+    SeekBack,
     Standing,
     TimeLookup,
     TopicRead,
@@ -271,6 +272,7 @@ class _Entry:
                 is_replaced=any(read.is_replaced for read in lasts),
                 has_aborted=any(read.has_aborted for read in reads),
                 may_have_continued=is_start_unseen,
+                went_back=_went_back(reads),
             )
 
     def _still_has(self, read: PartitionFacts) -> bool:
@@ -351,6 +353,16 @@ class _Entry:
         if not (committed or aborted) and any(self._client.memberships) and own[-1].id in ids:
             return None
         return Transactions(own[-1].id, committed, aborted, any(each.is_open for each in own))
+
+
+def _went_back(reads: list[PartitionFacts]) -> tuple[SeekBack, ...]:
+    """`reads` are those of one topic, in order of time."""
+    found: dict[int, SeekBack] = {}
+    for read in reads:
+        if read.seeks_back:
+            earlier = found[read.partition].times if read.partition in found else 0
+            found[read.partition] = SeekBack(read.partition, read.went_back_to, earlier + read.seeks_back)
+    return tuple(sorted(found.values(), key=lambda each: (-each.times, each.partition)))
 
 
 def _consumes(connection: Connection) -> bool:

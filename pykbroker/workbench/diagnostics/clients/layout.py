@@ -31,12 +31,7 @@ def lines(account: Account, max_clients: int = ONE_SCREEN) -> Iterator[str]:
     """Yields the lines after the heading."""
     clients = list(health_checks.folded(account.clients))
     shown = _select(clients, max_clients)
-    has_hosts = len({client.host for client in shown}) > 1
-    names = [_name(client, has_hosts=has_hosts) for client in shown]
-    name_width = max((len(name) for name in names if len(name) <= _MAX_NAME_WIDTH), default=0)
-    presence_width = max((len(client.presence) for client in shown), default=0)
-    for name, client in zip(names, shown, strict=True):
-        yield f"  {name:{name_width}}  {client.presence:{presence_width}}  {client.text}"
+    yield from client_lines(shown)
     if more := len(clients) - len(shown):
         hint = ". `pykbroker why NAME` shows those of one group, topic or client." if max_clients == ONE_SCREEN else ""
         yield f"  and {more:,} more{hint}"
@@ -51,6 +46,15 @@ def lines(account: Account, max_clients: int = ONE_SCREEN) -> Iterator[str]:
         yield from registry_lines(account.registry_errors, _MAX_OTHERS if max_clients <= ONE_SCREEN else max_clients)
     ended = [f"Earlier, {words.whole_seconds(account.now - each.time)} ago: {each.text}" for each in account.ended]
     yield from _limited(ended, "earlier problems")
+
+
+def client_lines(clients: list[RecentClient]) -> Iterator[str]:
+    has_hosts = len({client.host for client in clients}) > 1
+    names = [_name(client, has_hosts=has_hosts) for client in clients]
+    name_width = max((len(name) for name in names if len(name) <= _MAX_NAME_WIDTH), default=0)
+    presence_width = max((len(client.presence) for client in clients), default=0)
+    for name, client in zip(names, clients, strict=True):
+        yield f"  {name:{name_width}}  {client.presence:{presence_width}}  {client.text}"
 
 
 def _select(clients: list[RecentClient], limit: int) -> list[RecentClient]:

@@ -75,7 +75,8 @@ class PartitionFacts(NamedTuple):
     `position` is the offset after the last record that was sent, and `unsent` has the records from there on.
     `is_replaced`: the topic has been deleted since, and may have been created again.
     `sent_end` is the highest offset at which the last response may have ended. It could read up to `readable_end` now.
-    `skipped_to` has the offsets of the latest seeks forward. For `has_aborted`, see TopicRead.
+    `skipped_to` has the offsets of the latest seeks forward, and `went_back_to` that of the latest seek back.
+    For `has_aborted`, see TopicRead.
     """
 
     topic: str
@@ -99,6 +100,7 @@ class PartitionFacts(NamedTuple):
     readable_end: int = 0
     skipped_to: tuple[int, ...] = ()
     has_aborted: bool = False
+    went_back_to: int = 0
 
 
 class MembershipFacts(NamedTuple):
@@ -186,14 +188,24 @@ class TopicWrite(NamedTuple):
     is_created: bool
 
 
+class SeekBack(NamedTuple):
+    """A client's fetches of a partition went back at least `times` times, last to `offset`."""
+
+    partition: int
+    offset: int
+    times: int
+
+
 class TopicRead(NamedTuple):
     """What a client has fetched from a topic. The broker cannot know how much of it the application has taken.
 
     `origins` say where it started in the partitions that had records, and `offset` is that offset for one partition.
     `at_beginning`, `at_end`: the log had nothing before, or no records after the start. `skipped` has those before it.
-    `sent` counts a record once if one connection has fetched it again. `unsent` has the records that follow now.
+    `sent` counts a record once if one connection has fetched it again. `unsent` has the records that follow.
+    After a connection has closed, those are only the records that are known to have existed before.
     `is_held_back`: an open transaction keeps further records from this read_committed consumer.
     `seek_offset` is the offset of the latest seek, for one partition.
+    `went_back` has the partitions of `seeks_back`, the one with the most seeks first.
     `unsent` and `seeks_forward` leave out the records that other members of its group have taken over.
     `has_aborted`: this read_uncommitted consumer was sent records of an aborted transaction.
     `is_replaced`: the topic has been deleted since, and may have been created again.
@@ -219,6 +231,7 @@ class TopicRead(NamedTuple):
     is_replaced: bool = False
     has_aborted: bool = False
     may_have_continued: bool = False
+    went_back: tuple[SeekBack, ...] = ()
 
 
 class GroupUse(NamedTuple):

@@ -76,11 +76,14 @@ class ReadCounter:
         has_aborted = has_aborted and any(_begins_abort(as_read, first, end) for first, end, _ in ends)
         unsent, is_held_back, end = Figure(), False, 0
         if log is not None:
-            end = log.last_stable_offset if history.is_read_committed else log.high_watermark
+            written_end = log.high_watermark
+            if history.closed_at is not None:  # other records may have been written after the client had left
+                written_end = min(written_end, max([read.end, *(response[2] for _, response in responses)]))
+            end = min(written_end, log.last_stable_offset) if history.is_read_committed else written_end
             start = log.log_start_offset
             fewest, all_later = (records((max(each, start), end), of=log) for each in (latest_end, earliest_end))
             unsent = Figure(fewest.least, all_later.most)
-            is_held_back = end < log.high_watermark
+            is_held_back = end < written_end
         return PartitionFacts(
             topic,
             number,
@@ -103,6 +106,7 @@ class ReadCounter:
             readable_end=end,
             skipped_to=read.skipped_to,
             has_aborted=has_aborted,
+            went_back_to=read.went_back_to,
         )
 
     def _end_of(self, log: "UnifiedLog | None", response: Response) -> Range:

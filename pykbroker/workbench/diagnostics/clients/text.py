@@ -46,10 +46,11 @@ def describe(client: RecentClient, now: float, scope: str = "", *, has_absent: b
     """
     stayed = (client.left_at or now) - client.arrived_at
     has_gaps = _has_gaps(client, scope)
+    reads = sorted(client.reads, key=lambda read: -read.seeks_back)  # so that the limit hides no retry loop
     clauses = [
         *_limited([_write(write, has_absent) for write in client.writes], "wrote to"),
         *_transactions(client.transactions, has_absent or has_gaps),
-        *_limited([_read(read, client, stayed, scope, has_absent) for read in client.reads], "read"),
+        *_limited([_read(read, client, stayed, scope, has_absent) for read in reads], "read"),
         *_limited(
             [_time_lookup(each, scope, has_gaps) for each in client.time_lookups], "looked up offsets by time in"
         ),
@@ -184,20 +185,29 @@ def _read(read: TopicRead, client: RecentClient, stayed: float, scope: str, has_
     facts = [_start(read) if is_unknown else f"{_start(read)}, and {result}"]
     if read.has_aborted:
         facts[0] += ", including aborted ones (isolation.level=read_uncommitted)"
-    last = ", last" if read.seeks_back + read.seeks_forward > 1 else ""
-    target = "" if read.seek_offset is None else f"{last} to offset {read.seek_offset}"
-    if seeks := [
-        f"{verb}{f' at least {count:,} times' if count > 1 else ''}"
-        for verb, count in (("went back", read.seeks_back), ("skipped ahead", read.seeks_forward))
-        if count
-    ]:
-        is_sum = len(read.partitions) > 1 and max(read.seeks_back, read.seeks_forward) > 1
-        facts.append(f"its fetches {words.listed(seeks)}{target}{', summed over the partitions' if is_sum else ''}")
+    facts += _seeks(read)
     if read.unsent.least:
         facts.append(f"it has not fetched {_records(read.unsent, 'later record')}{scope}")
     if read.is_held_back:
         facts.append("an open transaction holds back further records")
     return "; ".join(facts)
+
+
+def _seeks(read: TopicRead) -> Iterator[str]:
+    for each in read.went_back[:_MAX_LISTED]:
+        partition = words.name(f"{read.topic}-{each.partition}")
+        if each.times > 1:
+            yield f"its fetches went back at least {each.times:,} times in {partition}, last to offset {each.offset}"
+        else:
+            yield f"its fetches went back to offset {each.offset} of {partition}"
+    if (more := len(read.went_back) - _MAX_LISTED) > 0:
+        yield f"they did so no more often in {words.count(more, 'further partition')}"
+    if count := read.seeks_forward:
+        text = f"its fetches skipped ahead{f' at least {count:,} times' if count > 1 else ''}"
+        # The latest seek may have been one back.
+        if read.seek_offset is not None and all(each.offset != read.seek_offset for each in read.went_back):
+            text += f"{', last' if count > 1 else ''} to offset {read.seek_offset}"
+        yield text + (", summed over the partitions" if count > 1 and len(read.partitions) > 1 else "")
 
 
 def _start(read: TopicRead) -> str:

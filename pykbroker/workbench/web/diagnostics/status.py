@@ -133,21 +133,28 @@ def _doubts(group: Group, account: Account) -> Iterator[str]:
     connected = sum(client.times * client.clients for client in members if client.left_at is None)
     if connected < len(group.members) and any(client.left_at is not None for client in members):
         yield "a member has disconnected without leaving"
+    reads = (read for client in members if client.left_at is None for read in client.reads)
     if any(problem.rule == "stuck_record" for problem in account.about(group.name).ended):
         yield "stuck at a record earlier"
+    elif repeated := {f"{read.topic}-{each.partition}" for read in reads for each in read.went_back if each.times > 1}:
+        yield f"its fetches went back repeatedly in {words.names(repeated)}"
     if skipped := _skipped_topics(group, account):
         yield f"began at the end of {words.names(skipped)} and skipped the older records"
 
 
 def _skipped_topics(group: Group, account: Account) -> set[str]:
-    """Returns the topics at whose end a client of the group began, unless the group has gone back since."""
-    skipped = set()
+    """Returns the topics at whose end the group's first client began, unless the group has gone back since."""
+    if account.restarted_at is not None:  # the group may have read the records before that
+        return set()
+    skipped, served = set(), set()
     for client in sorted(account.clients, key=lambda client: client.arrived_at):
         for read in client.reads if any(use.group == group.name for use in client.groups) else ():
             if read.seeks_back or (read.origins and read.at_beginning):
                 skipped.discard(read.topic)
-            elif "end" in read.origins and read.skipped.most != 0:
+            elif "end" in read.origins and read.skipped.most != 0 and read.topic not in served:
                 skipped.add(read.topic)
+            if read.has_responses:
+                served.add(read.topic)
     return skipped.intersection(group.topics)
 
 

@@ -292,13 +292,16 @@ def test_the_advice_after_an_interrupted_restore_fits_the_readers_directory(cli,
 
 
 @pytest.mark.unix
-def test_a_running_broker_names_its_clients_and_keeps_its_secrets(cli, shop, tmp_path):
+def test_a_running_broker_names_its_clients_and_keeps_its_secrets(cli, shop, tmp_path, monkeypatch):
     first = cli.json(shop, "up --port 0")
     (shop / "cut.zip").write_bytes(GOLDEN.read_bytes()[:-1000])
     assert "damaged" in cli(shop, "snapshot restore cut.zip", 1)
     with RawClient(first["bootstrap_servers"], "shipping") as client:
         client.ask(MetadataRequest(topics=[]), 12)
         assert "Still connected: shipping." in cli(shop, "snapshot restore 'bug (1).ZIP'", 2)
+    with monkeypatch.context() as patch:
+        patch.setattr(system, "disk_space", lambda _: (10**9, 0))
+        assert "might not start again" in cli(shop, "snapshot save one", 1)
     assert cli.json(shop, "status")["pid"] == first["pid"]
 
     scram = "--alter --entity-type users --entity-name ann --add-config SCRAM-SHA-256=[password=x]"

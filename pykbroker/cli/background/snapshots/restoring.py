@@ -59,7 +59,7 @@ def restore(folder: Folder, options: Namespace) -> None:
             remark("The broker runs again, with the state before this restore.")
 
         try:
-            with saving.stopped(folder, undo_and_start if was_running else None):
+            with saving.stopped(folder, directory, undo_and_start if was_running else None):
                 data.replace(snapshot)
                 has_changelog = resetting.has_changelog([directory])
                 state = start() if was_running else None

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
+from pykbroker import system
 from pykbroker.broker.config.errors import ConfigError
 from pykbroker.broker.log.directory import log_dir
 from pykbroker.broker.node.snapshot.file import pack
@@ -20,6 +21,8 @@ from pykbroker.cli.serve import config as serve_config
 from pykbroker.cli.serve.directories import shown
 from pykbroker.text import words
 from pykbroker.workbench.project.location import SNAPSHOTS
+
+_RESTART_BYTES = 1_000_000  # for the checkpoints, indexes and state files that a stop and a start write
 
 
 def save(folder: Folder, options: Namespace) -> None:
@@ -45,7 +48,7 @@ def save(folder: Folder, options: Namespace) -> None:
         if was_running := folder.is_running():
             starting.check_restart(folder, known, environ)
         start_again = partial(control.start_again, folder, known, let_others_in, environ)
-        with stopped(folder, start_again if was_running else None):
+        with stopped(folder, directory, start_again if was_running else None):
             with wiping.locked([directory]):
                 write(folder, options, directory, brokers, path)
             size = os.path.getsize(path)
@@ -56,11 +59,16 @@ def save(folder: Folder, options: Namespace) -> None:
 
 
 @contextmanager
-def stopped(folder: Folder, start_again: Callable[[], object] | None) -> Iterator[None]:
+def stopped(folder: Folder, directory: str, start_again: Callable[[], object] | None) -> Iterator[None]:
     """Stops the broker, and calls `start_again` after any failure or Ctrl-C. None means that no broker runs."""
     if start_again is None:
         yield
         return
+    if (free := system.disk_space(directory)[1]) < _RESTART_BYTES:
+        raise Failure(
+            f"the disk of {shown(directory)} has only {words.size(free)} free, so the broker might not start again: "
+            "free some space first. Nothing was changed."
+        )
     try:
         control.stop(folder)
         yield

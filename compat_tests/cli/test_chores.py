@@ -43,14 +43,16 @@ def test_a_shift_is_clamped_and_leaves_partitions_without_an_offset(cli, kit):
     assert kit.committed("g", "t") == {0: 0, 1: 0}
 
 
-def test_a_shift_passes_markers_and_aborted_records(cli, kit, api):
+def test_a_shift_passes_markers_and_counts_aborted_records(cli, kit, api):
     kit.create_topic("t")
     write_transactions(api, "t", "commit", "abort", "commit", "commit")
     kit.wait_for_records("t", 3)
     cli("groups reset g t --to 1 -y")
-    assert "1 → 5\t1 record would be skipped" in cli("groups reset g --shift-by 1 -y")
-    assert "5 → 0\t2 records would be read again" in cli("groups reset g --to start --dry-run")
-    assert "5 → 0\t2 records would be read again" in cli("groups reset g --shift-by -2 -y")
+    assert "1 → 3\t1 record would be skipped (0 with read_committed)" in cli("groups reset g --shift-by 1 --dry-run")
+    [move] = json.loads(cli("groups reset g --shift-by 2 -y --json"))["partitions"]
+    assert (move["to"], move["records"], move["committed_records"]) == (5, 2, 1)
+    for option in "--to start --dry-run", "--shift-by -3 -y":
+        assert "5 → 0\t3 records would be read again (2 with read_committed)" in cli(f"groups reset g {option}")
     for _ in range(6):
         cli("groups reset g --shift-by 1 --dry-run")
         kit.clock.advance(seconds=2)

@@ -11,7 +11,7 @@ from playwright.sync_api import expect
 
 from compat_tests.streams.word_count import INPUT, OUTPUT, Application, create_topics, running, say
 from compat_tests.web.test_groups import RED, card
-from tests.support.group_clients import create, member, settings, stopped_group
+from tests.support.group_clients import create, member, settings, stopped_group, write_transactions
 from tests.support.http_broker import served
 from tests.support.waiting import eventually
 from tests.workbench.web.test_transactions import begin, producer_of
@@ -95,6 +95,24 @@ def test_exactly_once_streams_application_is_caught_up(page, api, tmp_path, prot
         expect(card(page, OUTPUT)).to_contain_text("20 records")
         expect(card(page, "counter")).to_contain_text(re.compile(f"(caught up|lag 0).*reads .*{INPUT}"))
         expect(card(page, "counter")).not_to_have_class(RED)
+
+
+def test_a_group_names_its_former_topic_and_a_preview_both_isolation_levels(page, api):
+    create(api, "old", "new", partitions=1)
+    write_transactions(api, "old", "abort", "commit")
+    for topic in "old", "new":
+        stopped_group(api, "moved", 0, topic=topic)
+    with member(api, "moved", "new", group_protocol="consumer"):
+        page.goto(api.url)
+        expect(card(page, "moved")).to_contain_text(re.compile("lag 1.*formerly old"))
+        page.goto(f"{api.url}/#groups")
+        expect(page.get_by_role("row", name="moved")).to_contain_text("new, formerly old")
+    page.goto(f"{api.url}/#group?name=moved")
+    page.get_by_role("button", name="Reset offsets").click()
+    page.keyboard.type("end")
+    both = "The group will skip 2 records. If its consumers have isolation.level=read_committed, it will skip 1 record."
+    expect(page.get_by_role("dialog")).to_contain_text(both)
+    expect(page.get_by_role("cell", name="2 (1 with read_committed)")).to_be_visible()
 
 
 def test_transactions_name_the_records_and_the_group_that_they_block(page, api):

@@ -13,7 +13,7 @@ from pykbroker.protocol.messages.list_groups import ListGroupsRequest
 from pykbroker.workbench.client import Client, offsets
 from pykbroker.workbench.client.errors import BrokerError, check
 from pykbroker.workbench.state.groups import member_of, parse_classic, subscribed_topics, with_tasks
-from pykbroker.workbench.state.model import Group, Member, Subtopology, by_topic
+from pykbroker.workbench.state.model import SHARE_ISOLATION, Group, Member, Subtopology, by_topic
 
 # The request that describes each type of group. Its first field is a list of names.
 _DESCRIBE = {
@@ -177,12 +177,22 @@ def _with_members(group: Group, members: list[Member]) -> Group:
 def _with_share_offsets(kafka: Client, coordinator: int, group: Group) -> Group:
     from pykbroker.protocol.messages import describe_share_group_offsets as messages
 
+    group = group._replace(isolation=_share_isolation(kafka, coordinator, group.name))
     if kafka.api_versions(coordinator).get(ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, (0, -1))[1] < _SHARE_LAG_VERSION:
         return group
     wanted = messages.DescribeShareGroupOffsetsRequestGroup(group.name, topics=None)
     [entry] = kafka.send_once(messages.DescribeShareGroupOffsetsRequest([wanted]), coordinator).groups
     check(entry.error_code, entry.error_message)
     return group.with_share_offsets(entry)
+
+
+def _share_isolation(kafka: Client, coordinator: int, group: str) -> str | None:
+    """Returns a share group's isolation level, or None if the broker does not report it to this user."""
+    from pykbroker.protocol.enums import ConfigResourceType
+    from pykbroker.workbench.client.admin import describe_configs
+
+    result = describe_configs(kafka, ConfigResourceType.GROUP, group, [SHARE_ISOLATION], node_id=coordinator)
+    return next((entry.value for entry in result.configs if entry.name == SHARE_ISOLATION), None)
 
 
 def _classic_member(entry: Any) -> Member:

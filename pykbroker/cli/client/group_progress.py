@@ -17,7 +17,7 @@ from pykbroker.workbench.client import Client
 from pykbroker.workbench.client.errors import check_all
 from pykbroker.workbench.client.offsets import by_topic
 from pykbroker.workbench.state.model import Group
-from pykbroker.workbench.state.progress import Progress
+from pykbroker.workbench.state.progress import Progress, with_progress
 
 _Stored = dict[TopicPartition, tuple[Any, Any]]  # the topic's id, and the entry of DescribeShareGroupOffsets
 
@@ -28,25 +28,22 @@ def progress_of(kafka: Client, group: Group, partitions: Collection[TopicPartiti
     describe = partial(_describe, kafka, group.name, partitions)
     known = topic_facts.if_available(kafka, lambda: _read_states(kafka, group.name, describe()), "share group states")
     if known is not None:
-        counts = topic_facts.counts_between(kafka, [(key, *gap) for key in partitions for gap in known[key].gaps])
-        return {key: known[key].past_empty_gaps(counts[key, *gap] for gap in known[key].gaps) for key in partitions}
+        counted = topic_facts.count_ranges(kafka, {key: known[key].gaps for key in partitions})
+        return {key: known[key].past_empty_gaps(counted[key], group.isolation) for key in partitions}
     starts = _start_offsets(kafka.retry(describe))
     return {key: starts[key]._replace(is_known=False) for key in partitions}
 
 
 def with_next_offsets(kafka: Client, group: Group) -> Group:
-    """Returns the group with the first offsets that it has not finished, in place of a share group's start offsets."""
+    """Returns a share group with the first offsets that it has not finished, and with its lags in records."""
     if group.type != "share":
         return group
     keys = [TopicPartition(topic, number) for topic, own in group.offsets.items() for number in own]
     progress = progress_of(kafka, group, keys)
-    offsets: dict[str, dict[int, int]] = {}
-    for (topic, number), (offset, _, _) in progress.items():
-        if offset is not None:
-            offsets.setdefault(topic, {})[number] = offset
     if not all(own.is_known for own in progress.values()):
         remark(f"{why_unknown(group.name)}. It may have finished records after its offsets.")
-    return group._replace(offsets=offsets)
+    counted = topic_facts.count_ranges(kafka, {key: own.unfinished for key, own in progress.items()})
+    return with_progress(group, progress, counted)
 
 
 def why_unknown(group: str) -> str:

@@ -249,14 +249,14 @@ def _reset(kafka: Kafka, options: Namespace) -> None:
     name, is_shift = words.name(group.name), options.shift_by is not None
     progress = progress_of(kafka, group, partitions)
     shown = {} if options.yes or options.dry_run else move_bases(kafka, progress)
-    moves, targets, warnings = (plan_shift if is_shift else plan_reset)(kafka, options, group.name, progress)
+    moves, targets, warnings = (plan_shift if is_shift else plan_reset)(kafka, options, group, progress)
     for warning in warnings:
         warn(warning)
     fields: Report = {"warnings": warnings} if is_shift else {}
     fields |= {"partitions": [move.report(is_shift=is_shift) for move in moves]}
     if not options.json:
         table(move.row() for move in moves)
-        remark_on_cells((key.topic, Count(0, effect.is_exact)) for key, _, _, effect in moves if effect)
+        remark_on_cells((move.partition.topic, Count(0, move.is_exact)) for move in moves)
     if options.dry_run and targets:
         _force(kafka, options, group)
     if options.dry_run or not targets:

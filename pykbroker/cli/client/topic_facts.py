@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.enums import ConfigResourceType
     from pykbroker.protocol.messages.metadata import MetadataResponseTopic
     from pykbroker.workbench.state.counting import Tally
+    from pykbroker.workbench.state.progress import Counted, Range
 
 # The limits of counting records. They keep a listing quick on a large or remote cluster.
 _COUNT_BYTES, _COUNT_PARTITIONS, _COUNT_SECONDS = 16 * 2**20, 2_000, 3.0
@@ -166,44 +167,57 @@ def add_counts(
     Kafka has no request for that, so the batches are fetched. The counts stay upper bounds where that exceeds the
     limits, is denied or fails.
     """
+    ends = {key: own.end for key in wanted if (own := topics[key.topic].partitions[key.partition].offsets)}
+    ranges = {key: (min(wanted[key]), end) for key, end in ends.items()}
+    for key, (tally, stable) in _tallies(kafka, topics, ranges, known_sizes or {}).items():
+        counts = {offset: tally.count(offset, stable, ends[key]) for offset in wanted[key]}
+        topics[key.topic].add_counts(key.partition, counts)
+
+
+def count_ranges(kafka: Client, wanted: Mapping[TopicPartition, list["Range"]]) -> dict[TopicPartition, "Counted"]:
+    """Returns what each range contains. The counts may be upper bounds, as those of add_counts()."""
+    names = {key.topic for key, own in wanted.items() if own}
+    topics = {topic.name: topic for topic in with_offsets(kafka, list(find(kafka, names).values()))} if names else {}
+    known = {TopicPartition(name, n): own for name, topic in topics.items() for n, own in topic.offsets.items()}
+    existing = {key: {part: part for part in own} for key, own in wanted.items()}
+    for key in existing.keys() & known.keys():
+        start, end = known[key][:2]
+        existing[key] = {(low, high): (max(low, start), min(high, end)) for low, high in wanted[key]}
+    ranges = {
+        key: (min(low for low, _ in own.values()), max(high for _, high in own.values()))
+        for key, own in existing.items()
+        if own and key in known
+    }
+    tallies = _tallies(kafka, topics, ranges, {})
+
+    def contents(key: TopicPartition, low: int, high: int) -> model.Contents:
+        if key not in tallies:
+            return model.Contents.uncounted(max(high - low, 0))
+        tally, stable = tallies[key]
+        return tally.contents(low, stable, high)
+
+    return {key: {part: contents(key, *bounds) for part, bounds in own.items()} for key, own in existing.items()}
+
+
+def _tallies(
+    kafka: Client,
+    topics: Mapping[str, Topic],
+    ranges: Mapping[TopicPartition, "Range"],
+    known_sizes: Mapping[tuple[str, int], int],
+) -> dict[TopicPartition, tuple["Tally", int]]:
+    """Reads the headers in as many ranges as fit the limits. Returns each tally with the range's last stable offset."""
     from pykbroker.workbench.state.counting import Tally
 
-    offsets = {key: own for key in wanted if (own := topics[key.topic].partitions[key.partition].offsets)}
-    spans = {key: span for key, own in offsets.items() if (span := own.end - min(wanted[key])) > 0}
-    tallies = {key: Tally(min(wanted[key])) for key in _affordable(spans, known_sizes or {})}
+    spans = {key: high - low for key, (low, high) in ranges.items() if low < high}
+    tallies = {key: Tally(ranges[key][0]) for key in _affordable(spans, known_sizes)}
     leaders = {key: topics[key.topic].partitions[key.partition].leader for key in tallies}
-    ends = {key: offsets[key].end for key in tallies}
-    stable = dict(ends)
+    stable = {key: ranges[key][1] for key in tallies}
     with kafka.clone(_COUNT_SECONDS) as client:
         client.client_id += "-count"  # keeps these fetches from counting as those of a consumer with this client id
         # A failure needs no notice, because the output marks each count that is not exact.
         with suppress(errors.ClientError):
             _fetch_headers(client, tallies, leaders, stable)
-    for key, tally in tallies.items():
-        counts = {offset: tally.count(offset, stable[key], ends[key]) for offset in wanted[key]}
-        topics[key.topic].add_counts(key.partition, counts)
-
-
-def counts_between(
-    kafka: Client, spans: Collection[tuple[TopicPartition, int, int]]
-) -> dict[tuple[TopicPartition, int, int], model.Count]:
-    """Returns the records in each span, which is a partition and two of its offsets in either order."""
-    existing = find(kafka, {key.topic for key, _, _ in spans}).values() if spans else ()
-    topics = {topic.name: topic for topic in with_offsets(kafka, list(existing))}
-    known = {TopicPartition(name, n): own for name, topic in topics.items() for n, own in topic.offsets.items()}
-    bounds, wanted = {}, defaultdict(set)
-    for span in spans:
-        if own := known.get(span[0]):
-            bounds[span] = sorted(min(max(offset, own.start), own.end) for offset in span[1:])
-            wanted[span[0]].update(bounds[span])
-    add_counts(kafka, topics, wanted)
-    counted = {TopicPartition(name, n): own for name, topic in topics.items() for n, own in topic.offsets.items()}
-    counts = {(key, old, new): model.Count(abs(old - new), False) for key, old, new in spans}
-    for span, (low, high) in bounds.items():
-        before, after = map(counted[span[0]].count_from, (low, high))
-        is_exact = before.is_exact and after.is_exact and before.held_back == after.held_back
-        counts[span] = model.Count(before.records - after.records) if is_exact else model.Count(high - low, low == high)
-    return counts
+    return {key: (tally, stable[key]) for key, tally in tallies.items()}
 
 
 def _affordable(spans: Offsets, known_sizes: Mapping[tuple[str, int], int]) -> list[TopicPartition]:

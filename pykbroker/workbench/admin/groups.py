@@ -3,6 +3,7 @@
 from pykbroker.broker.coordinator.group.group_types import SHARE
 from pykbroker.broker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.broker.pending import in_turns
+from pykbroker.broker.services import Services
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.describe_share_group_offsets import (
@@ -15,11 +16,12 @@ from pykbroker.workbench.admin.local_broker import BrokerUnavailable, LocalBroke
 from pykbroker.workbench.admin.local_client import LocalClient
 from pykbroker.workbench.admin.notices.lookups import note_lookup
 from pykbroker.workbench.admin.operation import broker_call, operation
+from pykbroker.workbench.admin.records.group_progress import with_unread
 from pykbroker.workbench.admin.rpc.other_nodes import OtherNodes
 from pykbroker.workbench.admin.shaken_waits import after_election
 from pykbroker.workbench.admin.timing.markers import require_markers
 from pykbroker.workbench.state.groups import coordinated_groups, find_group, is_coordinator
-from pykbroker.workbench.state.model import Group
+from pykbroker.workbench.state.model import READ_UNCOMMITTED, SHARE_ISOLATION, Group
 
 _OFFSET_FETCH_VERSION = 7  # the last version for a single group
 
@@ -120,7 +122,8 @@ async def transactional_ids(local: LocalBroker, producers: list[int]) -> dict[in
 
 async def describe_group(cluster: Cluster, name: str, *, share_offsets: bool = True) -> Group | None:
     """Returns the group, or None if no serving broker has it."""
-    return next(filter(None, (await cluster.brokers.call_all(read_group, name, share_offsets)).values()), None)
+    group = next(filter(None, (await cluster.brokers.call_all(read_group, name, share_offsets)).values()), None)
+    return group and await with_unread(cluster, group)
 
 
 @operation(public=False)
@@ -140,7 +143,9 @@ async def read_group(local: LocalBroker, name: str, share_offsets: bool) -> Grou
     if (view := find_group(local.broker, name)) is None:
         return None
     group = view.describe()
-    return await with_share_offsets(local.client, group) if share_offsets and group.type == SHARE else group
+    if share_offsets and group.type == SHARE:
+        return await with_share_offsets(local.broker, local.client, group)
+    return group
 
 
 @broker_call
@@ -148,6 +153,7 @@ async def read_groups(local: LocalBroker) -> list[Group]:
     return await in_turns(view.describe() for view in coordinated_groups(local.broker))
 
 
-async def with_share_offsets(client: LocalClient, group: Group) -> Group:
+async def with_share_offsets(broker: Services, client: LocalClient, group: Group) -> Group:
+    group = group._replace(isolation=broker.image.configs.group(group.name).get(SHARE_ISOLATION, READ_UNCOMMITTED))
     request = DescribeShareGroupOffsetsRequest([DescribeShareGroupOffsetsRequestGroup(group.name, topics=None)])
     return group.with_share_offsets((await client.ask(request)).groups[0])

@@ -103,10 +103,11 @@ async def _about_group(cluster: Cluster, name: str) -> str:
 
 
 def about_position(position: PartitionProgress) -> str:
-    partition, offset, offsets, _ = position
+    partition, offset, offsets, lag, share_lag = position
     if offsets is None:
         return f"partition {partition} without a leader"
-    return f"partition {partition} at {'no offset' if offset is None else offset} of {offsets.records_end}"
+    end = offsets.end if lag and share_lag else offsets.records_end  # a share group may also get aborted records
+    return f"partition {partition} at {'no offset' if offset is None else offset} of {end}"
 
 
 @broker_call(when_stopped=True)

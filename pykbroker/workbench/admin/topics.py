@@ -25,7 +25,7 @@ from pykbroker.workbench.state.topics import RecordCounter, count_from, led_logs
 
 TIMEOUT = 10  # seconds for the brokers to agree on a change
 BROKER_DEFAULT = -1  # As a partition count or replication factor, this selects the broker's default.
-_MAX_HEADERS = 30_000  # batch headers that one call may read to count records, which takes about 0.1 s
+MAX_HEADERS = 30_000  # batch headers that one call may read to count records, which takes about 0.1 s
 CountFrom = tuple[str, int, int]  # a topic, a partition and an offset
 
 
@@ -344,7 +344,7 @@ async def read_topics(local: LocalBroker, names: list[str], read_committed: bool
     """Returns the topics with the offsets of the partitions that this broker leads."""
     known = [topic for topic in await in_turns(read_topic(local.broker, name) for name in names) if topic]
     if not read_committed:
-        counter = RecordCounter(local.broker, _MAX_HEADERS)
+        counter = RecordCounter(local.broker, MAX_HEADERS)
         await in_steps((step for topic in known for step in counter.catch_up(topic.name)), Turn(monotonic))
     await in_turns(
         topic.set_offsets(number, with_count(log, offsets_of(log, read_committed=read_committed)))

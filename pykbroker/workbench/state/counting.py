@@ -10,7 +10,7 @@ from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 
 from pykbroker.record.batch import CURRENT_MAGIC, HEADER_SIZE, MAGIC_OFFSET, BatchHeader, Buffer, unpack_header
-from pykbroker.workbench.state.model import Count
+from pykbroker.workbench.state.model import Contents, Count
 
 
 def headers_of(data: Buffer) -> list[BatchHeader]:
@@ -33,20 +33,21 @@ def headers_of(data: Buffer) -> list[BatchHeader]:
 
 
 class Tally:
-    """Remembers the gaps of one partition between the offsets `start` and `end`.
+    """Remembers which offsets of one partition between `start` and `end` have records, for each isolation level.
 
-    A gap is a range of offsets with fewer records than offsets. The caller reads from `end`, up to the last stable
-    offset, and passes the headers to take().
+    The caller reads from `end`, up to the last stable offset, and passes the headers to take().
     """
 
     def __init__(self, start: int) -> None:
-        self.start = self.end = start
-        self._firsts, self._ends = array("q"), array("q")
-        self._missing = array("q", [0])  # the offsets without a record before each gap, and after the last one
+        self._committed, self._uncommitted = _Gaps(start), _Gaps(start)
+
+    @property
+    def end(self) -> int:
+        return self._committed.end
 
     @property
     def gaps(self) -> int:
-        return len(self._ends)
+        return max(self._committed.gaps, self._uncommitted.gaps)
 
     def take(self, headers: Sequence[BatchHeader], aborted: Iterable[tuple[int, int]]) -> None:
         """Adds the batches of one read. `aborted` has the producer id and first offset of its aborted transactions."""
@@ -59,15 +60,49 @@ class Tally:
             if header.is_control:
                 aborting.discard(header.producer_id)
                 records = 0
-            elif header.producer_id in aborting and header.is_transactional:
-                records = 0
-            if end > self.end:
-                self.advance(header.base_offset, 0)
-                # A batch that begins before `start` keeps its whole range, because its records may be anywhere in it.
-                self._add(header.base_offset if self.end == self.start else self.end, end, records)
+            is_aborted = header.producer_id in aborting and header.is_transactional
+            self._committed.add_batch(header.base_offset, end, 0 if is_aborted else records)
+            self._uncommitted.add_batch(header.base_offset, end, records)
 
     def advance(self, end: int, records: int) -> None:
-        """Adds the offsets up to `end`, of which the caller knows that they hold this many records."""
+        """Adds the offsets up to `end`, of which the caller knows that they hold this many committed records."""
+        self._committed.advance(end, records)
+        self._uncommitted.advance(end, records)
+
+    def drop_before(self, start: int) -> None:
+        """Forgets the gaps among deleted records."""
+        self._committed.drop_before(start)
+        self._uncommitted.drop_before(start)
+
+    def count(self, offset: int, stable: int, end: int) -> Count:
+        """Returns the committed records from `offset` to `end`. `stable` is the last stable offset."""
+        records, is_exact, _ = self._committed.count(offset, min(stable, end))
+        return Count(records, is_exact, max(end - max(offset, stable), 0))
+
+    def contents(self, offset: int, stable: int, end: int) -> Contents:
+        """Works like count(), for both isolation levels."""
+        return Contents(max(end - offset, 0), self.count(offset, stable, end), self._uncommitted.count(offset, end))
+
+
+class _Gaps:
+    """The gaps between the offsets `start` and `end`. A gap is a range of offsets with fewer records than offsets."""
+
+    def __init__(self, start: int) -> None:
+        self.start = self.end = start
+        self._firsts, self._ends = array("q"), array("q")
+        self._missing = array("q", [0])  # the offsets without a record before each gap, and after the last one
+
+    @property
+    def gaps(self) -> int:
+        return len(self._ends)
+
+    def add_batch(self, first: int, end: int, records: int) -> None:
+        if end > self.end:
+            self.advance(first, 0)
+            # A batch that begins before `start` keeps its whole range, because its records may be anywhere in it.
+            self._add(first if self.end == self.start else self.end, end, records)
+
+    def advance(self, end: int, records: int) -> None:
         if end > self.end:
             self._add(self.end, end, records)
 
@@ -87,21 +122,18 @@ class Tally:
         return self._missing[gap + 1] - self._missing[gap] == self._ends[gap] - self._firsts[gap]
 
     def drop_before(self, start: int) -> None:
-        """Forgets the gaps among deleted records."""
         if start > self.start:
             gone = bisect_right(self._ends, start)
             del self._firsts[:gone], self._ends[:gone], self._missing[:gone]
             self.start, self.end = start, max(self.end, start)
 
-    def count(self, offset: int, stable: int, high_watermark: int) -> Count:
-        """Returns the records from `offset` on. `stable` is the last stable offset."""
-        held_back = max(high_watermark - max(offset, stable), 0)
-        if offset >= stable:
-            return Count(0, True, held_back)
-        (least_before, most_before), (least, most) = self._missing_before(offset), self._missing_before(stable)
-        records = stable - offset - max(least - most_before, 0)
-        is_known = self.start <= offset and stable <= self.end and (least_before, least) == (most_before, most)
-        return Count(records, is_known or not records, held_back)
+    def count(self, offset: int, end: int) -> Count:
+        if offset >= end:
+            return Count()
+        (least_before, most_before), (least, most) = self._missing_before(offset), self._missing_before(end)
+        records = end - offset - max(least - most_before, 0)
+        is_known = self.start <= offset and end <= self.end and (least_before, least) == (most_before, most)
+        return Count(records, is_known or not records)
 
     def _missing_before(self, offset: int) -> tuple[int, int]:
         """Returns the least and the most offsets without a record. They differ inside a compacted batch."""

@@ -5,6 +5,8 @@
   many clients never commit an offset after them. Between records they do count, as do the gaps that compaction leaves.
 - It is unknown in a partition without a leader. It is also unknown without an offset, because the consumers'
   auto.offset.reset then decides what they read.
+- A share group finishes records out of order, and has an isolation level of its own. So its lag is no range of
+  offsets, but the number of unfinished records that it gets with that level: see progress.py.
 - The lag of a group is the sum of its known lags, together with the number of partitions that the sum leaves out.
 
 Only a partition's last 64 batches are searched for its last record. Records of an open transaction count as lag.
@@ -26,26 +28,23 @@ MAX_SKIPPED_BATCHES = 64
 NO_COMMIT = -1  # kafka_exporter's offset and lag for a partition without a commit
 
 
-def partition_lag(offset: int | None, offsets: Offsets | None, share_lag: int | None = None) -> int | None:
-    """Returns the lag of a group at `offset`, or None if it is unknown.
-
-    A share group can finish records out of order, so `share_lag`, its coordinator's count, may be lower.
-    """
+def partition_lag(offset: int | None, offsets: Offsets | None, share_lag: Count | None = None) -> int | None:
+    """Returns the lag of a group at `offset`, or None if it is unknown. `share_lag` is from Group.share_lags."""
     if offset is None or offsets is None:
         return None
-    if share_lag is not None:
-        offset = max(offset, offsets.end - share_lag)
-    return max(offsets.records_end - max(offset, offsets.start), 0)
+    offset = max(offset, offsets.start)
+    span = max(offsets.records_end - offset, 0)
+    if share_lag is None:
+        return span
+    records = min(share_lag.records, max(offsets.end - offset, 0))
+    return max(records, min(records + share_lag.held_back, span))
 
 
-def unread(offset: int | None, offsets: Offsets | None, lag: int | None) -> Count | None:
-    """Returns how many records there are among the `lag` offsets, or None if the lag is unknown."""
-    if offset is None or offsets is None or lag is None:
+def unread(offset: int | None, offsets: Offsets | None, share_lag: Count | None = None) -> Count | None:
+    """Returns how many records there are in partition_lag(), or None if the lag is unknown."""
+    if offset is None or offsets is None or (lag := partition_lag(offset, offsets, share_lag)) is None:
         return None
-    count = offsets.count_from(offset)
-    records, span = count.records + count.held_back, partition_lag(offset, offsets)
-    # If a share group has finished records out of order, it is unknown whether the gaps are among those that are left.
-    is_exact = count.is_exact and not count.held_back and span in (lag, records)
+    records, is_exact, _ = (share_lag or offsets.count_from(offset)).with_held_back
     return Count(min(records, lag), is_exact or not lag)
 
 
@@ -63,10 +62,11 @@ class PartitionProgress(NamedTuple):
     offset: int | None
     offsets: Offsets | None
     lag: int | None
+    share_lag: Count | None = None
 
     @property
     def unread(self) -> Count | None:
-        return unread(self.offset, self.offsets, self.lag)
+        return unread(self.offset, self.offsets, self.share_lag)
 
     @property
     def is_at_end(self) -> bool:
@@ -81,16 +81,18 @@ def positions(
     for topic in filter(None, map(topics.get, group.topics if names is None else names)):
         share_lags = group.share_lags.get(topic.name, {})
         for number, partition in topic.partitions.items():
-            offset = group.offset(topic.name, number)
-            lag = partition_lag(offset, partition.offsets, share_lags.get(number))
-            yield PartitionProgress(TopicPartition(topic.name, number), offset, partition.offsets, lag)
+            offset, share_lag = group.offset(topic.name, number), share_lags.get(number)
+            lag = partition_lag(offset, partition.offsets, share_lag)
+            yield PartitionProgress(TopicPartition(topic.name, number), offset, partition.offsets, lag, share_lag)
 
 
 def uncounted(groups: Iterable[Group], topics: Mapping[str, Topic]) -> dict[TopicPartition, set[int]]:
     """Returns the offsets from which the records must be counted to make the groups' unread records exact."""
     wanted: dict[TopicPartition, set[int]] = {}
     for at in (position for group in groups for position in positions(group, topics)):
-        if at.lag and at.offsets and at.offset is not None and not at.offsets.count_from(at.offset).is_exact:
+        if not at.lag or at.share_lag or at.offsets is None or at.offset is None:
+            continue
+        if not at.offsets.count_from(at.offset).is_exact:
             wanted.setdefault(at.partition, set()).add(max(at.offset, at.offsets.start))
     return wanted
 

@@ -8,12 +8,15 @@ from pykbroker.ids import TopicPartition
 from pykbroker.text import words
 
 ByPartition = Mapping[str, Mapping[int, int]]  # by topic name, then by partition number
+READ_COMMITTED, READ_UNCOMMITTED = "read_committed", "read_uncommitted"
+SHARE_ISOLATION = "share.isolation.level"  # the name of the group config
 _EMPTY: Mapping[Any, Any] = MappingProxyType({})
 
 
 class Count(NamedTuple):
-    """The number of records that a read_committed consumer would get. Unless `is_exact`, it is an upper bound.
+    """The number of records that a consumer would get, by default with read_committed.
 
+    Unless `is_exact`, it is an upper bound.
     `held_back`: the offsets in and after open transactions, which `records` leaves out.
     """
 
@@ -31,12 +34,39 @@ class Count(NamedTuple):
         return cls(records, is_exact, held_back)
 
     @property
+    def with_held_back(self) -> "Count":
+        """Returns the records that there will be when the open transactions have ended."""
+        return Count(self.records + self.held_back, self.is_exact and not self.held_back)
+
+    @property
     def figure(self) -> str:
         return f"{'' if self.is_exact else 'up to '}{self.records:,}"
 
     def __str__(self) -> str:
         text = f"{'' if self.is_exact else 'up to '}{words.count(self.records, 'record')}"
         return f"{text} (and up to {self.held_back:,} held back by an open transaction)" if self.held_back else text
+
+
+class Contents(NamedTuple):
+    """A range of a partition: its number of `offsets`, and the records in it for each isolation level."""
+
+    offsets: int
+    committed: Count
+    uncommitted: Count
+
+    @classmethod
+    def uncounted(cls, offsets: int) -> "Contents":
+        return cls(offsets, Count(offsets, not offsets), Count(offsets, not offsets))
+
+    def read_with(self, isolation: str | None) -> Count:
+        """Returns the records that a consumer gets. If its level is unknown, the count may be an upper bound."""
+        if isolation == READ_COMMITTED:
+            return self.committed
+        is_certain = isolation is not None or self.committed == self.uncommitted
+        return Count(self.uncommitted.records, self.uncommitted.is_exact and is_certain)
+
+
+ShareLags = Mapping[str, Mapping[int, Count]]  # by topic name, then by partition number
 
 
 class Offsets(NamedTuple):
@@ -132,7 +162,8 @@ class Group(NamedTuple):
     """A group of any type: classic, consumer, share or streams.
 
     `subscribed` has the topics that the members subscribe to or are assigned. `offsets` are the committed offsets, or
-    the start offsets of a share group. Only a share group has `share_lags`, as its coordinator counts them.
+    the start offsets of a share group. Only a share group has `share_lags`, the records that it has not finished, and
+    an `isolation` level. In other groups, each consumer chooses its level.
     `protocol` is "consumer", or another protocol of a classic group, such as "connect".
     """
 
@@ -142,11 +173,12 @@ class Group(NamedTuple):
     members: list[Member]
     subscribed: list[str]
     offsets: ByPartition
-    share_lags: ByPartition = _EMPTY
+    share_lags: ShareLags = _EMPTY
     protocol: str = "consumer"
     epoch: int = -1
     assignor: str | None = None
     topology: tuple[Subtopology, ...] = ()
+    isolation: str | None = None
 
     @property
     def topics(self) -> list[str]:
@@ -157,12 +189,17 @@ class Group(NamedTuple):
         return self.offsets.get(topic, {}).get(partition)
 
     def with_share_offsets(self, described: Any) -> "Group":
-        """Returns a copy with the offsets of a group in a DescribeShareGroupOffsets response."""
+        """Returns a copy with the offsets of a group in a DescribeShareGroupOffsets response.
+
+        Its lags count offsets, so they are upper bounds until with_progress() in progress.py replaces them.
+        """
         offsets, lags = {}, {}
         for topic in described.topics:
             if rows := [row for row in topic.partitions if not row.error_code and row.start_offset >= 0]:
                 offsets[topic.topic_name] = {row.partition_index: row.start_offset for row in rows}
-                lags[topic.topic_name] = {row.partition_index: row.lag for row in rows if row.lag >= 0}
+                lags[topic.topic_name] = {
+                    row.partition_index: Count(row.lag, not row.lag) for row in rows if row.lag >= 0
+                }
         return self._replace(offsets=offsets, share_lags=lags)
 
 

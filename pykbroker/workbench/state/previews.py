@@ -76,7 +76,7 @@ def outdated_offsets(shown: Group, now: Group, topics: Iterable[str]) -> str | N
                 return _moved(shown.name, partition, before, after)
             # A share group's start offset trails its acknowledgements, but its lag does not.
             lag, lag_now = (group.share_lags.get(topic, {}).get(number) for group in (shown, now))
-            if lag is not None and lag_now is not None and lag_now < lag:
+            if lag is not None and lag_now is not None and lag_now.records < lag.records:
                 return _has_read(shown.name, partition)
     return None
 

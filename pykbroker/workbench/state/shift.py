@@ -1,9 +1,10 @@
 """Shifts a group's offset by a number of records. Sans-I/O.
 
 Kafka's tool adds the number to the offset, so a shift by 1 may pass only a transaction marker, and the consumer still
-gets the record that was to be skipped. Here, markers, aborted records and the gaps of compaction do not count. Offsets
-that cannot be read count as one record each: deleted ones, those from an open transaction on, and those after the end.
-So the result is Kafka's in a partition without gaps.
+gets the record that was to be skipped. Here, markers and the gaps of compaction do not count. Aborted records count,
+unless the group is known to use read_committed, so no consumer skips more records than the user has asked for. Offsets
+that cannot be read count as one record each: deleted ones, those that an open transaction holds back, and those after
+the end. So the result is Kafka's in a partition without gaps.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -29,8 +30,8 @@ class Shifted(NamedTuple):
 class Shift:
     """Finds the offset that is `count` records after `committed`, or before it if `count` is negative.
 
-    `stable` is the last stable offset, and `end` the high watermark. While `window` is not empty, the caller reads the
-    committed records in it, and passes their offsets to take().
+    `end` is the high watermark, and `stable` the end of what can be read: with read_committed, the last stable offset.
+    While `window` is not empty, the caller reads the records in it, and passes their offsets to take().
     """
 
     def __init__(self, committed: int, count: int, start: int, stable: int, end: int) -> None:

@@ -9,7 +9,7 @@ from pykbroker.broker.metadata.topic_names import is_internal
 from pykbroker.broker.network.file_region import read_region
 from pykbroker.errors import KafkaError
 from pykbroker.workbench.state.lag import MAX_MARKER_BYTES, EndSearch
-from pykbroker.workbench.state.model import Count, Offsets, Partition, Topic
+from pykbroker.workbench.state.model import Contents, Count, Offsets, Partition, Topic
 
 if TYPE_CHECKING:
     from pykbroker.broker.log.unified_log import UnifiedLog
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 _COUNT_READ_BYTES = 64 * 1024  # takes about a millisecond if the batches are tiny
 _READ_COST = 20  # a read takes as long as this many headers
 _MAX_BLOCKED_HEADERS = 5_000  # per log, because they are read without a pause
-_MAX_GAPS = 200_000  # per log, of 24 bytes each
+_MAX_GAPS = 200_000  # per log, of 48 bytes each
 # The tally of each log, with the log's numbers of truncations and compactions when the tally began.
 _TALLIES: WeakKeyDictionary["UnifiedLog", tuple[tuple[int, int], "Tally"]] = WeakKeyDictionary()
 
@@ -109,6 +109,12 @@ class RecordCounter:
 def count_from(log: "UnifiedLog", offset: int) -> Count:
     """Returns the records from `offset` on, as far as that is known without reading the log. See RecordCounter."""
     return _tally_of(log).count(max(offset, log.log_start_offset), log.last_stable_offset, log.high_watermark)
+
+
+def contents_of(log: "UnifiedLog", offset: int, end: int) -> Contents:
+    """Works like count_from(), for a range of offsets and both isolation levels."""
+    offset, end = max(offset, log.log_start_offset), min(end, log.high_watermark)
+    return _tally_of(log).contents(offset, log.last_stable_offset, end)
 
 
 def with_count(log: "UnifiedLog", offsets: Offsets) -> Offsets:

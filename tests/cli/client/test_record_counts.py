@@ -156,7 +156,7 @@ def test_a_topic_is_counted_over_several_fetches(kafka, run, monkeypatch):
 
 
 def test_a_broker_counts_in_steps_and_again_after_compaction(run, monkeypatch):
-    monkeypatch.setattr(topics, "_MAX_HEADERS", 1)
+    monkeypatch.setattr(topics, "MAX_HEADERS", 1)
     monkeypatch.setattr(state_topics, "_COUNT_READ_BYTES", 100)
     with KafkaBroker() as kafka:
         kafka.create_topic("t", settings={"cleanup.policy": "compact"})

@@ -8,8 +8,9 @@ from pykbroker.record.batch import unpack_header
 from pykbroker.record.builder import SimpleRecord, build_batch
 from pykbroker.record.control import end_transaction_batch
 from pykbroker.workbench.state.counting import Tally, headers_of
-from pykbroker.workbench.state.lag import Lag, partition_lag, unread
-from pykbroker.workbench.state.model import Count, Group, Offsets, Partition, Topic
+from pykbroker.workbench.state.lag import Lag, unread
+from pykbroker.workbench.state.model import Contents, Count, Group, Offsets, Partition, Topic
+from pykbroker.workbench.state.progress import Progress
 
 RECORD = SimpleRecord(None, b"x", (), 0)
 PLAIN = unpack_header(build_batch([RECORD]))
@@ -20,8 +21,8 @@ MARKER = unpack_header(
 
 
 def random_log(random):
-    """Returns the headers, the aborted transactions, and the offsets that a consumer gets."""
-    headers, aborted, readable, open_by_producer, offset = [], [], [], {}, 0
+    """Returns the headers, the aborted transactions, the offsets of the committed records, and those of all."""
+    headers, aborted, readable, written, open_by_producer, offset = [], [], [], [], {}, 0
     for step in range(43):
         producer = random.randrange(3) if step < 40 else step - 40
         offset += random.choice([0, 0, 0, 2])  # compaction has removed a batch
@@ -36,16 +37,17 @@ def random_log(random):
             span, is_plain = random.randint(1, 4), step >= 40 or not producer
             kept = random.sample(range(offset, offset + span), random.choice([span, span, random.randint(0, span)]))
             (readable if is_plain else open_by_producer.setdefault(producer, (offset, []))[1]).extend(kept)
+            written += kept
             header = PLAIN if is_plain else TRANSACTIONAL._replace(producer_id=producer)
             headers.append(header._replace(base_offset=offset, last_offset_delta=span - 1, record_count=len(kept)))
         offset = headers[-1].next_offset
-    return headers, aborted, readable
+    return headers, aborted, readable, written
 
 
 def test_a_count_is_never_too_low_and_is_called_exact_only_if_it_is():
     for seed in range(60):
         random = Random(seed)
-        headers, aborted, readable = random_log(random)
+        headers, aborted, readable, written = random_log(random)
         start, end = random.randrange(10), headers[-1].next_offset
         tally = Tally(start)
         while tally.end < end:
@@ -55,6 +57,10 @@ def test_a_count_is_never_too_low_and_is_called_exact_only_if_it_is():
             for offset in range(start, end + 1):
                 count, true = tally.count(offset, end, end), sum(own >= offset for own in readable)
                 assert count.records == true if count.is_exact else count.records >= true, (seed, offset)
+            low, high = sorted(random.randint(start, end) for _ in range(2))
+            for count, records in zip(tally.contents(low, end, high)[1:], (readable, written), strict=True):
+                true = sum(low <= own < high for own in records)
+                assert count.records == true if count.is_exact else count.records >= true, (seed, low, high)
         assert all(tally.count(header.base_offset, end, end).is_exact for header in headers if header[0] >= start)
 
 
@@ -74,20 +80,27 @@ def test_headers_are_read_only_as_far_as_they_can_be_trusted():
 
 
 @pytest.mark.parametrize(
-    ("counts", "share_lag", "expected"),
+    ("counts", "expected"),
     [
-        ({}, None, Count(19, False)),
-        ({0: Count(23)}, None, Count(19)),
-        ({0: Count(12)}, None, Count(12, False)),
-        ({4: Count(10)}, None, Count(10)),
-        ({4: Count(10, True, 2)}, None, Count(12, False)),
-        ({4: Count(10)}, 8, Count(7, False)),
-        ({0: Count(23)}, 8, Count(7)),
+        ({}, Count(19, False)),
+        ({0: Count(23)}, Count(19)),
+        ({0: Count(12)}, Count(12, False)),
+        ({4: Count(10)}, Count(10)),
+        ({4: Count(10, True, 2)}, Count(12, False)),
     ],
 )
-def test_unread_records_are_exact_only_if_the_gaps_are_known(counts, share_lag, expected):
-    offsets = Offsets(0, 24, 23, counts=counts)
-    assert unread(4, offsets, partition_lag(4, offsets, share_lag)) == expected
+def test_unread_records_are_exact_only_if_the_gaps_are_known(counts, expected):
+    assert unread(4, Offsets(0, 24, 23, counts=counts)) == expected
+
+
+@pytest.mark.parametrize(
+    ("records", "reported", "expected"),
+    [(20, 8, Count(8)), (10, 20, Count(10)), (10, 8, Count(8, False)), (10, 15, Count(10, False)), (10, 0, Count(0))],
+)
+def test_without_its_state_a_share_groups_lag_is_exact_only_if_no_gap_can_be_finished(records, reported, expected):
+    progress = Progress(4, is_known=False)
+    counted = dict.fromkeys(progress.unfinished, Contents(20, Count(records), Count(records)))
+    assert progress.unread(counted, None, reported) == expected
 
 
 def test_a_lag_that_was_not_counted_is_shown_as_an_upper_bound():

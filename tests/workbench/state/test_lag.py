@@ -3,7 +3,7 @@ import pytest
 from pykbroker.record.builder import SimpleRecord, build_batch
 from pykbroker.record.control import end_transaction_batch
 from pykbroker.workbench.state.lag import MAX_MARKER_BYTES, MAX_SKIPPED_BATCHES, EndSearch, Lag, partition_lag
-from pykbroker.workbench.state.model import Offsets
+from pykbroker.workbench.state.model import Count, Offsets
 
 
 def batch(offset, kind):
@@ -37,11 +37,16 @@ def test_the_search_is_bounded():
     assert records_end("t" * 100 + "A") == 101 - MAX_SKIPPED_BATCHES
 
 
+@pytest.mark.parametrize(("offset", "lag"), [(70, 30), (10, 40), (100, 0), (500, 0), (None, None)])
+def test_partition_lag_counts_the_records_after_the_offset(offset, lag):
+    assert partition_lag(offset, Offsets(60, 101, 100)) == lag
+
+
 @pytest.mark.parametrize(
     ("offset", "share_lag", "lag"),
-    [(70, None, 30), (10, None, 40), (100, None, 0), (500, None, 0), (None, None, None), (70, 6, 5), (70, 1, 0)],
+    [(70, Count(1), 1), (10, Count(91, False), 41), (70, Count(1, True, 2), 3), (100, Count(0, True, 1), 0)],
 )
-def test_partition_lag_counts_the_records_after_the_offset(offset, share_lag, lag):
+def test_the_lag_of_a_share_group_is_its_unfinished_records(offset, share_lag, lag):
     assert partition_lag(offset, Offsets(60, 101, 100), share_lag) == lag
 
 

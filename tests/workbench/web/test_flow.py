@@ -15,13 +15,18 @@ from pykbroker.workbench.web.api.flow.scan import Changes, Trouble, _Scan
 MEMBER = Member("m", "reader", "host", frozenset("t"), frozenset([("t", 0)]))
 
 
+def apply(picture, changes, second):
+    list(picture.take({1: changes}, second))
+    list(picture.update({1: changes}, second))
+
+
 def sample(picture, second, end, offset, *, start=0, runs=True, topic_id="a", markers=0, **more):
     members, subscribed = ([MEMBER], ["t"]) if runs else ([], [])
     offsets = {} if offset is None else {"t": {0: offset}}
     group = Group("g", "classic", "Stable", members, subscribed, offsets)
     led = {0: Offsets(start, end, end - markers, end, size=10 * end)}
     changes = Changes("", False, False, 0, {"t": (topic_id, 1, led, {})}, {"g": group}, [], [], [])
-    list(picture.update({1: [changes._replace(**more)]}, second))
+    apply(picture, [changes._replace(**more)], second)
     return picture.groups["g"]
 
 
@@ -141,9 +146,9 @@ def test_lag_history_keeps_15_minutes_and_resets_with_a_new_topic_id():
 
 def test_group_stays_listed_for_a_minute_without_its_coordinator():
     group = sample(picture := Picture(), 0, 10, 5)
-    list(picture.update({1: []}, 1))
+    apply(picture, [], 1)
     assert (list(picture.groups), group.health, group.lag) == (["g"], "unknown", None)
-    list(picture.update({1: []}, 62))
+    apply(picture, [], 62)
     assert not picture.groups
 
 

@@ -25,6 +25,7 @@ from pykbroker.protocol.messages import streams_group_heartbeat as streams
 from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from pykbroker.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest
 from pykbroker.testing import KafkaBroker
+from pykbroker.workbench.admin import report as kit_report
 from pykbroker.workbench.client import Client, admin, offsets
 from pykbroker.workbench.web.api.groups import changing, detail
 from pykbroker.workbench.web.api.topics import changing as topic_api
@@ -85,6 +86,24 @@ class History:
         for _ in range(records):
             self.end = self.kit.produce(self.name, "v").offset + 1
 
+    def write_transactions(self, transactions):
+        """Takes pairs of a number of records and whether they are committed. Sets the offsets of each kind."""
+        name, self.aborted, self.markers = self.name, set(), set()
+        settings = {"bootstrap.servers": self.kit.bootstrap_servers, "transactional.id": name, "retry.backoff.ms": 10}
+        producer = Producer(settings | {"linger.ms": 0})
+        producer.list_topics(name, 60)
+        producer.init_transactions(60)
+        for records, is_committed in transactions:
+            producer.begin_transaction()
+            for _ in range(records):
+                producer.produce(name, "v")
+            assert producer.flush(60) == 0
+            (producer.commit_transaction if is_committed else producer.abort_transaction)(60)
+            self.aborted |= set() if is_committed else set(range(self.end, self.end + records))
+            self.markers.add(self.end + records)
+            self.end += records + 1
+        self.kit.records(name)  # waits for the markers
+
     def delete_before(self, offset):
         eventually(lambda: admin.delete_records(self.client, {self.key: offset}) == {self.key: offset})
         self.start = offset
@@ -134,14 +153,14 @@ class History:
             offsets.commit(self.client, self.name, {self.key: max(wanted) + 1})
         self.finished |= set(wanted)
 
-    def read(self):
-        """Returns the offsets that a consumer with default settings gets."""
+    def read(self, isolation="read_committed"):
+        """Returns the offsets that a consumer gets. A share group has its own isolation level."""
         if self.kind == "share":
             self.write(1)
             return self._share_fetch(()) - {self.end - 1}
         settings = {"group.id": self.name, "enable.partition.eof": True, "enable.auto.commit": False}
         settings |= {"bootstrap.servers": self.kit.bootstrap_servers, "fetch.wait.max.ms": 5, "log_level": 0}
-        with closing(Consumer(settings)) as consumer:
+        with closing(Consumer(settings | {"isolation.level": isolation})) as consumer:
             consumer.assign([Assigned(self.name, 0)])
             received = set()
             while not (record := consumer.poll(60)).error():
@@ -247,19 +266,55 @@ def test_a_group_reads_what_the_preview_of_a_move_has_shown(kit, history, comman
         assert history.read() == expected
 
 
+@pytest.mark.parametrize("seed", seeds(6))
+def test_lags_and_previews_fit_the_isolation_level(kit, history, command, seed):
+    random, name, front = Random(seed), history.name, ("page", "command")[seed % 2]
+    own_level = (None, "read_uncommitted", "read_committed")[seed % 3]
+    history.write_transactions([(2, True), *((random.randint(1, 3), random.random() < 0.5) for _ in range(3))])
+    written = set(range(history.end)) - history.markers
+    visible = {"read_uncommitted": written, "read_committed": written - history.aborted}
+    history.create_group("share" if own_level else "classic")
+    if own_level == "read_committed":
+        admin.alter_configs(history.client, ConfigResourceType.GROUP, name, {"share.isolation.level": own_level})
+    if own_level:
+        released = random.sample(sorted(visible[own_level]), random.randint(1, 2))
+        # A client acknowledges a marker as a gap, but may stop before it has fetched the last one.
+        history.finish(set(range(history.end - (seed % 5 == 4))) - set(released))
+    else:
+        history.finish(range(random.randint(1, history.end - 2)))
+    lag = {"records": len(visible[own_level or "read_committed"] - history.finished), "is_exact": True, "held_back": 0}
+    by, to = random.choice([-2, -1, 1, 1, 2, None, None, None]), random.choice(["start", "end", "4"])
+    if front == "page":
+        plan = kit._call(changing.plan_shift, name, by) if by else kit._call(changing.plan_offsets, name, to)
+        assert kit._call(detail.group_detail, name).summary.unread._asdict() == lag
+        assert f"group {name}: Empty, {lag['records']} behind" in kit._call(kit_report._about_group, name)
+        if is_moved := bool(plan.offsets):
+            kit._call(changing.set_offsets, name, plan.offsets)
+        [move] = plan.moves
+        shown = [(effect.again, effect.skipped) for effect in (move, move.if_committed or move)]
+    else:
+        assert json.loads(command(f"groups {name} --json")[1])["unread"] == lag
+        is_done, output = command(f"groups reset {name} {f'--shift-by={by}' if by else f'--to={to}'}")
+        assert (is_done, "too high" in output) == (True, False)
+        pattern = r"(\d+) records? would be {}(?: \((\d+) with read_committed)?"
+        matches = [re.search(pattern.format(verb), output) for verb in ("read again", "skipped")]
+        shown = [tuple(int(match[n] or match[1]) if match else 0 for match in matches) for n in (1, 2)]
+        is_moved = "Moved" in output
+    if not is_moved:
+        assert shown == [(0, 0)] * 2
+        return
+    for level, (again, skipped) in zip([own_level] * 2 if own_level else visible, shown, strict=True):
+        received = history.read(level) & written  # a share consumer also acquires markers
+        assert (again, skipped) == (len(received & history.finished), len(visible[level] - history.finished - received))
+        assert by is None or skipped <= max(by, 0)
+
+
 def test_a_share_group_has_finished_the_aborted_records_that_its_leader_has_skipped(kit, history, command):
     name = history.name
     history.write(2)
     history.create_group("share")
     admin.alter_configs(history.client, ConfigResourceType.GROUP, name, {"share.isolation.level": "read_committed"})
-    producer = Producer({"bootstrap.servers": kit.bootstrap_servers, "transactional.id": name, "retry.backoff.ms": 10})
-    producer.list_topics(name, 60)
-    producer.init_transactions(60)
-    producer.begin_transaction()
-    producer.produce(name, "aborted")
-    assert producer.flush(60) == 0
-    producer.abort_transaction(60)
-    kit.records(name)  # waits for the marker
+    history.write_transactions([(1, False)])
     history.write(3)
     history.finish([0, 1, 3, 4, 5])  # in one fetch, so that the stored start offset stays before the aborted record
     assert "1 record would be skipped\n" in command(f"groups reset {name} --shift-by=1 --dry-run")[1]

@@ -4,8 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from pykbroker.workbench.admin.records.group_progress import _between
-from pykbroker.workbench.state.model import Count
+from pykbroker.workbench.admin.groups import describe_group
 from pykbroker.workbench.web.api.groups.changing import (
     delete_topic_offsets,
     matching_groups,
@@ -13,7 +12,9 @@ from pykbroker.workbench.web.api.groups.changing import (
     plan_shift,
     set_offsets,
 )
+from pykbroker.workbench.web.api.groups.listing import groups
 from pykbroker.workbench.web.api.topics.changing import list_matching_topics
+from pykbroker.workbench.web.diagnostics.status import _about_group
 from tests.support.group_clients import member, stopped_group, write_transactions
 from tests.support.waiting import eventually
 
@@ -26,7 +27,7 @@ def api(kafka):
 
 
 def figures(plan):
-    return [move[:-1] for move in plan.moves]
+    return [(*move[:7], move.if_committed) for move in plan.moves]
 
 
 def test_a_shift_counts_records_and_leaves_partitions_without_an_offset(kafka, api):
@@ -35,13 +36,15 @@ def test_a_shift_counts_records_and_leaves_partitions_without_an_offset(kafka, a
     kafka.wait_for_records("t", 3)
     stopped_group(api, "g", 1, topic="t")
     plan = kafka._call(plan_shift, "g", 1)
-    assert figures(plan) == [("t", 0, 1, 5, 0, 1, True)]
+    assert figures(plan) == [("t", 0, 1, 3, 0, 1, True, (0, 0, True))]
+    plan = kafka._call(plan_shift, "g", 2)
+    assert figures(plan) == [("t", 0, 1, 5, 0, 2, True, (0, 1, True))]
     assert "no committed offset in t-1" in plan.warnings[0]
     kafka._call(set_offsets, "g", plan.offsets)
     assert kafka.committed("g", "t") == {0: 5}
-    assert figures(kafka._call(plan_offsets, "g", "start", "t", 0)) == [("t", 0, 5, 0, 2, 0, True)]
-    plan = kafka._call(plan_shift, "g", -3, "t", 0)
-    assert figures(plan) == [("t", 0, 5, 0, 2, 0, True)]
+    assert figures(kafka._call(plan_offsets, "g", "start", "t", 0)) == [("t", 0, 5, 0, 3, 0, True, (2, 0, True))]
+    plan = kafka._call(plan_shift, "g", -4, "t", 0)
+    assert figures(plan) == [("t", 0, 5, 0, 3, 0, True, (2, 0, True))]
     assert "stops at the start" in plan.warnings[0]
     with pytest.raises(LookupError, match="no committed offset to shift"):
         kafka._call(plan_shift, "g", 1, "t", 1)
@@ -54,6 +57,10 @@ def test_only_the_offsets_of_an_unsubscribed_topic_are_deleted(kafka, api):
     with member(api, "g", "new", group_protocol="consumer"):
         eventually(lambda: kafka._call(matching_groups, "?") == [("g", 1, None)])
         assert kafka._call(matching_groups, "?", "share") == []
+        [summary] = kafka._call(groups).groups
+        assert (list(summary.topics), summary.former_topics) == (["new"], ["old"])
+        group = eventually(lambda: kafka._call(describe_group, "g"), lambda group: group.members[0].partitions)
+        assert list(_about_group(group, {}))[-3:-1] == ["1 partition of new", "offsets for old"]
         kafka._call(delete_topic_offsets, "g", "old")
         for topic, problem in ("old", "no offsets for old"), ("new", "subscribes to new"):
             with pytest.raises(LookupError, match=problem):
@@ -69,9 +76,3 @@ def test_a_glob_leaves_out_internal_topics_and_warns_of_side_effects(kafka, api)
     assert "compacted is compacted" in compacted.warnings[0]
     assert "open has an open transaction" in unfinished.warnings[0]
     assert plain[:3] == ("plain", (0, True, 0), [])
-
-
-def test_a_reset_from_inside_a_compacted_batch_gives_an_upper_bound():
-    assert _between(Count(11, False), Count(0), 98) == Count(11, False)
-    assert _between(Count(11), Count(4, False), 98) == Count(11, False)
-    assert _between(Count(11), Count(4), 98) == Count(7)

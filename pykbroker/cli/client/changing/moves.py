@@ -10,25 +10,31 @@ from pykbroker.cli.client.group_progress import why_unknown
 from pykbroker.cli.client.screen import Failure, as_cell, figure
 from pykbroker.ids import TopicPartition
 from pykbroker.text import words
-from pykbroker.workbench.client.offsets import END, START, list_offsets
-from pykbroker.workbench.state.model import Count
-from pykbroker.workbench.state.progress import Effect, Progress, finished_warnings
+from pykbroker.workbench.client.offsets import END, list_offsets
+from pykbroker.workbench.state.model import Count, Group
+from pykbroker.workbench.state.progress import Change, Effect, Preview, Progress, finished_warnings
 from pykbroker.workbench.state.shift import reset_warnings, shift_warnings
 
 
 class Move(NamedTuple):
-    """A planned change of an offset. `effect` is None if the records are not counted."""
+    """A planned change of an offset. `preview` is None if the records are not counted."""
 
     partition: TopicPartition
     old: int | None
     new: int
-    effect: Effect | None
+    preview: Preview | None
+
+    @property
+    def is_exact(self) -> bool:
+        return all(effect.is_exact for effect in self.preview or () if effect)
 
     def report(self, *, is_shift: bool) -> dict[str, Any]:
         """Returns the move as --json prints it. A shift's `records` are skipped, or read again if negative."""
         report = self.partition._asdict() | {"from": self.old, "to": self.new}
-        if is_shift and self.effect and self.old is not None:
-            report["records"] = -self.effect.again if self.new < self.old else self.effect.skipped
+        if is_shift and self.preview and self.old is not None:
+            for field, effect in zip(("records", "committed_records"), self.preview, strict=True):
+                if effect:
+                    report[field] = -effect.again if self.new < self.old else effect.skipped
         return report
 
     def row(self) -> list[str]:
@@ -36,14 +42,23 @@ class Move(NamedTuple):
         return [f"{partition.topic} {partition.partition}", f"{figure(old)} → {figure(new)}", self._outcome()]
 
     def _outcome(self) -> str:
-        _, old, new, effect = self
+        _, old, new, preview = self
         if old is None:
             return "had no offset"
-        if effect is None:
+        if preview is None:
             return "the number of records is unknown"
-        counts = ("skipped", effect.skipped, new > old), ("read again", effect.again, new < old or effect.again)
-        parts = (f"{as_cell(Count(n, effect.is_exact))} would be {verb}" for verb, n, is_shown in counts if is_shown)
+        (again, skipped), committed = _counts(preview.effect), _counts(preview.if_committed or preview.effect)
+        counts = [("skipped", skipped, committed[1])] * (new > old)
+        counts += [("read again", again, committed[0])] * (new < old or again.records > 0)
+        parts = (
+            f"{count} would be {verb}" + (f" ({other.figure} with read_committed)" if other != count else "")
+            for verb, count, other in counts
+        )
         return ", and ".join(parts) or "stays"
+
+
+def _counts(effect: Effect) -> tuple[Count, Count]:
+    return as_cell(Count(effect.again, effect.is_exact)), as_cell(Count(effect.skipped, effect.is_exact))
 
 
 class Plan(NamedTuple):
@@ -54,51 +69,37 @@ class Plan(NamedTuple):
     warnings: list[str]
 
 
-def plan_reset(kafka: Kafka, options: Namespace, group: str, progress: dict[TopicPartition, Progress]) -> Plan:
+def plan_reset(kafka: Kafka, options: Namespace, group: Group, progress: dict[TopicPartition, Progress]) -> Plan:
     ends = list_offsets(kafka, progress, END)
     targets = topic_facts.offsets_at(kafka, options.to, ends)
     plan = Plan([], targets, reset_warnings(options.to, targets, ends))
-    olds = {key: old for key, (old, _, is_known) in progress.items() if old is not None and is_known}
-    spans = {key: (key, old, targets[key]) for key, old in olds.items() if not options.json}
-    counts = topic_facts.counts_between(kafka, [(key, old, new) for key, old, new in spans.values() if old != new])
+    known = {key: own for key, own in progress.items() if own.offset is not None and own.is_known}
+    changes = {} if options.json else {key: own.changed_by(targets[key]) for key, own in known.items()}
+    counted = topic_facts.count_ranges(kafka, {key: change.ranges for key, change in changes.items()})
     for key, new in targets.items():
-        effect = None
-        if key in spans:
-            records, is_exact, _ = counts.get(spans[key], Count())
-            effect = Effect(records, 0, is_exact) if new < olds[key] else Effect(0, records, is_exact)
-        plan.moves.append(Move(key, progress[key].offset, new, effect))
+        preview = changes[key].preview(counted[key], group.isolation) if key in changes else None
+        plan.moves.append(Move(key, progress[key].offset, new, preview))
     if not all(own.is_known for own in progress.values()):
-        plan.warnings.append(f"{why_unknown(group)}. It will read all records from the new offsets on.")
-    return _with_finished(kafka, plan, progress)
+        plan.warnings.append(f"{why_unknown(group.name)}. It will read all records from the new offsets on.")
+    plan.warnings.extend(finished_warnings((new, progress[key]) for key, new in targets.items()))
+    return plan
 
 
-def plan_shift(kafka: Kafka, options: Namespace, group: str, progress: dict[TopicPartition, Progress]) -> Plan:
+def plan_shift(kafka: Kafka, options: Namespace, group: Group, progress: dict[TopicPartition, Progress]) -> Plan:
     if not all(own.is_known for own in progress.values()):
-        raise Failure(f"{why_unknown(group)}, so a shift has no starting point. Use --to. Nothing was changed.")
+        raise Failure(f"{why_unknown(group.name)}, so a shift has no starting point. Use --to. Nothing was changed.")
     olds = {key: own.offset for key, own in progress.items() if own.offset is not None}
-    results = shifted(kafka, olds, options.shift_by)
+    results = shifted(kafka, olds, options.shift_by, group.isolation)
     try:
-        plan = Plan([], {}, shift_warnings(options.shift_by, results, [key for key in progress if key not in olds]))
+        warnings = shift_warnings(options.shift_by, results, [key for key in progress if key not in olds])
     except LookupError as error:
         raise Failure(f"{words.ended(error)} Set one with --to. Nothing was changed.") from None
-    for key, (new, records, _) in results.items():
-        plan.moves.append(Move(key, olds[key], new, Effect(max(-records, 0), max(records, 0), True)))
-        # A commit also replaces the offset's metadata, so a shift leaves out the partitions that it does not move.
-        if new != olds[key]:
-            plan.targets[key] = new
-    return _with_finished(kafka, plan, progress)
-
-
-def _with_finished(kafka: Kafka, plan: Plan, progress: dict[TopicPartition, Progress]) -> Plan:
-    """Corrects a plan for the records that a share group has finished out of order."""
-    if not (keys := [key for key in plan.targets if progress[key].finished]):
-        return plan
-    starts = list_offsets(kafka, keys, START)
-    ranges = {key: progress[key].finished_around(plan.targets[key], starts[key]) for key in keys}
-    counts = topic_facts.counts_between(kafka, [(key, *part) for key, own in ranges.items() for part in own])
-    for index, (key, old, new, effect) in enumerate(plan.moves):
-        if effect and key in ranges:
-            finished = {(start, end): counts[key, start, end] for start, end in ranges[key]}
-            plan.moves[index] = Move(key, old, new, effect.with_finished(new, finished))
-    plan.warnings.extend(finished_warnings((plan.targets[key], own) for key, own in ranges.items()))
-    return plan
+    # A commit also replaces the offset's metadata, so a shift leaves out the partitions that it does not move.
+    targets = {key: result.offset for key, result in results.items() if result.offset != olds[key]}
+    changes = {key: progress[key].changed_by(targets[key]) if key in targets else Change([], []) for key in results}
+    counted = topic_facts.count_ranges(kafka, {key: change.ranges for key, change in changes.items()})
+    moves = [
+        Move(key, olds[key], new, changes[key].preview(counted[key], group.isolation, records))
+        for key, (new, records, _) in results.items()
+    ]
+    return Plan(moves, targets, warnings + finished_warnings((new, progress[key]) for key, new in targets.items()))

@@ -17,7 +17,7 @@ from pykbroker.protocol.messages import offset_delete
 from pykbroker.text import words
 from pykbroker.workbench.client import Client, ClientError
 from pykbroker.workbench.client.offsets import END, START, Offsets, by_topic, entries_of, list_offsets
-from pykbroker.workbench.state.model import Group
+from pykbroker.workbench.state.model import READ_UNCOMMITTED, Group
 from pykbroker.workbench.state.previews import MoveBasis
 from pykbroker.workbench.state.progress import Progress
 from pykbroker.workbench.state.shift import Shift, Shifted, overwrite_problem
@@ -35,14 +35,15 @@ def move_bases(kafka: Kafka, progress: dict[TopicPartition, Progress]) -> dict[T
     }
 
 
-def shifted(kafka: Kafka, committed: Offsets, count: int) -> dict[TopicPartition, Shifted]:
-    """Returns the offsets that are `count` records from the committed ones."""
+def shifted(kafka: Kafka, committed: Offsets, count: int, isolation: str | None) -> dict[TopicPartition, Shifted]:
+    """Returns the offsets that are `count` records from the committed ones. `isolation` is Group.isolation."""
+    isolation = isolation or READ_UNCOMMITTED
     starts = list_offsets(kafka, committed, START)
-    stable, ends = list_offsets(kafka, committed, END, "read_committed"), list_offsets(kafka, committed, END)
+    stable, ends = list_offsets(kafka, committed, END, isolation), list_offsets(kafka, committed, END)
     shifts = {key: Shift(offset, count, starts[key], stable[key], ends[key]) for key, offset in committed.items()}
     while windows := {key: shift.window for key, shift in shifts.items() if shift.window}:
         try:
-            offsets = _record_offsets(kafka, windows)
+            offsets = _record_offsets(kafka, windows, isolation)
         except ClientError as error:
             advice = "`--to OFFSET` moves an offset without reading records. Nothing was changed."
             raise Failure(f"the records to pass cannot be counted: {describe(error)}. {advice}") from None
@@ -51,13 +52,15 @@ def shifted(kafka: Kafka, committed: Offsets, count: int) -> dict[TopicPartition
     return {key: shift.finish() for key, shift in shifts.items()}
 
 
-def _record_offsets(kafka: Kafka, windows: dict[TopicPartition, range]) -> dict[TopicPartition, list[int]]:
+def _record_offsets(
+    kafka: Kafka, windows: dict[TopicPartition, range], isolation: str
+) -> dict[TopicPartition, list[int]]:
     from pykbroker.cli.client.reader import Reader
 
     offsets = defaultdict(list)
     with kafka.clone() as client:
         client.client_id += "-shift"  # so that the broker's diagnostics do not take these fetches for a consumer's
-        with closing(Reader(client, {key: window.stop for key, window in windows.items()}, "read_committed")) as reader:
+        with closing(Reader(client, {key: window.stop for key, window in windows.items()}, isolation)) as reader:
             reader.assign({key: window.start for key, window in windows.items()})
             while not reader.is_done:
                 for record in reader.poll():

@@ -257,6 +257,8 @@ def _about_group(group: Group, topics: Mapping[str, Topic]) -> Iterator[str]:
         yield "rebalancing"
     if read:
         yield f"{words.count(len(read), 'partition')} of {words.names(topic for topic, _ in read)}"
+    if others := group.offsets.keys() - {topic for topic, _ in read}:  # the lag includes them
+        yield f"offsets for {words.names(sorted(others))}"
     if not group.offsets:
         yield "no committed offsets"
     if group.topics:

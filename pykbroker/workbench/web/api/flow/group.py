@@ -55,6 +55,7 @@ class PartitionHistory:
     moved_after: float
     offset: int | None = None
     lag: int | None = None
+    share_lag: model.Count | None = None
     is_past_end: bool = False
     lags: Series = field(default_factory=lambda: Series(HISTORY))
     read: Series = field(default_factory=lambda: Series(2 * _MAX_COMMIT_PAUSE))  # a running total of records
@@ -68,22 +69,22 @@ class PartitionHistory:
         if self.counted is not None and self.counted[:2] == (self.offset, offsets):
             offset, sampled, count = self.counted
             offsets = sampled._replace(counts={max(offset, sampled.start): count})
-        return unread(self.offset, offsets, self.lag)
+        return unread(self.offset, offsets, self.share_lag)
 
     @property
     def needs_count(self) -> bool:
         """Whether only the partition's leader can tell how many records are unread, and has not been asked yet."""
         offset, offsets = self.offset, self.partition.offsets
-        if not self.lag or offset is None or offsets is None or offsets.count_from(offset).is_exact:
+        if not self.lag or self.share_lag or offset is None or offsets is None or offsets.count_from(offset).is_exact:
             return False
         return self.counted is None or self.counted[:2] != (offset, offsets)
 
-    def move(self, offset: int | None, share_lag: int | None, last_sample: float) -> int:
+    def move(self, offset: int | None, share_lag: model.Count | None, last_sample: float) -> int:
         """Updates the offset and the lag. Returns the number of offsets read since the last update."""
         before, self.offset, offsets = self.offset, offset, self.partition.offsets
         if offset != before:
             self.moved_after = last_sample
-        self.lag, self.is_past_end = partition_lag(offset, offsets, share_lag), False
+        self.lag, self.share_lag, self.is_past_end = partition_lag(offset, offsets, share_lag), share_lag, False
         if offset is None or offsets is None:
             return 0
         # An offset counts as past the end only if it has not changed since the last sample. A new commit may simply be
@@ -107,12 +108,13 @@ class PartitionHistory:
 
 class Group:
     """A sampled group. `rates`: estimated records per second by topic. `growth`: change of the lag per second.
-    `rules`: the rules that have open warnings about it.
+    `rules`: the rules that have open warnings about it. `share_lags` replace those of `state` if they were counted.
     """
 
     def __init__(self, name: str, state: model.Group, now: float) -> None:
         self.name = name
         self.state = state
+        self.share_lags: model.ShareLags = {}
         self.coordinator: int | None = None
         self.positions: dict[tuple[str, int], PartitionHistory] = {}
         self.rates: dict[str, float] = {}
@@ -148,7 +150,7 @@ class Group:
         names = [name for name in state.topics if name in topics]
         rates = dict.fromkeys(names, 0.0)
         for name in names:
-            offsets, lags = state.offsets.get(name, {}), state.share_lags.get(name, {})
+            offsets, lags = state.offsets.get(name, {}), (self.share_lags or state.share_lags).get(name, {})
             for number, partition in enumerate(topics[name].partitions):
                 position = self.positions.get((name, number))
                 if position is None or position.partition is not partition:

@@ -99,17 +99,23 @@ class Picture:
         self._members: dict[tuple[str, str], float] = {}  # when each (client id, topic) was last seen in a group
         self._next_record = 0.0
 
-    def update(self, answers: dict[int, list[Changes]], now: float) -> Steps:
-        """Applies a new sample. `answers` has each broker's changes, and is empty for a broker that is not serving."""
+    def take(self, answers: dict[int, list[Changes]], now: float) -> Steps:
+        """Applies the topics and the groups' states of a new sample. The caller must then pass it to update().
+
+        `answers` has each broker's changes, and is empty for a broker that is not serving.
+        """
         self._samples.append(now)
         while len(self._samples) > 2 and self._samples[1] <= now - _RATE_OVER:
             self._samples.popleft()
         for broker, parts in answers.items():
             yield from self._take(broker, parts)
-        parts = [part for some in answers.values() for part in some]
-        self.troubles = [trouble for part in parts for trouble in part.troubles]
         yield from self._update_topics(now)
         yield from self._place_groups({broker for broker, some in answers.items() if some}, now)
+
+    def update(self, answers: dict[int, list[Changes]], now: float) -> Steps:
+        """Computes the lags and the rates from the sample that take() has applied."""
+        parts = [part for some in answers.values() for part in some]
+        self.troubles = [trouble for part in parts for trouble in part.troubles]
         yield from self._update_groups(now)
         yield from self._written.update((entry for part in parts for entry in part.written), self._samples)
         yield from self._fetched.update((entry for part in parts for entry in part.fetched), self._samples)

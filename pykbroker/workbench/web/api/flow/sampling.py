@@ -7,6 +7,7 @@ import trio
 
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.local_broker import BrokerUnavailable
+from pykbroker.workbench.admin.records.group_progress import with_unread
 from pykbroker.workbench.admin.topics import CountFrom, count_records
 from pykbroker.workbench.web.api.flow.group import HISTORY, Health, PartitionHistory
 from pykbroker.workbench.web.api.flow.picture import Picture
@@ -79,10 +80,20 @@ class Flow:
         async with trio.open_nursery() as nursery:
             for number, parts in answers.items():
                 nursery.start_soon(self._ask, number, parts)
-        cost = await run(self._picture.update(answers, now))
+        cost = await run(self._picture.take(answers, now))
+        await self._count_share_lags()
+        cost += await run(self._picture.update(answers, now))
         cost += await self._count_unread()
         self._has_answers = any(answers.values())
         return cost + max((parts[0].cost for parts in answers.values() if parts), default=0.0)
+
+    async def _count_share_lags(self) -> None:
+        groups = [group for group in self._picture.groups.values() if group.share_lags or group.state.share_lags]
+        for group in groups:
+            group.share_lags = {}
+        with trio.move_on_after(_TIMEOUT):  # without a response, the lags stay upper bounds
+            for group in groups:
+                group.share_lags = (await with_unread(self._cluster, group.state)).share_lags
 
     async def _count_unread(self) -> float:
         """Asks the leaders for the groups' unread records in partitions with gaps. Returns the CPU seconds."""

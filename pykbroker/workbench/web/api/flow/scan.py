@@ -142,7 +142,7 @@ class _Scan:
         cost = sum([await run(steps) for steps in scans])
         with trio.move_on_after(_SHARE_TIMEOUT):
             for name, state in shares.items():
-                shares[name] = await with_share_offsets(self._client, state)
+                shares[name] = await with_share_offsets(self._broker, self._client, state)
                 cost += _SHARE_COST * len(shares[name].offsets)
         for name, state in shares.items():
             self._groups.put(name, state)

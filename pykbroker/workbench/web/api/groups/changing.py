@@ -19,20 +19,14 @@ from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.local_broker import LocalBroker
 from pykbroker.workbench.admin.operation import broker_call
 from pykbroker.workbench.admin.recent_clients import assigned_partitions
-from pykbroker.workbench.admin.records.group_progress import count_spans, progress_of
+from pykbroker.workbench.admin.records.group_progress import count_ranges, progress_of
 from pykbroker.workbench.admin.records.reader import PartitionReader
 from pykbroker.workbench.admin.records.scanner import Scanner
 from pykbroker.workbench.serde import position as moments
+from pykbroker.workbench.state.model import READ_COMMITTED
 from pykbroker.workbench.state.previews import MoveBasis, outdated_move
-from pykbroker.workbench.state.progress import Effect, Progress, finished_warnings
-from pykbroker.workbench.state.shift import (
-    MAX_COUNTED,
-    Shift,
-    Shifted,
-    overwrite_problem,
-    reset_warnings,
-    shift_warnings,
-)
+from pykbroker.workbench.state.progress import Change, Effect, Progress, finished_warnings
+from pykbroker.workbench.state.shift import Shift, Shifted, overwrite_problem, reset_warnings, shift_warnings
 from pykbroker.workbench.web.api.endpoint import endpoint
 from pykbroker.workbench.web.api.flow.group import Group
 from pykbroker.workbench.web.api.flow.sampling import Flow
@@ -48,6 +42,8 @@ _MAX_PARTITIONS = 2000
 class OffsetMove(NamedTuple):
     """A planned offset change. `again` and `skipped` count the records that would be reread or skipped.
     A partition without a committed offset counts from its start. Unless `is_exact`, they are upper bounds.
+    They include aborted records, except in a share group with read_committed. For other types of group,
+    `if_committed` has the numbers for a consumer with read_committed, if they differ.
     """
 
     topic: str
@@ -58,6 +54,7 @@ class OffsetMove(NamedTuple):
     skipped: int
     is_exact: bool
     basis: MoveBasis
+    if_committed: Effect | None = None
 
 
 class OffsetPlan(NamedTuple):
@@ -69,16 +66,19 @@ class OffsetPlan(NamedTuple):
 
 
 @broker_call
-async def shifted_offset(local: LocalBroker, topic: str, number: int, committed: int, count: int) -> Shifted:
+async def shifted_offset(
+    local: LocalBroker, topic: str, number: int, committed: int, count: int, skips_aborted: bool
+) -> Shifted:
     """Returns the offset that is `count` records from `committed`, in a partition that this broker leads."""
     partition = local.broker.replicas.partition(TopicPartition(topic, number))
     partition.check_leader()
     log = partition.log
-    shift = Shift(committed, count, log.log_start_offset, log.last_stable_offset, log.high_watermark)
+    stable = log.last_stable_offset if skips_aborted else log.high_watermark
+    shift = Shift(committed, count, log.log_start_offset, stable, log.high_watermark)
     while window := shift.window:
         reader, offsets = PartitionReader(log, Scanner(window.start, window.stop)), []
         while not reader.scanner.is_done:
-            offsets += [offset for offset, *_ in await reader.read_all(skips_aborted=True)]
+            offsets += [offset for offset, *_ in await reader.read_all(skips_aborted=skips_aborted)]
             await give_way()
         shift.take(offsets)
     return shift.finish()
@@ -198,7 +198,6 @@ class _Standing(NamedTuple):
     """Where a group is in one partition."""
 
     leader: int
-    stable: int
     basis: MoveBasis
     progress: Progress
 
@@ -217,7 +216,7 @@ async def _standings(cluster: Cluster, group: Group, partitions: Partitions) -> 
             )
         assert leader is not None
         basis = MoveBasis(topic_id, last.start, last.end, own.offset, own.finished_offsets)
-        standings[TopicPartition(*key)] = _Standing(leader, last.end - last.readable.held_back, basis, own)
+        standings[TopicPartition(*key)] = _Standing(leader, basis, own)
     return standings
 
 
@@ -239,21 +238,23 @@ async def _targets(
     return targets
 
 
-async def _add_finished(cluster: Cluster, plan: OffsetPlan, standings: dict[TopicPartition, _Standing]) -> None:
-    """Corrects a plan for the records that a share group has finished out of order."""
-    ranges = {
-        index: standings[TopicPartition(*move[:2])].progress.finished_around(move.new, move.basis.start)
-        for index, move in enumerate(plan.moves)
-        if move.partition in plan.offsets.get(move.topic, ())
-    }
-    spans = [(*plan.moves[index][:2], *part) for index, own in ranges.items() for part in own]
-    counts = await count_spans(cluster, spans)
-    for index, own in ranges.items():
-        move = plan.moves[index]
-        finished = {(start, end): counts[move.topic, move.partition, start, end] for start, end in own}
-        effect = Effect(move.again, move.skipped, move.is_exact).with_finished(move.new, finished)
-        plan.moves[index] = move._replace(**effect._asdict())
-    plan.warnings.extend(finished_warnings((plan.moves[index].new, own) for index, own in ranges.items()))
+async def _add_moves(
+    cluster: Cluster,
+    plan: OffsetPlan,
+    group: Group,
+    standings: dict[TopicPartition, _Standing],
+    moves: Mapping[TopicPartition, tuple[int, int]],
+) -> None:
+    """Adds the moves to a plan that has its `offsets`. `moves` has each new offset with Shifted.records, or 0."""
+    changed = {key: standings[key].progress for key in moves if key.partition in plan.offsets.get(key.topic, ())}
+    changes = dict.fromkeys(moves, Change([], []))
+    changes |= {key: own.changed_by(moves[key][0]) for key, own in changed.items()}
+    counted = await count_ranges(cluster, {key: change.ranges for key, change in changes.items()})
+    for key, (new, shifted) in moves.items():
+        (again, skipped, is_exact), if_committed = changes[key].preview(counted[key], group.state.isolation, shifted)
+        basis = standings[key].basis
+        plan.moves.append(OffsetMove(*key, basis.offset, new, again, skipped, is_exact, basis, if_committed))
+    plan.warnings.extend(finished_warnings((moves[key][0], own) for key, own in changed.items()))
 
 
 async def _require_no_assigned(cluster: Cluster, name: str, partitions: list[TopicPartition] | None = None) -> None:
@@ -282,17 +283,10 @@ async def plan_offsets(
     group = await find(cluster, name, fresh=True)
     standings = await _standings(cluster, group, await _chosen(cluster, group, topic, partition))
     targets = await _targets(cluster, standings, position)
-    bases = {key: standing.basis for key, standing in standings.items()}
-    begins = {key: min(max(basis.offset or 0, basis.start), basis.end) for key, basis in bases.items()}
-    spans = {key: (*key, min(begins[key], new), max(begins[key], new)) for key, new in targets.items()}
-    counts = await count_spans(cluster, list(spans.values()))
     for key, new in targets.items():
-        records, is_exact, _ = counts[spans[key]]
-        again, skipped = (records, 0) if new < begins[key] else (0, records)
-        plan.moves.append(OffsetMove(*key, bases[key].offset, new, again, skipped, is_exact, bases[key]))
         plan.offsets.setdefault(key.topic, {})[key.partition] = new
-    plan.warnings.extend(reset_warnings(position, targets, {key: basis.end for key, basis in bases.items()}))
-    await _add_finished(cluster, plan, standings)
+    plan.warnings.extend(reset_warnings(position, targets, {key: own.basis.end for key, own in standings.items()}))
+    await _add_moves(cluster, plan, group, standings, {key: (new, 0) for key, new in targets.items()})
     return plan
 
 
@@ -300,24 +294,24 @@ async def plan_offsets(
 async def plan_shift(cluster: Cluster, name: str, by: int, topic: str = "", partition: int | None = None) -> OffsetPlan:
     """Previews a shift of a group's offsets by `by` records: forward, or back if it is negative.
 
-    Transaction markers, aborted records and the gaps of compaction do not count. Partitions without an offset stay.
+    Transaction markers and the gaps of compaction do not count. Aborted records do, except in a share group with
+    read_committed. Partitions without an offset stay.
     """
     if not by:
         raise ValueError("`by` must not be 0: give 1 to skip a record, or -1 to read one again.")
     group, plan = await find(cluster, name, fresh=True), OffsetPlan([], {}, [])
     results, without_offset = {}, []
     standings = await _standings(cluster, group, await _chosen(cluster, group, topic, partition))
-    for key, (leader, stable, basis, _) in standings.items():
+    skips_aborted = group.state.isolation == READ_COMMITTED
+    for key, (leader, basis, _) in standings.items():
         if (old := basis.offset) is None:
             without_offset.append(key)
             continue
-        new, records, _ = results[key] = await cluster.brokers.call(leader, shifted_offset, *key, old, by)
-        is_exact = not records or (abs(by) <= MAX_COUNTED and min(max(old, new), basis.end) <= stable)
-        plan.moves.append(OffsetMove(*key, old, new, max(-records, 0), max(records, 0), is_exact, basis))
+        new, _, _ = results[key] = await cluster.brokers.call(leader, shifted_offset, *key, old, by, skips_aborted)
         if new != old:
             plan.offsets.setdefault(key.topic, {})[key.partition] = new
     plan.warnings.extend(shift_warnings(by, results, without_offset))
-    await _add_finished(cluster, plan, standings)
+    await _add_moves(cluster, plan, group, standings, {key: (own.offset, own.records) for key, own in results.items()})
     return plan
 
 

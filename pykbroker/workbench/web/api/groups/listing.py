@@ -19,6 +19,7 @@ class GroupSummary(NamedTuple):
 
     `idle_members` have no partition.
     `topics`: an estimate of the records read per second, for at most 20 of `topic_count` topics.
+    `former_topics`: at most 20 topics that no member subscribes to any more. Their offsets still count in `lag`.
     `lag`: the offsets that the group still has to read, or null if that is unknown. `growth`: its change per second.
     `unread`: the records among those offsets.
     `unknown_partitions`: partitions that `lag` leaves out, because they have no leader, or records but no offset.
@@ -40,6 +41,7 @@ class GroupSummary(NamedTuple):
     is_troubled: bool
     unknown_partitions: int
     unread: Count | None
+    former_topics: list[str]
 
 
 class GroupList(NamedTuple):
@@ -49,8 +51,9 @@ class GroupList(NamedTuple):
 
 def summary_of(group: Group, only: Container[str] | None = None) -> GroupSummary:
     state, rates = group.state, dict.fromkeys(group.missing, 0.0) | group.rates
-    if state.subscribed:  # leftover offsets do not mean that the members still read a topic
-        rates = {name: rate for name, rate in rates.items() if name in state.subscribed}
+    former = sorted(rates.keys() - state.subscribed) if state.subscribed else []
+    for name in former:
+        del rates[name]
     topics = dict(islice((row for row in rates.items() if only is None or row[0] in only), _MAX_TOPICS))
     is_assigned = state.state == "Stable" and state.protocol == "consumer"
     idle = (
@@ -58,7 +61,7 @@ def summary_of(group: Group, only: Container[str] | None = None) -> GroupSummary
     )
     figures = len(state.members), idle, topics, len(rates), sum(rates.values()), group.lag, group.growth
     problems = group.health, group.rules, group.is_troubled, group.unknown_partitions
-    return GroupSummary(group.name, state.type, state.state, *figures, *problems, group.unread)
+    return GroupSummary(group.name, state.type, state.state, *figures, *problems, group.unread, former[:_MAX_TOPICS])
 
 
 @endpoint("GET", "/api/groups")

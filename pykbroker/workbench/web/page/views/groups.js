@@ -36,9 +36,15 @@ function lag({ unread, unknown_partitions: unknown }) {
   return unread.is_exact ? `at least ${counted(unread)}` : `${counted(unread)}, unknown in ${count(unknown, "partition")}`;
 }
 
-export function topicsOf({ topics, topic_count: all }) {
-  return [commas(Object.keys(topics).slice(0, 3).map(topicLink)), all > 3 && ` and ${number(all - 3)} more`];
+export function topicsOf(group) {
+  const former = group.former_topics.length > 0 && [", ", formerTopics(group)];
+  return [links(Object.keys(group.topics), group.topic_count), former];
 }
+
+// A group's lag includes the topics that its members no longer read.
+export const formerTopics = ({ former_topics: names }) => ["formerly ", links(names, names.length)];
+
+const links = (names, all) => [commas(names.slice(0, 3).map(topicLink)), all > 3 && ` and ${number(all - 3)} more`];
 
 export default function (view) {
   view.every(1, async () => {

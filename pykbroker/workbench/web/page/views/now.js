@@ -5,6 +5,7 @@ import { count, counted, estimatedRate, heldBack, rate, topicCount } from "../li
 import { clientLink, empty, groupLink, topicLink } from "../lib/parts.js";
 import { getProblems, sentences } from "../lib/sentences.js";
 import { isFailing, members, progress, ruleWords, status } from "./group/words.js";
+import { formerTopics } from "./groups.js";
 import { arrange, linksOf, paths } from "./now_drawing.js";
 
 const MAX_SENTENCES = 6;
@@ -122,6 +123,7 @@ function groupCard(group) {
   return card(`groups ${group.name}`, group.is_troubled,
     row(groupLink(group.name), status(group)),
     row(dim(kind, members(group)), group.rate > 0 && dim(estimatedRate(group.rate))),
+    group.former_topics.length > 0 && row(dim(formerTopics(group))),
     spoken("reads", group.topics, estimatedRate));
 }
 

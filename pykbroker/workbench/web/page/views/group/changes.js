@@ -15,8 +15,8 @@ const COLUMNS = [
   ["Partition", (move) => `${move.topic}-${move.partition}`],
   ["Current offset", (move) => number(move.old), "n"],
   ["New offset", (move) => number(move.new), "n"],
-  ["Read again", (move) => counted(records([move], "again")), "n"],
-  ["Skipped", (move) => counted(records([move], "skipped")), "n"],
+  ["Read again", (move) => cell(move, "again"), "n"],
+  ["Skipped", (move) => cell(move, "skipped"), "n"],
 ];
 
 export function resetOffsets(view, { summary }) {
@@ -95,12 +95,27 @@ const records = (moves, kind) => ({
   is_exact: moves.every((move) => move.is_exact || !move[kind]),
 });
 
-function effect(moves) {
+const ifCommitted = (move) => ({ ...move, ...move.if_committed });
+
+function cell(move, kind) {
+  const [all, committed] = [move, ifCommitted(move)].map((own) => counted(records([own], kind)));
+  return all === committed ? all : `${all} (${committed} with read_committed)`;
+}
+
+function deeds(moves) {
   const [again, skipped] = ["again", "skipped"].map((kind) => records(moves, kind));
-  const deeds = [again.records && `read ${recordCount(again)} again`, skipped.records && `skip ${recordCount(skipped)}`];
+  return [again.records && `read ${recordCount(again)} again`, skipped.records && `skip ${recordCount(skipped)}`]
+    .filter(Boolean).join(" and ");
+}
+
+function effect(moves) {
+  if (moves.some((move) => move.if_committed)) {
+    return `The group will ${deeds(moves)}. If its consumers have isolation.level=read_committed, it will ` +
+      `${deeds(moves.map(ifCommitted)) || "read the same records as before"}.`;
+  }
   const otherwise = moves.some((move) => move.old == null) ? "skip nothing"
     : `continue from ${moves.some((move) => move.old !== move.new) ? "the new" : "its current"} offsets`;
-  return `The group will ${deeds.filter(Boolean).join(" and ") || otherwise}.`;
+  return `The group will ${deeds(moves) || otherwise}.`;
 }
 
 export function deleteOffsets(view, { summary: { name, topics }, partitions }) {

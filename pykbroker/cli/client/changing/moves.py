@@ -32,9 +32,10 @@ class Move(NamedTuple):
         """Returns the move as --json prints it. A shift's `records` are skipped, or read again if negative."""
         report = self.partition._asdict() | {"from": self.old, "to": self.new}
         if is_shift and self.preview and self.old is not None:
-            for field, effect in zip(("records", "committed_records"), self.preview, strict=True):
-                if effect:
-                    report[field] = -effect.again if self.new < self.old else effect.skipped
+            (effect, other), is_back = self.preview, self.new < self.old
+            report["records"] = -effect.again if is_back else effect.skipped
+            if other:
+                report["committed_records"] = -other.again if is_back else other.skipped
         return report
 
     def row(self) -> list[str]:

@@ -5,14 +5,9 @@ from types import SimpleNamespace
 import pytest
 
 from pykbroker.workbench.admin.groups import describe_group
-from pykbroker.workbench.web.api.groups.changing import (
-    delete_topic_offsets,
-    matching_groups,
-    plan_offsets,
-    plan_shift,
-    set_offsets,
-)
+from pykbroker.workbench.web.api.groups.changing import delete_topic_offsets, plan_offsets, plan_shift, set_offsets
 from pykbroker.workbench.web.api.groups.listing import groups
+from pykbroker.workbench.web.api.groups.matching import matching_groups
 from pykbroker.workbench.web.api.topics.changing import list_matching_topics
 from pykbroker.workbench.web.diagnostics.status import _about_group
 from tests.support.group_clients import member, stopped_group, write_transactions
@@ -55,7 +50,7 @@ def test_only_the_offsets_of_an_unsubscribed_topic_are_deleted(kafka, api):
         kafka.create_topic(topic)
         stopped_group(api, "g", 0, topic=topic)
     with member(api, "g", "new", group_protocol="consumer"):
-        eventually(lambda: kafka._call(matching_groups, "?") == [("g", 1, None)])
+        eventually(lambda: [row[:3] for row in kafka._call(matching_groups, "?")] == [("g", 1, None)])
         assert kafka._call(matching_groups, "?", "share") == []
         [summary] = kafka._call(groups).groups
         assert (list(summary.topics), summary.former_topics) == (["new"], ["old"])

@@ -214,6 +214,8 @@ class World:
                 with patch.object(Members, "postpone"):  # the kit would wait for them to reconnect
                     self.kafka.clock.advance(seconds=25)
             eventually(lambda: follower.step() and follower.fetched)
+            for history in self.histories:  # otherwise "received nothing" would be true of a new member
+                history.write()
             self.read_everything()
             self.kafka.clock.advance(seconds=TICK_SECONDS)
             self.check(other_groups=[follower.group])

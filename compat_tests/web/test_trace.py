@@ -67,6 +67,7 @@ def test_a_click_on_a_field_shows_where_its_value_stops(page, saga):
         ["+60 s", "parcels:0:0 aborted", "key", "–"],
         ["=", "parcels:0:2 open transaction", "key", "no group"],
     ]
+    expect(page.locator("main .green")).to_have_count(0)  # a group that is past a record may have skipped it
     page.get_by_role("link", name="payments:0:1").click()
     expect(page.locator("td.records-value")).to_have_text([f'{{"orderId": {ORDER}}}'])
 
@@ -96,6 +97,24 @@ def test_ids_are_links_that_can_be_selected_and_followed_by_keyboard(page, saga)
     expect(page.get_by_role("heading", level=1)).to_have_text(f"Trace “{MARKUP}”")
     expect(rows(page, "Records")).to_contain_text(["note, by"])
     expect(page.locator("main img")).to_have_count(0)
+
+
+def test_a_quoted_key_finds_its_other_forms_and_partial_hits_are_marked(page, saga):
+    for key, value in ('"Q-77"', None), ("Q-77", None), (None, {"id": "q-77"}), (None, "quote:Q-77  sent"):
+        saga.call("produce", topic="quotes", key=key, value=value)
+    page.goto(f"{saga.url}/#topic?name=quotes")
+    page.get_by_role("button", name="Offset 0 of partition 0").click()
+    page.locator(".records dl").get_by_role("link").press("Enter")
+    places = rows(page, "Records").locator(".trace-places")
+    expect(places).to_have_text(["key", "key", "id", "text partial"])
+    page.get_by_label("Whole values only").check()
+    page.keyboard.press("Enter")
+    expect(places).to_have_text(["key", "key", "id"])
+    page.get_by_label("Whole values only").uncheck()
+    page.locator("main [name=id]").fill(" quote:Q-77 sent ")  # as the row shows it
+    page.keyboard.press("Enter")
+    expect(page.get_by_role("heading", level=1)).to_have_text("Trace “quote:Q-77 sent”")
+    expect(places).to_have_text(["text partial"])
 
 
 @pytest.mark.full

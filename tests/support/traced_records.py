@@ -1,43 +1,113 @@
-"""Generates records with and without an id, and knows where each has it. It uses none of pykbroker's encoders."""
+"""Generates records with and without an id, and judges them by the naive definition of a trace.
+
+It uses none of pykbroker's encoders and decoders.
+"""
 
 import json
+import re
 import struct
 import uuid
+from datetime import date, datetime
+from decimal import Decimal
 from random import Random
 from typing import NamedTuple
 
+SYMBOLS = ["NEW", "PAID", "NOT_PAID", "UNPAID", "STEP_7"]
 AVRO = {
     "type": "record",
     "name": "Order",
     "fields": [
-        {"name": "note", "type": "string"},
-        {"name": "ref", "type": ["null", "string", "long"]},
-        {"name": "parts", "type": {"type": "array", "items": "string"}},
+        {
+            "name": "ref",
+            "type": [
+                "string",
+                "long",
+                "double",
+                {"type": "array", "items": "string"},
+                {"type": "map", "values": "boolean"},
+                {"type": "enum", "name": "State", "symbols": SYMBOLS},
+                {"type": "bytes", "logicalType": "decimal", "precision": 30, "scale": 2},
+                {"type": "int", "logicalType": "date"},
+            ],
+        },
     ],
 }
-PROTOBUF = """syntax = "proto3";
-message Order { string ref = 1; int64 plain = 2; sint64 zigzag = 3; sfixed64 wide = 4; bytes raw = 5; }"""
+PROTOBUF = f"""syntax = "proto3";
+enum State {{ {" ".join(f"{symbol} = {number};" for number, symbol in enumerate(SYMBOLS))} }}
+message Order {{
+  oneof choice {{
+    string ref = 1; int64 plain = 2; sint64 zigzag = 3; sfixed64 wide = 4; bytes raw = 5; State state = 6;
+  }}
+}}"""
 _TIME = 1_700_000_000_000
 _WINDOWS = [struct.pack(">q", _TIME), struct.pack(">qi", _TIME, 4), struct.pack(">qq", _TIME + 9, _TIME)]
+_ENVELOPES = ["order:{}", "Struct{{id={}}}", "{}-00f067aa0ba902b7-1", "/o/{}?x", "заказ {}.", "12/{}", "_{}_", "{}.5"]
+_NEAR_MISSES = ["x{}", "{}0", "1{}", "order:{}b", "2026-01-05T10:00:00Z", "2026-01-05", "other"]
+
+
+class Leaf(NamedTuple):
+    """Something that a record shows: a text, a name of a field, or a typed value."""
+
+    place: str
+    value: str | int | Decimal | date | uuid.UUID
+    is_name: bool = False
 
 
 class Made(NamedTuple):
     key: bytes | None
     value: bytes | None
     headers: list[tuple[str, bytes]]
-    found_in: list[str]
+    leaves: list[Leaf]
+
+    def truth(self, wanted: str, *, exact: bool = False) -> tuple[set[str], bool]:
+        """Returns the places that have the id, and whether one has it as a whole value."""
+        whole = [leaf for leaf in self.leaves if not leaf.is_name and _is_whole(wanted, leaf.value)]
+        partial = [leaf for leaf in self.leaves if leaf not in whole and not exact and _has_word(wanted, leaf.value)]
+        places = {leaf.place for leaf in whole} | {"text" if leaf.place == "value" else leaf.place for leaf in partial}
+        return places, bool(whole)
 
 
-def ids(random: Random) -> list[str | int]:
+def _is_whole(wanted: str, value: object) -> bool:
+    if isinstance(value, int | Decimal):
+        return bool(re.fullmatch(r"-?\d+(\.\d+)?", wanted)) and Decimal(wanted) == value
+    if isinstance(value, uuid.UUID):
+        return wanted.lower() in (str(value), value.hex)
+    return wanted.lower() == str(value).lower()
+
+
+def _has_word(wanted: str, text: object) -> bool:
+    if not isinstance(text, str):
+        return False
+    if wanted.isdigit() and wanted != text and (not any(map(str.isalpha, text)) or _is_timestamp(text)):
+        return False
+    padded, word = f" {text.lower()} ", wanted.lower()
+    neighbours = [(padded[at - 1], padded[at + len(word)]) for at in range(len(padded)) if padded.startswith(word, at)]
+    return any(not any(char.isascii() and char.isalnum() for char in pair) for pair in neighbours)
+
+
+def _is_timestamp(text: str) -> bool:
+    try:
+        datetime.fromisoformat(text)
+    except ValueError:
+        return False
+    return True
+
+
+def ids(random: Random) -> list[str]:
     """Returns one id of each kind."""
     return [
-        random.randint(1, 9),
-        -random.randint(1, 2**20),
-        random.randint(2**33, 2**62),
+        str(random.randint(1, 9)),
+        "2026",
+        str(-random.randint(1, 2**20)),
+        str(random.randint(2**33, 2**50)),
+        f"{random.randint(1, 999)}.{random.randint(1, 9)}0",
+        "2026-01-05",
         str(uuid.UUID(int=random.getrandbits(128) | 1 << 127)),
-        random.randbytes(16).hex(),
+        "f" + random.randbytes(16).hex()[1:],
         f"o-{random.randint(1, 99)}",
-        "".join(random.choices('aü/"\\\n<é😀', k=4)) + "z",
+        "paid",
+        "ref",
+        "z" + "".join(random.choices("aüя/\\<é😀", k=4)) + "z",
     ]
 
 
@@ -57,79 +127,117 @@ def _avro_string(text: str) -> bytes:
     return _zigzag(len(text.encode())) + text.encode()
 
 
+def _sized(data: bytes) -> bytes:
+    return _zigzag(len(data)) + data
+
+
 class Maker:
-    def __init__(self, random: Random, wanted: str | int, avro_id: int, protobuf_id: int) -> None:
+    def __init__(self, random: Random, wanted: str, avro_id: int, protobuf_id: int) -> None:
         self._random, self._wanted = random, wanted
         self._avro, self._protobuf = (b"\0" + number.to_bytes(4) for number in (avro_id, protobuf_id))
 
     def record(self, rate: float = 0.25) -> Made:
-        """Returns a record whose key, value and header each have the id with the probability `rate`."""
-        hits = [self._random.random() < rate for _ in range(3)]
-        key_id, value_id, header_id = (self._wanted if is_hit else self._near_miss() for is_hit in hits)
-        (value, field), (header, content) = self._value(value_id), self._header(header_id)
-        places = [place for place, is_hit in zip(("key", field, header), hits, strict=True) if is_hit]
-        return Made(self._key(key_id), value, [(header, content)], places)
+        """Returns a record whose key, value and header are each made from the id with the probability `rate`."""
+        choice = self._random.choice
+        key, in_key = choice([self._bare, self._bare, self._json_object, self._avro_record])(self._item(rate))
+        if Made(key, None, [], in_key).truth(self._wanted)[1]:  # a window's bytes could add words to other keys
+            key += choice([b"", *_WINDOWS])
+        makers = [self._bare, self._json_object, self._wrapped, self._broken, self._avro_record, self._protobuf_record]
+        value, in_value = choice([*makers, self._avro_record])(self._item(rate))
+        header, in_header = choice([self._bare, self._json_object])(self._item(rate))
+        leaves = [*(leaf._replace(place="key") for leaf in in_key), *(leaf._replace(place="b3") for leaf in in_header)]
+        return Made(key, value, [("b3", header)], leaves + in_value)
 
-    def _near_miss(self) -> str | int:
-        wanted = self._wanted
-        if isinstance(wanted, int):
-            return self._random.choice([-wanted, int(f"1{abs(wanted)}") % 2**62 + 10, f"{wanted}.5", f"x{wanted}"])
-        return self._random.choice([f"{wanted}0", f"1{wanted}", f"{wanted}-b", wanted[:-1] + "_", 77])
+    def _item(self, rate: float) -> str | int | Decimal | date | uuid.UUID:
+        random, wanted = self._random, self._wanted
+        if random.random() >= rate:
+            return random.choice([random.choice(_NEAR_MISSES).format(wanted), 77, Decimal("4.5"), date(2026, 2, 4)])
+        text = random.choice([wanted, wanted, wanted.upper()])
+        typed: list[str | int | Decimal | date | uuid.UUID] = [text]
+        if re.fullmatch(r"-?\d+", wanted):
+            typed = [int(wanted), int(wanted), -int(wanted), Decimal(wanted), Decimal(wanted) + Decimal("0.5")]
+        elif re.fullmatch(r"\d+\.\d+", wanted):
+            typed = [Decimal(wanted).normalize()]
+        elif wanted == "2026-01-05":
+            typed = [date.fromisoformat(wanted)]
+        elif len(wanted) >= 32:
+            typed = [uuid.UUID(wanted)]
+        return random.choice([text, random.choice(_ENVELOPES).format(text), random.choice(typed)])
 
-    def _binary(self, item: str | int) -> bytes:
+    def _bare(self, item: object) -> tuple[bytes, list[Leaf]]:
         if isinstance(item, int):
             size = self._random.choice([4, 8]) if abs(item) < 2**31 else 8
-            return self._random.choice([item.to_bytes(size, signed=True), b"%d" % item])
-        is_uuid = len(item) == 36 and item.count("-") == 4 and "_" not in item
-        return uuid.UUID(item).bytes if is_uuid and self._random.random() < 0.5 else item.encode()
+            # Other numbers may have the bytes of the id by chance.
+            if item == 77 or str(item) == self._wanted:
+                return self._random.choice([item.to_bytes(size, signed=True), b"%d" % item]), [Leaf("value", item)]
+        if isinstance(item, uuid.UUID):
+            return self._random.choice([item.bytes, item.bytes_le]), [Leaf("value", item)]
+        text = str(item)
+        if self._random.random() < 0.2:
+            return self._json(text).encode(), [Leaf("value", text)]
+        return text.encode(), [Leaf("value", Decimal(text) if re.fullmatch(r"-?\d+(\.\d+)?", text) else text)]
 
-    def _key(self, item: str | int) -> bytes:
-        make = self._random.choice([self._binary, self._binary, self._json_object, self._avro_record])
-        return make(item) + self._random.choice([b"", b"", b"", *_WINDOWS])
+    def _json_object(self, item: object) -> tuple[bytes, list[Leaf]]:
+        if isinstance(item, int | Decimal):
+            token = f"{item:.2f}" if isinstance(item, Decimal) else str(item)
+            return f'{{"ref":{token}}}'.encode(), [Leaf("ref", "ref", True), Leaf("ref", item)]
+        text = str(item)
+        if self._random.random() < 0.3:
+            return f'{{"m": {{{self._json(text)}: true}}}}'.encode(), [Leaf(f"m.{text}", text, True)]
+        return f'{{"a": [true, {{"b": [null, {self._json(text)}]}}]}}'.encode(), [Leaf("a.b", text)]
 
-    def _header(self, item: str | int) -> tuple[str, bytes]:
-        if isinstance(item, str) and len(item) == 32:
-            return "traceparent", f"00-{item}-00f067aa0ba902b7-01".encode()
-        return "correlation.id", self._random.choice([self._binary(item), self._json(item).encode()])
+    def _wrapped(self, item: object) -> tuple[bytes, list[Leaf]]:
+        inner, leaves = self._json_object(item)
+        leaves = [leaf._replace(place=f"payload.{leaf.place}") for leaf in leaves]
+        if not Made(None, None, [], leaves).truth(self._wanted)[0]:
+            leaves = [Leaf("payload", inner.decode())]  # it is also a text
+        return f'{{"payload": {self._json(inner.decode())}}}'.encode(), leaves
 
-    def _value(self, item: str | int) -> tuple[bytes, str]:
-        kind = self._random.randrange(7)
-        if kind == 0:
-            return self._json_object(item), "ref"
-        if kind == 1:
-            return f'{{"a": [true, {{"b": [null, {self._json(item)}]}}], "c": 0.25}}'.encode(), "a.b"
-        if kind == 2:
-            inner = self._json(self._json_object(item).decode())
-            return f'{{"wrapped": {self._json(f"""{{"payload": {inner}}}""")}}}'.encode(), "wrapped.payload.ref"
-        if kind == 3:
-            return f"{{broken: {item} here".encode(), "text"
-        if kind == 4:
-            return self._avro_record(item), "ref"
-        if kind == 5 and isinstance(item, str):
-            return self._avro + _avro_string("") + b"\0\2" + _avro_string(item) + b"\0", "parts"
-        if isinstance(item, str):
-            field, tag = self._random.choice([("ref", b"\x0a"), ("raw", b"\x2a")])
-            body = tag + varint(len(item.encode())) + item.encode()
+    def _broken(self, item: object) -> tuple[bytes, list[Leaf]]:
+        text = f'{{"id": "{item}", "no'
+        return text.encode(), [Leaf("value", text)]
+
+    def _avro_record(self, item: object) -> tuple[bytes, list[Leaf]]:
+        text, kind = str(item), self._random.randrange(4)
+        if isinstance(item, int):
+            branch, body, leaf = 1, _zigzag(item), Leaf("ref", item)
+        elif isinstance(item, Decimal) and kind < 2:
+            branch, body, leaf = 2, struct.pack("<d", item), Leaf("ref", item)
+        elif isinstance(item, Decimal):
+            branch, body, leaf = 6, _sized(int(item * 100).to_bytes(9, signed=True)), Leaf("ref", item)
+        elif isinstance(item, date):
+            branch, body, leaf = 7, _zigzag((item - date(1970, 1, 1)).days), Leaf("ref", item)
+        elif kind == 0:
+            branch, body, leaf = 0, _avro_string(text), Leaf("ref", text)
+        elif kind == 1:
+            branch, body, leaf = 3, b"\2" + _avro_string(text) + b"\0", Leaf("ref", text)
+        elif kind == 2:
+            branch, body, leaf = 4, b"\2" + _avro_string(text) + b"\1\0", Leaf(f"ref.{text}", text, True)
         else:
+            symbol = self._random.choice(SYMBOLS)
+            branch, body, leaf = 5, _zigzag(SYMBOLS.index(symbol)), Leaf("ref", symbol)
+        return self._avro + _zigzag(branch) + body, [Leaf("ref", "ref", True), leaf]
+
+    def _protobuf_record(self, item: object) -> tuple[bytes, list[Leaf]]:
+        shown = item if isinstance(item, int | uuid.UUID) else str(item)
+        if isinstance(shown, int):
             forms = {
-                "plain": b"\x10" + varint(item % 2**64),
-                "zigzag": b"\x18" + _zigzag(item),
-                "wide": b"\x21" + struct.pack("<q", item),
+                "plain": b"\x10" + varint(shown % 2**64),
+                "zigzag": b"\x18" + _zigzag(shown),
+                "wide": b"\x21" + struct.pack("<q", shown),
             }
             field, body = self._random.choice(list(forms.items()))
-        return self._protobuf + b"\0" + body, field
+        elif isinstance(shown, uuid.UUID):
+            field, body = "raw", b"\x2a\x10" + self._random.choice([shown.bytes, shown.bytes_le])
+        elif self._random.random() < 0.3:
+            shown = self._random.choice(SYMBOLS)
+            field, body = "state", b"\x30" + varint(SYMBOLS.index(shown))
+        else:
+            field, body = "ref", b"\x0a" + varint(len(shown.encode())) + shown.encode()
+        return self._protobuf + b"\0" + body, [Leaf(field, field, True), Leaf(field, shown)]
 
-    def _avro_record(self, item: str | int) -> bytes:
-        branch = b"\4" + _zigzag(item) if isinstance(item, int) else b"\2" + _avro_string(item)
-        return self._avro + _avro_string("note") + branch + b"\0"
-
-    def _json_object(self, item: str | int) -> bytes:
-        return f'{{"ref":{self._json(item)}}}'.encode()
-
-    def _json(self, item: str | int) -> str:
+    def _json(self, text: str) -> str:
         """Writes each character plainly, with its short escape, or with a \\u escape in either case."""
-        if isinstance(item, int) and self._random.random() < 0.5:
-            return str(item)
         rate = self._random.choice([0, 0, 0.1, 1])
 
         def spelt(char: str) -> str:
@@ -140,4 +248,4 @@ class Maker:
                 return self._random.choice(["/", "\\/"])
             return json.dumps(char, ensure_ascii=False)[1:-1]
 
-        return f'"{"".join(map(spelt, str(item)))}"'
+        return f'"{"".join(map(spelt, text))}"'

@@ -4,7 +4,7 @@ import { startKafka } from "pykbroker";
 
 process.chdir(".."); // must not change which file is meant
 const kafka = await startKafka({ snapshot: "bug" });
-const common = { partition: 0, offset: 0, transaction: null };
+const common = { partition: 0, offset: 0, transaction: null, isWhole: true };
 const order = {
   ...common, topic: "orders", timestamp: 1000, gapMs: null, foundIn: ["key"], value: null,
   groups: [{ group: "billing", isPast: true, committed: 1, members: 0 }],
@@ -14,6 +14,6 @@ const payment = {
   groups: [{ group: "shipping", isPast: false, committed: 0, members: 0 }],
 };
 for (const id of ["4", 4, 4n]) assert.deepEqual(await kafka.trace(id), [order, payment]);
-assert.deepEqual(await kafka.trace(4, { names: ["key"] }), [order]);
+assert.deepEqual(await kafka.trace(4, { names: ["key"], exact: true }), [order]);
 await assert.rejects(kafka.trace(2 ** 53), /a safe integer/);
 await kafka.close();

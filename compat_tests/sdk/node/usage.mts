@@ -13,7 +13,7 @@ const fault = await kafka.call<{ id: number }>("fail", { api: "Produce" });
 
 const started = await startKafka({ topics: await kafka.topics(), partitions: fault.id, brokers: 3 });
 useKafka({ users: { ann: "tea" }, snapshot: "bug.zip" });
-const traced: TracedRecord[] = await kafka.trace(4n, { names: ["key"], topics: "orders*", start: "5m" });
+const traced: TracedRecord[] = await kafka.trace(4n, { names: ["key"], topics: "orders*", start: "5m", exact: true });
 console.log(traced.map(({ foundIn, groups }) => [foundIn.join(), groups.filter((commit) => commit.isPast)]));
 console.log(started.bootstrapServers.split(","), new URL(started.schemaRegistryUrl));
 await started.close();

@@ -13,7 +13,7 @@ from pykbroker.broker.metadata.topic_names import INTERNAL_TOPICS
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.text import words
-from pykbroker.workbench.schemas.base import Schema
+from pykbroker.workbench.schemas.base import Schema, SchemaError
 from pykbroker.workbench.serde.data_types import NO_TYPES, DataType, TopicTypes
 from pykbroker.workbench.serde.decoding import Decoded, Lookup, decode, without_schema
 from pykbroker.workbench.serde.filtering.field_filter import FieldFilter
@@ -145,10 +145,30 @@ class Decoder:
         decoded = self.decoded(record, is_key)
         return decoded[0].encode() if decoded else with_letters((record.key if is_key else record.value) or b"")
 
-    def quietly_decoded(self, record: Record, is_key: bool, as_json: bool) -> Decoded:
+    def quietly_decoded(self, record: Record, is_key: bool, is_typed: bool) -> Decoded:
         """Decodes the key or the value, and leaves it to the caller to report a problem."""
         data, (declared, lookup) = record.key if is_key else record.value, self._part(record, is_key)
-        return decode(data, record.headers, lookup, is_key=is_key, as_json=as_json, declared=declared)
+        return decode(data, record.headers, lookup, is_key=is_key, is_typed=is_typed, declared=declared)
+
+    def schema_texts(self) -> list[str] | None:
+        """Returns the registry's schemas and the declared ones, or None if the registry does not list them all."""
+        from pykbroker.cli.schemas.location import NoRegistry
+        from pykbroker.workbench.registry.errors import RegistryError
+        from pykbroker.workbench.serde.schema_cache import StoredSchema
+
+        declared = [text for types in self._types.values() for text in types.schema_texts]
+        cuts: list[str] = []
+        try:
+            (source := self._opened()).report_cut_lists(cuts.append)
+            # A registry without contexts finds no subject with their wildcard.
+            listed = source.get("/schemas", deleted=True, subjectPrefix=":*:") or source.get("/schemas", deleted=True)
+            if cuts or not isinstance(listed, list):
+                return None
+            return declared + [StoredSchema.of(each).text for each in listed]
+        except NoRegistry:
+            return declared
+        except Failure, RegistryError, SchemaError:
+            return None
 
     def _for_filter(self, record: Record, is_key: bool) -> Decoded:
         decoded = self._decode(record, is_key, part := self._part(record, is_key), is_typed=True)

@@ -61,6 +61,7 @@ type TracedRecord struct {
 	Transaction string        // "committed", "aborted" or "open", or empty outside a transaction
 	Groups      []GroupCommit // the groups that read the topic
 	Value       *string       // the decoded value as text, cut after 2,000 characters, or nil for a tombstone
+	IsWhole     bool          `json:"is_whole"` // false if the id is only a part of a text, or a name
 }
 
 // A GroupCommit is a group's commit in the partition of a TracedRecord.

@@ -74,6 +74,8 @@ export interface TraceOptions {
   topics?: string;
   /** The time to search from: an age such as "5m", a time of day or a date. */
   start?: string;
+  /** Finds only whole values, so that 4 does not find "order:4" (default: false). */
+  exact?: boolean;
 }
 
 /** A group's commit in the partition of a traced record. */
@@ -100,6 +102,8 @@ export interface TracedRecord {
   groups: GroupCommit[];
   /** The decoded value as text, cut after 2,000 characters, or null for a tombstone. */
   value: string | null;
+  /** False if the id is only a part of a text, or a name. */
+  isWhole: boolean;
 }
 
 /** A temporary broker or cluster, with its own data and ports. */
@@ -127,7 +131,7 @@ export interface Kit {
   waitForRecords(topic: string, count?: number, options?: WaitOptions): Promise<KafkaRecord[]>;
   /** Waits until the group has committed all records, in `topic` or in all of its topics. */
   waitUntilConsumed(group: string, topic?: string, options?: WaitOptions): Promise<void>;
-  /** Returns the records of all topics that have the id as their key, in a header or in a field, oldest first. */
+  /** Returns the records of all topics that have the id as a word in their key, headers or value, oldest first. */
   trace(id: string | number | bigint, options?: TraceOptions): Promise<TracedRecord[]>;
   /** Runs any operation of the HTTP API. Arguments and result have the API's names and units. */
   call<Result = unknown>(operation: string, args?: Readonly<Record<string, unknown>>): Promise<Result>;

@@ -1,5 +1,6 @@
 """The timeline of one id through all topics, with the groups' commits. The command, the kit and the page fill it."""
 
+import sys
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
@@ -13,7 +14,7 @@ if TYPE_CHECKING:
     from pykbroker.workbench.serde.filtering.id_matcher import Decode
     from pykbroker.workbench.serde.record import Record
 
-MAX_RECORDS: Final = 1000
+MAX_RECORDS: Final = 1000  # applies to whole and to partial hits separately
 MAX_VALUE_CHARACTERS: Final = 2000
 _MAX_NAMED_GAPS: Final = 10
 NO_LEADER: Final = "it has no leader"
@@ -40,6 +41,7 @@ class TracedRecord(NamedTuple):
     `found_in` has `key`, `value`, `text` for a word in a text, names of headers, and paths of fields.
     `transaction` is committed, aborted, open, or null outside of one. An aborted record has no `groups`.
     `value` is the decoded value as text, cut after 2,000 characters. It is null for a tombstone.
+    `is_whole` is false if the id is only a part of a text, such as `order:4`, or a name, such as a map's key.
     """
 
     topic: str
@@ -51,6 +53,7 @@ class TracedRecord(NamedTuple):
     transaction: str | None
     groups: list[GroupCommit]
     value: str | None
+    is_whole: bool = True
 
 
 class Unread(NamedTuple):
@@ -69,22 +72,28 @@ class Unread(NamedTuple):
 
 
 class Trace(NamedTuple):
-    """`is_cut` is true if the search has stopped at 1,000 records, which need not be the oldest."""
+    """`is_cut` is true if the search has stopped at 1,000 whole hits, which need not be the oldest.
+
+    `omitted` counts the partial hits after the first 1,000. They do not stop the search.
+    """
 
     records: list[TracedRecord]
     searched_topics: int
     searched_offsets: int
     unread: list[Unread]
     is_cut: bool
+    omitted: int = 0
 
 
 class Tracer:
-    """Collects a trace in bounded memory. The constructor raises ValueError."""
+    """Collects a limited number of records, and by default cuts their values. The constructor raises ValueError."""
 
-    def __init__(self, text: str, names: Collection[str] = ()) -> None:
+    def __init__(self, text: str, names: Collection[str] = (), *, exact: bool = False, cuts: bool = True) -> None:
         from pykbroker.workbench.serde.filtering.id_matcher import IdMatcher
 
-        self.matcher = IdMatcher(text, names)
+        self.matcher = IdMatcher(text, names, exact=exact)
+        self._max_characters = MAX_VALUE_CHARACTERS if cuts else sys.maxsize
+        self._hits = {True: 0, False: 0}  # by whether they are whole
         self.records: list[TracedRecord] = []  # in the order of add()
         self.is_cut = False
         self._unread: dict[tuple[str, str | None, int | None], Unread] = {}
@@ -101,7 +110,7 @@ class Tracer:
         """Keeps the record if it has the id. Returns whether it was kept."""
         if self.is_cut:
             return False
-        places, problem = self.matcher.match(record, decode)
+        places, problem, is_whole = self.matcher.match(record, decode)
         if not places:
             if problem:
                 key = "record", record.topic, None
@@ -110,11 +119,13 @@ class Tracer:
                 first = min(old or new, new, key=lambda unread: (unread.partition, unread.offset))
                 self._unread[key] = first._replace(records=old.records + 1 if old else 1)
             return False
-        self.is_cut = len(self.records) == MAX_RECORDS
-        if not self.is_cut:
-            value = _shown_value(record, decode)
-            self.records.append(TracedRecord(*record[:3], record.timestamp, None, places, transaction, [], value))
-        return not self.is_cut
+        self._hits[is_whole] += 1
+        if self._hits[is_whole] > MAX_RECORDS:
+            self.is_cut = is_whole
+            return False
+        value = _shown_value(record, decode, self._max_characters)
+        self.records.append(TracedRecord(*record[:3], record.timestamp, None, places, transaction, [], value, is_whole))
+        return True
 
     def note(self, unread: Unread) -> None:
         """Keeps the first reason for each topic, partition and group."""
@@ -128,7 +139,8 @@ class Tracer:
         records = self._timeline(groups)
         searched_topics = sum(("topic", name, None) not in self._unread for name in topics)
         unread = sorted(self._unread.values(), key=lambda each: (each.kind, each.name or "", each.partition or 0))
-        return Trace(records, searched_topics, searched_offsets, unread, self.is_cut)
+        omitted = max(0, self._hits[False] - MAX_RECORDS)
+        return Trace(records, searched_topics, searched_offsets, unread, self.is_cut, omitted)
 
     def _timeline(self, groups: Collection[Group]) -> list[TracedRecord]:
         """Sorts the records by timestamp, and adds the gaps and the groups."""
@@ -158,17 +170,17 @@ class Tracer:
         return None
 
 
-def _shown_value(record: "Record", decode: "Decode") -> str | None:
+def _shown_value(record: "Record", decode: "Decode", limit: int) -> str | None:
     from pykbroker.workbench.serde.shown import with_letters
 
     if record.value is None:
         return None
-    decoded = decode(record, False, True)
+    decoded = decode(record, False, False)
     try:
         text = decoded.as_text() if decoded.has_schema else with_letters(record.value).decode()
     except ValueError:  # it is binary, or its JSON is too large
-        text = record.value[:MAX_VALUE_CHARACTERS].hex(" ")
-    return text if len(text) <= MAX_VALUE_CHARACTERS else text[:MAX_VALUE_CHARACTERS] + "..."
+        text = record.value[:limit].hex(" ")
+    return text if len(text) <= limit else text[:limit] + "..."
 
 
 def start_time(text: str, warn: Callable[[str], object] = lambda _: None) -> int:
@@ -187,9 +199,16 @@ def gaps_of(trace: Trace) -> list[str]:
     if rest := trace.unread[_MAX_NAMED_GAPS:]:
         gaps.append(f"More could not be read, in {words.names(dict.fromkeys(each.name or '' for each in rest))}.")
     if trace.is_cut:
-        places = dict.fromkeys(place for record in trace.records for place in record.found_in)
+        places = dict.fromkeys(place for record in trace.records if record.is_whole for place in record.found_in)
         gaps.append(f"The search stopped after {MAX_RECORDS:,} records, which have the id in {words.names(places)}.")
     return gaps
+
+
+def omission_of(trace: Trace) -> str | None:
+    """Returns a sentence if the trace lacks partial hits."""
+    if not trace.omitted:
+        return None
+    return f"Only {MAX_RECORDS:,} of {MAX_RECORDS + trace.omitted:,} partial hits are listed."
 
 
 def _described(unread: Unread) -> str:

@@ -19,7 +19,9 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 
+from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.main import main
+from pykbroker.cli.schemas.sources import Source
 from pykbroker.testing import KafkaBroker
 from pykbroker.workbench.state import trace as timeline
 from tests.support import traced_records
@@ -69,8 +71,8 @@ def as_json(records):
     return [{**record._asdict(), "groups": [each._asdict() for each in record.groups]} for record in records]
 
 
-def write_generated(kit, random, topic, maker):
-    """Returns the places and the transaction of each record that has the id, by partition and offset."""
+def write_generated(kit, random, topic, maker, wanted):
+    """Returns the places, `is_whole` and the transaction of each record that has the id, by partition and offset."""
     truth = {}
     kit.create_topic(topic, partitions=3)
     for outcomes in [None, None], ["committed", "aborted", "committed", "open"]:
@@ -82,9 +84,10 @@ def write_generated(kit, random, topic, maker):
             if outcome:
                 writer.begin_transaction()
             for _ in range(random.randint(10, 25)):
-                key, value, headers, found_in = maker.record(rate=0.1)
+                key, value, headers, _ = made = maker.record(rate=0.1)
+                expected = *made.truth(wanted), outcome
 
-                def note(error, message, found=(found_in, outcome)):
+                def note(error, message, found=expected):
                     assert error is None
                     if found[0]:
                         truth[message.partition(), message.offset()] = found
@@ -98,7 +101,7 @@ def write_generated(kit, random, topic, maker):
 
 
 @pytest.mark.parametrize("seed", seeds(1))
-@pytest.mark.parametrize(("brokers", "kinds"), [(1, 2), pytest.param(3, 7, marks=pytest.mark.full)])
+@pytest.mark.parametrize(("brokers", "kinds"), [(1, 3), pytest.param(3, 12, marks=pytest.mark.full)])
 def test_the_command_and_the_kit_find_the_generated_records(cli, seed, brokers, kinds):
     random = Random(seed)
     with KafkaBroker(brokers=brokers, settings={"log.message.timestamp.after.max.ms": 2**62}) as kit:
@@ -106,12 +109,12 @@ def test_the_command_and_the_kit_find_the_generated_records(cli, seed, brokers, 
         protobuf = kit.register_schema("p", traced_records.PROTOBUF)
         for number, wanted in enumerate(random.sample(traced_records.ids(random), kinds)):
             topic = f"t{number}"
-            truth = write_generated(kit, random, topic, traced_records.Maker(random, wanted, avro, protobuf))
-            records = kit.trace(str(wanted), topics=topic)
-            assert {record[1:3]: (record.found_in, record.transaction) for record in records} == truth
+            truth = write_generated(kit, random, topic, traced_records.Maker(random, wanted, avro, protobuf), wanted)
+            records = kit.trace(wanted, topics=topic)
+            assert {each[1:3]: (set(each.found_in), each.is_whole, each.transaction) for each in records} == truth
             stamps = [record.timestamp for record in records]
             assert (len(records), stamps) == (len(truth), sorted(stamps))
-            line = f"--json --registry {kit.schema_registry_url} --topics {topic} -- {shlex.quote(str(wanted))}"
+            line = f"--json --registry {kit.schema_registry_url} --topics {topic} -- {shlex.quote(wanted)}"
             assert json.loads(cli(kit, line, 0 if truth else 1).out)["records"] == as_json(records)
 
 
@@ -144,6 +147,37 @@ def test_the_timeline_shows_gaps_and_commits_and_changes_no_group(kit, cli):
     assert "not a time" in cli(kit, "8 -o 12", 2).err
 
 
+def test_partial_hits_are_marked_and_never_displace_whole_ones(kit, cli, monkeypatch):
+    monkeypatch.setattr(timeline, "MAX_RECORDS", 2)
+    long = {"id": "p-1", "note": "x" * 3000}
+    for value in "order:p-1", "Struct{id=P-1}", "/p-1", long, "p-12":
+        kit.produce("parts", value)
+    assert [(each.offset, each.is_whole) for each in kit.trace("p-1", topics="parts")] == [(0, 0), (1, 0), (3, 1)]
+    assert [each.offset for each in kit.trace("p-1", topics="parts", exact=True)] == [3]
+    output = cli(kit, "p-1 --topics parts")
+    rows = [line.split("\t") for line in output.out.splitlines()[1:]]
+    assert [row[3] for row in rows] == ["text (partial)", "text (partial)", "id"]
+    assert json.loads(rows[2][5]) == long
+    assert "Only 2 of 3 partial hits are listed" in output.err
+    assert len(cli(kit, "p-1 --topics parts --exact").out.splitlines()) == 2
+    assert "Base64 and payloads that the application has compressed" in cli(kit, "p-2 --topics parts", 1).err
+
+
+def test_an_enum_is_found_whether_or_not_the_registry_lists_its_schemas(kit, cli, monkeypatch):
+    number = kit.register_schema("states-value", {"type": "enum", "name": "State", "symbols": ["NEW", "SENT"]})
+    kit.produce("states", b"\0" + number.to_bytes(4) + b"\2")
+    assert [each.value for each in kit.trace("sent", topics="states")] == ['"SENT"']
+    assert "states:0:0" in cli(kit, "sent --topics states").out
+
+    def get(source, path, get=Source.get, **query):
+        if path == "/schemas":
+            raise Failure("the registry denies the list")
+        return get(source, path, **query)
+
+    monkeypatch.setattr(Source, "get", get)
+    assert "states:0:0" in cli(kit, "sent --topics states").out
+
+
 def fails_alike(kit, cli, text, topics, sentence):
     with pytest.raises(LookupError, match=sentence):
         kit.trace(text, topics=topics)
@@ -153,7 +187,7 @@ def fails_alike(kit, cli, text, topics, sentence):
 
 
 def test_undecodable_records_and_unknown_topics_are_named(kit, cli):
-    for value in b"\xffother", b"\xffo-1042", b"\0\0\0\0\x63o-1042":
+    for value in b"\xffother", b"\xff\2Ho-1042", b"\0\0\0\0\x63o-1042":
         kit.produce("raw", value)
     fails_alike(kit, cli, "o-1042", "raw", "2 records may have the id, but could not be decoded, first at raw:0:1")
     fails_alike(kit, cli, "o-1", "raw,nope", "The topic nope could not be read")

@@ -24,33 +24,73 @@ SCHEMAS = {
     2: schema_class(PROTOBUF).parse(traced_records.PROTOBUF, {}),
     3: schema_class(AVRO).parse('{"type": "string", "logicalType": "uuid"}', {}),
     4: schema_class(AVRO).parse('{"type": "record", "name": "E", "fields": [{"name": "b", "type": "bytes"}]}', {}),
+    5: schema_class(AVRO).parse('{"type": "long", "logicalType": "timestamp-millis"}', {}),
 }
 
 
-def decode_part(record, is_key, as_json):
+def decode_part(record, is_key, is_typed):
     data = record.key if is_key else record.value
-    return decode(data, record.headers, SCHEMAS.__getitem__, is_key=is_key, as_json=as_json)
+    return decode(data, record.headers, SCHEMAS.__getitem__, is_key=is_key, is_typed=is_typed)
 
 
 def match(matcher, key=None, value=None, headers=()):
     return matcher.match(Record("t", 0, 0, key, value, list(headers), 0), decode_part)
 
 
+def matcher_of(text, *names, exact=False):
+    matcher = IdMatcher(text, names, exact=exact)
+    if matcher.search.needs_schemas:
+        matcher.search.add_schemas([SCHEMAS[1].text, SCHEMAS[2].text])
+    return matcher
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(2))
-def test_the_search_of_the_bytes_never_changes_the_result(seed):
+def test_the_matcher_and_the_search_of_the_bytes_agree_with_the_naive_definition(seed):
     random, skipped = Random(seed), 0
     for wanted in traced_records.ids(random):
         maker = traced_records.Maker(random, wanted, 1, 2)
-        matcher, without_search = IdMatcher(str(wanted)), IdMatcher(str(wanted))
-        without_search.may_be_in_part = lambda _: True
+        matchers = {exact: matcher_of(wanted, exact=exact) for exact in (False, True)}
         for _ in range(150):
-            *parts, found_in = maker.record()
-            assert match(matcher, *parts) == match(without_search, *parts) == (found_in, None), (wanted, parts)
-            if not matcher.search.may_be_in(bytes(build_batch([(*parts, 0)]))[HEADER_SIZE:]):
-                assert not found_in, (wanted, parts)
+            made = maker.record()
+            for exact, matcher in matchers.items():
+                places, problem, is_whole = match(matcher, *made[:3])
+                assert (set(places), is_whole, problem) == (*made.truth(wanted, exact=exact), None), (wanted, made)
+            search, payload = matchers[False].search, bytes(build_batch([(*made[:3], 0)]))[HEADER_SIZE:]
+            if not (search.may_be_in(payload) and search.may_be_in_record(*made[:3])):
+                assert not made.truth(wanted)[0], (wanted, made)
                 skipped += 1
     assert skipped
+
+
+@pytest.mark.parametrize("text", ["ord-8f3a", UUID, "1042", "ORD1042", "заказ"])
+def test_a_rare_id_rules_out_data_although_its_schema_has_enums_and_decimals(text):
+    assert not matcher_of(text).search.may_be_in(b"\0\0\0\0\1\0\x0aother")
+
+
+@pytest.mark.parametrize(
+    ("text", "value", "places", "is_whole"),
+    [
+        (" Q-77\n", b'"q-77"', ["value"], True),
+        ("1042", b'{"padded":"1042  "}', ["padded"], True),
+        ("Ann Lee", b'{"name":"Ann  Lee"}', ["name"], False),
+        ('"id": 4', b'{"id":4,"n":1}', ["text"], False),
+        ('"id": 4', b'{"id":41}', [], False),
+        ('"ref": "x"', b"\0\0\0\0\1\0\2x", ["text"], False),
+        ("4", b'{"id":4,"id":5}', ["id"], True),
+        ("10423456", b'{"id":1.0423456E7}', ["id"], True),
+        ("7", b'{"id":"007"}', [], False),
+        ("007", b'{"id":7}', [], False),
+        ("//79", b"\0\0\0\0\2\0\x2a\3\xff\xfe\xfd", ["raw"], True),  # Protobuf's bytes are shown as base64
+        ("\xff\xfe\xfd", b"\0\0\0\0\4\6\xff\xfe\xfd", ["b"], True),  # and Avro's as Latin-1
+        ("2023-11-14T23:13:20+01:00", b"\0\0\0\0\5" + traced_records.varint(2 * 17 * 10**11), ["value"], True),
+        ("2023-11-14 22:13:20+00:00", b"\0\0\0\0\5" + traced_records.varint(2 * 17 * 10**11), ["value"], True),
+        ("2023-11-14", b"\0\0\0\0\5" + traced_records.varint(2 * 17 * 10**11), [], False),
+        ("70412", b"\x82\xa2id\xa570412\xaacustomerId\xa3bob", ["text"], False),  # MessagePack
+    ],
+)
+def test_an_id_is_found_as_it_is_shown_or_pasted(text, value, places, is_whole):
+    assert match(matcher_of(text), value=value) == (places, None, is_whole)
 
 
 def test_an_escape_of_another_character_does_not_need_parsing():
@@ -86,16 +126,17 @@ def test_undecodable_data_is_reported_if_it_has_the_bytes(value, has_problem):
 )
 def test_nested_binary_data_is_reported_unless_chance_explains_it(text, data, has_problem):
     outbox = b"\0\0\0\0\4" + traced_records.varint(2 * len(data)) + data
-    for found in match(IdMatcher(text), value=outbox), match(IdMatcher(text), headers=[("h", data)]):
+    matcher = IdMatcher(text, exact=True)
+    for found in match(matcher, value=outbox), match(matcher, headers=[("h", data)]):
         assert (found.places, bool(found.problem)) == ([], has_problem)
-    assert match(IdMatcher(text, ["key"]), value=outbox, headers=[("h", data)]) == ([], None)
+    assert match(IdMatcher(text, ["key"]), value=outbox, headers=[("h", data)]) == ([], None, False)
 
 
 @pytest.mark.parametrize(
     ("text", "data"), [("70412", b"\x82\xa2id\xa570412\xaacustomerId\xa3bob"), ("4", b"\x81\xa5sizes\x914")]
 )
-def test_message_pack_is_reported_as_undecodable_instead_of_read_as_text(text, data):
-    found = match(IdMatcher(text), value=data)
+def test_message_pack_may_hide_a_whole_value(text, data):
+    found = match(IdMatcher(text, exact=True), value=data)
     assert (found.places, bool(found.problem)) == ([], True)
 
 
@@ -114,7 +155,7 @@ def test_a_compressed_avro_container_is_searched():
     assert match(IdMatcher(UUID), value=value).places == ["value"]
 
 
-@pytest.mark.parametrize("arguments", [("",), (4,), ("4", "id")])
+@pytest.mark.parametrize("arguments", [("",), (" ",), (4,), ("4", "id")])
 def test_wrong_arguments_are_rejected(arguments):
     with pytest.raises(ValueError, match="must be a"):
         IdMatcher(*arguments)
@@ -124,9 +165,13 @@ def test_a_place_is_always_valid_text():
     assert match(IdMatcher("4"), value=rb'{"\ud800":4}').places == [r"\ud800"]
 
 
-def test_springs_counters_are_not_ids():
-    headers = [("kafka_dlt-original-offset", (4).to_bytes(8)), ("kafka_deliveryAttempt", (4).to_bytes(4))]
-    assert match(IdMatcher("4"), headers=headers).places == []
+@pytest.mark.parametrize(
+    ("value", "places"),
+    [(b'{"orderId":{"long":4}}', ["orderId.long"]), (b'{"orderId":4,"no', ["text"]), (b'{"n":4}', [])],
+)
+def test_a_name_includes_what_is_below_it_and_values_without_fields(value, places):
+    assert match(IdMatcher("4", ["orderId"]), b"4", value).places == places
+    assert match(IdMatcher("4", ["key"]), None, value).places == []
 
 
 @pytest.mark.parametrize(

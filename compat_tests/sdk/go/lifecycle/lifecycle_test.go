@@ -46,16 +46,16 @@ func TestTraceInASnapshot(t *testing.T) {
 	kafka := pykbroker.Start(t, pykbroker.Snapshot("bug.zip"))
 	past, before, value := int64(1), int64(0), `{"orderId":4}`
 	want := []pykbroker.TracedRecord{{
-		Topic: "orders", Timestamp: 1000, FoundIn: []string{"key"},
+		Topic: "orders", Timestamp: 1000, FoundIn: []string{"key"}, IsWhole: true,
 		Groups: []pykbroker.GroupCommit{{Group: "billing", IsPast: true, Committed: &past}},
 	}, {
-		Topic: "payments", Timestamp: 1015, GapMs: 15, FoundIn: []string{"orderId"}, Value: &value,
+		Topic: "payments", Timestamp: 1015, GapMs: 15, FoundIn: []string{"orderId"}, Value: &value, IsWhole: true,
 		Groups: []pykbroker.GroupCommit{{Group: "shipping", Committed: &before}},
 	}}
 	if got := kafka.Trace(t, "4"); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
 	}
-	if got := kafka.Trace(t, "4", pykbroker.Args{"names": []string{"key"}}); !reflect.DeepEqual(got, want[:1]) {
+	if got := kafka.Trace(t, "4", pykbroker.Args{"names": []string{"key"}, "exact": true}); !reflect.DeepEqual(got, want[:1]) {
 		t.Errorf("got %+v with names", got)
 	}
 }

@@ -155,11 +155,11 @@ class KitTest {
             assertEquals(2, kafka.bootstrapServers().split(",").length);
             var billing = new TracedRecord.GroupCommit("billing", true, 1L, 0);
             var shipping = new TracedRecord.GroupCommit("shipping", false, 0L, 0);
-            var order = new TracedRecord("orders", 0, 0, 1000, null, List.of("key"), null, List.of(billing), null);
+            var order = new TracedRecord("orders", 0, 0, 1000, null, List.of("key"), null, List.of(billing), null, true);
             var payment = new TracedRecord(
-                "payments", 0, 0, 1015, 15L, List.of("orderId"), null, List.of(shipping), "{\"orderId\":4}");
+                "payments", 0, 0, 1015, 15L, List.of("orderId"), null, List.of(shipping), "{\"orderId\":4}", true);
             assertEquals(List.of(order, payment), kafka.trace("4"));
-            assertEquals(List.of(order), kafka.trace("4", Map.of("names", List.of("key"))));
+            assertEquals(List.of(order), kafka.trace("4", Map.of("names", List.of("key"), "exact", true)));
         }
     }
 

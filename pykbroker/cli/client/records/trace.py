@@ -1,5 +1,6 @@
 """pykbroker trace."""
 
+import sys
 from argparse import Namespace
 from contextlib import closing, suppress
 from datetime import datetime
@@ -20,9 +21,18 @@ from pykbroker.text import words
 from pykbroker.workbench.client import ClientError
 from pykbroker.workbench.client.offsets import END, START, Offsets, list_available_offsets
 from pykbroker.workbench.state.model import Group, Topic
-from pykbroker.workbench.state.trace import NO_COORDINATOR, GroupCommit, Trace, TracedRecord, Tracer, Unread, gaps_of
+from pykbroker.workbench.state.trace import (
+    NO_COORDINATOR,
+    GroupCommit,
+    Trace,
+    TracedRecord,
+    Tracer,
+    Unread,
+    gaps_of,
+    omission_of,
+)
 
-_SHOWN_VALUE_CHARACTERS = 60
+_SHOWN_VALUE_CHARACTERS = 60  # on a terminal
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
@@ -31,12 +41,16 @@ def run(kafka: Kafka, options: Namespace) -> None:
         print(as_json(_plain(trace)))
     elif trace.records:
         no_group = "unknown" if any(unread.kind == "group" for unread in trace.unread) else "no group"
-        rows = (_row(record, no_group) for record in trace.records)
+        rows = (_row(record, no_group, cuts=_cuts_values(options)) for record in trace.records)
         table([("TIMESTAMP", "GAP", "RECORD", "FOUND IN", "GROUPS", "VALUE"), *rows])
+        if not all(record.is_whole for record in trace.records):
+            remark('"partial" means that the id is only a part of a text, or a name. --exact leaves these out.')
         if any(commit.is_past for record in trace.records for commit in record.groups):
             remark('"past" means a commit after the record. The group may have processed it, or skipped it.')
         if any(record.gap_ms == 0 for record in trace.records):
             remark('"=" is the same timestamp, so the order is unknown. Kafka Streams copies the time of its input.')
+    if omission := omission_of(trace):
+        remark(f"{omission} Narrow the search with --exact, --in, --topics or -o.")
     searched = f"{words.count(trace.searched_offsets, 'offset')} of {words.count(trace.searched_topics, 'topic')}"
     if gaps := gaps_of(trace):
         for gap in gaps:
@@ -45,11 +59,17 @@ def run(kafka: Kafka, options: Namespace) -> None:
         raise Failure(f"the trace is incomplete. It has searched {searched}{advice}")
     if not trace.records:
         only = f". It was sought only under {words.names(options.names)}" if options.names else ""
-        raise Failure(f"{words.name(options.id)} was not found in {searched}{only}")
+        unopened = "Base64 and payloads that the application has compressed were not opened"
+        whole = " as a whole value" * options.exact
+        raise Failure(f"{words.name(options.id)} was not found{whole} in {searched}{only}. {unopened}")
+
+
+def _cuts_values(options: Namespace) -> bool:
+    return sys.stdout.isatty() and not options.json
 
 
 def _search(kafka: Kafka, options: Namespace) -> Trace:
-    tracer = Tracer(options.id, options.names or ())
+    tracer = Tracer(options.id, options.names or (), exact=options.exact, cuts=_cuts_values(options))
     # The commits are read first, so that the search sees all that a group has written before its commit.
     groups = _groups(kafka, tracer)
     known = topic_facts.find(kafka)
@@ -67,6 +87,8 @@ def _search(kafka: Kafka, options: Namespace) -> Trace:
         closing(IdReader(kafka, starts, ends, tracer, decoder.quietly_decoded)) as reader,
         shown_if_slow("offsets", sum(ends[partition] - start for partition, start in starts.items())) as progress,
     ):
+        if starts and tracer.matcher.search.needs_schemas:
+            tracer.matcher.search.add_schemas(decoder.schema_texts())
         reader.assign(starts)
         while not reader.is_done:
             reader.search_more()
@@ -127,15 +149,16 @@ def _plain(value: Any) -> Any:
     return {name: _plain(inner) for name, inner in value._asdict().items()} if hasattr(value, "_asdict") else value
 
 
-def _row(record: TracedRecord, no_group: str) -> tuple[str, ...]:
-    topic, partition, offset, timestamp, gap_ms, found_in, transaction, groups, value = record
+def _row(record: TracedRecord, no_group: str, *, cuts: bool) -> tuple[str, ...]:
+    topic, partition, offset, timestamp, gap_ms, found_in, transaction, groups, value, is_whole = record
     gap = "" if gap_ms is None else f"+{words.duration(gap_ms / 1000)}" if gap_ms else "="
     states = [f"transaction {transaction.upper()}"] if transaction and transaction != "committed" else []
     states += (_state(commit, offset) for commit in groups)
-    shown = "(tombstone)" if value is None else value[:_SHOWN_VALUE_CHARACTERS]
-    shown += "..." * (len(value or "") > _SHOWN_VALUE_CHARACTERS)
-    place = f"{topic}:{partition}:{offset}"
-    return _time(timestamp), gap, place, ",".join(found_in), "; ".join(states) or no_group, shown
+    shown = "(tombstone)" if value is None else value
+    if cuts and len(shown) > _SHOWN_VALUE_CHARACTERS:
+        shown = shown[:_SHOWN_VALUE_CHARACTERS] + "..."
+    place, places = f"{topic}:{partition}:{offset}", ",".join(found_in) + " (partial)" * (not is_whole)
+    return _time(timestamp), gap, place, places, "; ".join(states) or no_group, shown
 
 
 def _time(timestamp: int) -> str:

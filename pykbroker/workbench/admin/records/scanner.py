@@ -90,18 +90,18 @@ class RecordFilter:
 class IdFilter(RecordFilter):
     """Matches the records that may have an id. The caller decodes and checks them."""
 
-    def __init__(self, text: str) -> None:
-        from pykbroker.workbench.serde.filtering.id_matcher import IdMatcher
+    def __init__(self, text: str, signs: Sequence[bytes]) -> None:
+        from pykbroker.workbench.serde.filtering.id_search import IdSearch
+        from pykbroker.workbench.serde.filtering.traced_id import TracedId
 
         super().__init__(None, text)
-        self._matcher = IdMatcher(text)
+        self._search = IdSearch(TracedId(text), signs)
 
     def may_match(self, data: bytes) -> bool:
-        return self._matcher.search.may_be_in(data)
+        return self._search.may_be_in(data)
 
     def matches(self, record: BatchRecord) -> bool:
-        parts = [record.key, record.value, *(content for _, content in record.headers)]
-        return any(map(self._matcher.may_be_in_part, filter(None, parts)))
+        return self._search.may_be_in_record(record.key, record.value, record.headers)
 
 
 def _with_length(key: bytes) -> bytes:

@@ -296,7 +296,7 @@ async def _merge_partitions(
     sign = 1 if search.oldest_first else -1
     record_filter = RecordFilter(search.key, search.text, search.schema_signs, search.clue, search.other_key)
     if search.traced_id:
-        record_filter = IdFilter(search.traced_id)
+        record_filter = IdFilter(search.traced_id, search.schema_signs)
     prefilter = fields.prefilter(search.prefixes) if fields else None
     queue: list[tuple[int, int]] = []
 

@@ -1,7 +1,7 @@
 """Follows one id through all topics, for the kit and the page."""
 
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.broker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.broker.pending import in_thread
@@ -14,6 +14,7 @@ from pykbroker.workbench.admin.records.found import FoundRecord, whole_record
 from pykbroker.workbench.admin.records.group_progress import progress_of
 from pykbroker.workbench.admin.records.search import Search, step
 from pykbroker.workbench.admin.records.types import topic_types
+from pykbroker.workbench.admin.schemas import has_registry, registry_of
 from pykbroker.workbench.admin.shaken_waits import after_election
 from pykbroker.workbench.admin.timing.markers import wait_for_markers
 from pykbroker.workbench.admin.topics import topic_names
@@ -30,6 +31,9 @@ from pykbroker.workbench.state.trace import (
     gaps_of,
     start_time,
 )
+
+if TYPE_CHECKING:
+    from pykbroker.workbench.registry.state import State
 
 _STEP_RECORDS = 4000
 
@@ -58,14 +62,16 @@ async def trace(
     names: list[str] | None = None,
     topics: str = "*",
     start: str | None = None,
+    exact: bool = False,
 ) -> list[TracedRecord]:
-    """Returns the records whose key, header or field is `id`, by timestamp, and the groups that are past each.
+    """Returns the records that have `id` as a word, by timestamp, and the groups that are past each.
 
-    Only whole values match. `names` limits the search to these headers and fields, and `key`. `topics` is a glob or a
-    list of globs. `start` is an age (5m), a time or a date. Raises LookupError if a partition or a group cannot be
-    read, if an undecodable record may have the id, or if more than 1,000 records have it.
+    It searches the key, the headers and the value, in any letter case. With `exact`, only whole values match.
+    `names` limits the search to these headers and fields, and `key`. `topics` is a glob or a list of globs. `start` is
+    an age (5m), a time or a date. Raises LookupError if a partition or a group cannot be read, if an undecodable record
+    may have the id, or if more than 1,000 records have it as a whole value. It returns at most 1,000 partial hits.
     """
-    result = await find_trace(cluster, id, names, topics, start)
+    result = await find_trace(cluster, id, names, topics, start, exact)
     if gaps := gaps_of(result):
         advice = " Narrow it with `names`, `topics` or `start`." * result.is_cut
         raise LookupError(f"the trace is incomplete. {' '.join(gaps)}{advice}")
@@ -78,16 +84,21 @@ async def find_trace(
     names: list[str] | None = None,
     topics: str = "*",
     start: str | None = None,
+    exact: bool = False,
     on_progress: Callable[[Progress], object] = lambda _: None,
 ) -> Trace:
     """Works like trace(), but also returns an incomplete trace. Raises ValueError, BrokerUnavailable."""
-    tracer = await in_thread(lambda: Tracer(text, names or ()))
+    tracer = await in_thread(lambda: Tracer(text, names or (), exact=exact))
     at = None if start is None else (f"@{start_time(start):018}", 0.0, 0, ())
     # The commits are read first, so that the search sees all that a group has written before its commit.
     groups = await _groups(cluster, tracer)
     chosen = tracer.choose_topics(topics, await cluster.brokers.call_any(topic_names))
     await wait_for_markers(cluster, chosen)
+    if (id_search := tracer.matcher.search).needs_schemas:
+        texts = await _schema_texts(cluster, chosen)
+        await in_thread(lambda: id_search.add_schemas(texts))
     first = Search("", at=at, oldest_first=True, limit=_STEP_RECORDS, traced_id=text, is_limit_per_broker=True)
+    first = first._replace(schema_signs=id_search.signs)
     unfinished = {topic: first._replace(topic=topic, low={}, high={}) for topic in chosen}
     absent: dict[str, list[int]] = {}
     searched = 0
@@ -123,6 +134,22 @@ async def find_trace(
             reason = NO_LEADER + ", or its leader was started separately" * bool(cluster.other_brokers)
             tracer.note(Unread("partition", topic, reason, number))
     return tracer.trace(groups, absent.keys(), searched)
+
+
+async def _schema_texts(cluster: Cluster, topics: list[str]) -> list[str] | None:
+    """Returns the registry's schemas and the topics' declared ones, or None if the registry cannot be read."""
+    texts = [text for topic in topics for text in (await topic_types(cluster, topic)).schema_texts]
+
+    def add_registered(state: "State") -> None:
+        for subject in state.subject_names():
+            texts.extend(version.content.text for version in state.newest_first(subject, deleted=True))
+
+    if await has_registry(cluster):
+        try:
+            await (await registry_of(cluster)).read(add_registered)
+        except ValueError:
+            return None
+    return texts
 
 
 async def _groups(cluster: Cluster, tracer: Tracer) -> list[Group]:
@@ -162,9 +189,9 @@ async def _add(cluster: Cluster, tracer: Tracer, topic: str, candidates: list[Fo
     keys = await in_thread(lambda: {key for each in records for key in schema_keys(each.key, each.value, each.headers)})
     known, types = await registered_schemas(cluster, topic, keys), await topic_types(cluster, topic)
 
-    def decode_part(record: Record, is_key: bool, as_json: bool) -> Decoded:
+    def decode_part(record: Record, is_key: bool, is_typed: bool) -> Decoded:
         data, declared = record.key if is_key else record.value, types.of(is_key=is_key)
-        return decode(data, record.headers, known.schema, is_key=is_key, as_json=as_json, declared=declared)
+        return decode(data, record.headers, known.schema, is_key=is_key, is_typed=is_typed, declared=declared)
 
     def add_all() -> None:
         for record, candidate in zip(records, candidates, strict=True):

@@ -1,145 +1,212 @@
-"""Finds the places in a record whose whole value is an id, so that 4 is not 14, 4.5 or -4."""
+"""Finds the places where a record's key, headers or value have an id as a word.
 
-import json
+Numbers, times and decimals match only as a whole, by their value.
+"""
+
 import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
+from decimal import Decimal, InvalidOperation
 from typing import Any, Final, NamedTuple
 
-from pykbroker.workbench.serde.decoding import BINARY, TEXT, Decoded
-from pykbroker.workbench.serde.filtering.byte_search import ByteSearch
+from pykbroker.text import json_text
+from pykbroker.workbench.schemas.typed import Binary, Branch, ExactNumber, Scalar, Symbol, Time, TimeKind
+from pykbroker.workbench.serde.decoding import BINARY, PLAIN_JSON, TEXT, Decoded, without_schema
+from pykbroker.workbench.serde.filtering.id_search import IdSearch
+from pykbroker.workbench.serde.filtering.traced_id import NUMBER_SIZES, TracedId
 from pykbroker.workbench.serde.record import Record, name_bytes
-from pykbroker.workbench.serde.shown import CONTROL, header_number
+from pykbroker.workbench.serde.shown import CONTROL, header_value, with_letters
 from pykbroker.workbench.serde.type_codecs.windows import LAYOUTS, is_window
 
 KEY, VALUE, WORD = "key", "value", "text"  # the places that are no header and no field
-_NUMBER_SIZES: Final = (4, 8)  # Java's Integer and Long
 _UUID_BYTES: Final = 16
-_TRACE_ID: Final = slice(3, 35)  # of the header traceparent
+_DAY: Final = 86_400 * 10**9
 _STARTS_LIKE_JSON: Final = re.compile(r'\s*[{\["]')
+_JSON: Final = json_text.decoder()
 _NO_SCHEMA: Final = (
     "The bytes are not UTF-8 text, and have no schema id. "
     "If they are Avro, Protobuf or a number, declare the topic's key_type or value_type."
 )
 _NESTED: Final = "A field or a header has binary data with the bytes of the id."
 
-Decode = Callable[[Record, bool, bool], Decoded]  # gets `is_key` and `as_json`
+Decode = Callable[[Record, bool, bool], Decoded]  # gets `is_key` and `is_typed`
 _Path = tuple[str, ...]
 
 
 class Match(NamedTuple):
-    """`places` has KEY, VALUE, WORD, names of headers, and paths of fields.
+    """`places` has KEY, VALUE, WORD, names of headers, and paths of fields. `is_whole` is true if one is the id.
 
     `problem` says why a key, a value or a header that has the id's bytes cannot be decoded.
     """
 
     places: list[str]
     problem: str | None
+    is_whole: bool = False
+
+
+class _Hit(NamedTuple):
+    """A place in one key, value or header. With a `problem`, it only may have the id."""
+
+    path: _Path
+    is_whole: bool
+    problem: str | None = None
 
 
 class IdMatcher:
-    """With `names`, the id counts only in the key, the headers and the fields that have one of them."""
+    """With `names`, the id counts only in the key, the headers and the fields that have one of them, and below these.
 
-    def __init__(self, text: str, names: Collection[str] = ()) -> None:
-        if not (text and isinstance(text, str)):
-            raise ValueError(f"the id must be a string that is not empty, but is {text!r}")
+    With `exact`, only whole values count. The constructor raises ValueError.
+    """
+
+    def __init__(self, text: str, names: Collection[str] = (), *, exact: bool = False) -> None:
+        self.id = TracedId(text)
         if isinstance(names, str):
             raise ValueError(f"the names must be a list, such as [{names!r}]")
-        self.search = search = ByteSearch(text)
-        self._text, self._names = text, frozenset(names)
-        self._whole = {text.encode(), *filter(None, [search.uuid])}
-        for size in _NUMBER_SIZES:
-            if search.number is not None and -(256**size) <= 2 * search.number < 256**size:
-                self._whole.add(search.number.to_bytes(size, signed=True))
-        word = re.escape(text)
-        self._word = re.compile(rf"{word}(?<![\w.-]{word})(?![\w-]|\.\w)")
-        self._word_bytes = re.compile(self._word.pattern.encode())
+        self.search = IdSearch(self.id)
+        self._names, self._is_exact = frozenset(names), exact
 
     def match(self, record: Record, decode: Decode) -> Match:
-        places, problem = [], None
-        for part, data in ((KEY, record.key), (VALUE, record.value)):
-            is_wanted = self._is_wanted((KEY,)) if part == KEY else self._names != {KEY}
-            if data and self.may_be_in_part(data):
-                paths, own_problem = self._in_part(record, data, part == KEY, decode)
-                problem = problem or (own_problem if is_wanted else None)
-                if part == KEY:
-                    places += [KEY for path in paths if is_wanted or self._is_wanted(path)]
-                else:
-                    places += [".".join(path) for path in (path or (VALUE,) for path in paths) if self._is_wanted(path)]
+        places: dict[str, None] = {}
+        problem, is_whole = None, False
+        for place, hit in self._wanted_hits(record, decode):
+            problem = problem or hit.problem
+            if not hit.problem and (hit.is_whole or not self._is_exact):
+                # A name in JSON may have half a surrogate pair, which UTF-8 cannot encode.
+                places[place.encode(errors="backslashreplace").decode()] = None
+                is_whole |= hit.is_whole
+        return Match(list(places), None if places else problem, is_whole)
+
+    def _wanted_hits(self, record: Record, decode: Decode) -> Iterator[tuple[str, _Hit]]:
+        for hit in self._in_part(record, True, decode):
+            if self._is_wanted((KEY,)) or self._is_wanted(hit.path):
+                yield KEY, hit
+        for hit in self._in_part(record, False, decode):
+            # A value without fields, such as truncated JSON, may have the id under any name.
+            if self._is_wanted(hit.path) if hit.path else self._names != {KEY}:
+                yield ".".join(hit.path) or (VALUE if hit.is_whole else WORD), hit
         for stored_name, data in record.headers:
-            if data and self.may_be_in_part(data):
-                name = name_bytes(stored_name).decode(errors="replace")
-                paths, own_problem = self._in_header(name, data)
-                problem = problem or (own_problem if self._is_wanted((name,)) else None)
-                places += [name for path in paths if self._is_wanted((name,), path)]
-        # A name in JSON may have half a surrogate pair, which UTF-8 cannot encode.
-        return Match([place.encode(errors="backslashreplace").decode() for place in dict.fromkeys(places)], problem)
+            name = name_bytes(stored_name).decode(errors="replace")
+            for hit in self._in_header(name, data):
+                if self._is_wanted((name,)) or self._is_wanted(hit.path):
+                    yield name, hit
 
-    def may_be_in_part(self, data: bytes) -> bool:
-        """Returns False only if this key, value or header does not have the id."""
-        # Most JSON has the bytes of a small number somewhere, and this test is much faster than parsing.
-        if data.startswith(b'{"') and data.endswith(b"}") and b"\\" not in data:
-            return self._word_bytes.search(data) is not None
-        return self.search.may_be_in(data)
+    def _is_wanted(self, path: _Path) -> bool:
+        starts = (".".join(path[: end + 1]) for end in range(len(path)))
+        return not (self._names and self._names.isdisjoint(path) and self._names.isdisjoint(starts))
 
-    def _is_wanted(self, *paths: _Path) -> bool:
-        return not self._names or any(path and {path[-1], ".".join(path)} & self._names for path in paths)
+    def _in_header(self, name: str, data: bytes | None) -> Iterator[_Hit]:
+        if self.id.is_word_in(name):
+            yield _Hit((), False)
+        if data and self.search.may_be_in_part(data):
+            yield from self._in_bytes(header_value(name, data))
 
-    def _in_header(self, name: str, data: bytes) -> tuple[list[_Path], str | None]:
-        if header_number(name, data) is not None:  # Spring's offsets and counts of attempts
-            return [], None
-        if data in self._whole or (name == "traceparent" and data[_TRACE_ID] == self._text.encode()):
-            return [()], None
-        return self._paths(data)
-
-    def _in_part(self, record: Record, data: bytes, is_key: bool, decode: Decode) -> tuple[list[_Path], str | None]:
-        if data in self._whole:
-            return [()], None
-        decoded = decode(record, is_key, False)
-        inner_keys = _inner_keys(data) if is_key else []
+    def _in_part(self, record: Record, is_key: bool, decode: Decode) -> Iterator[_Hit]:
+        data = record.key if is_key else record.value
+        if data is None or not self.search.may_be_in_part(data):
+            return
+        if self._is_id(data):
+            yield _Hit((), True)
+            return
+        decoded = decode(record, is_key, True)
         if decoded.format not in (TEXT, BINARY):
-            return self._paths(_without_window(decoded.value) if inner_keys else decoded.value)
-        if not self._whole.isdisjoint(inner_keys):
-            return [()], None
-        if paths := [path for key in filter(_is_text, inner_keys) for path in self._paths(key)[0]]:
-            return paths, None
-        if decoded.format == TEXT:  # a dead letter is often broken JSON
-            if not is_key and self._word.search(decoded.value):
-                return [(WORD,)], None
-            if not CONTROL.search(data):
-                return [], None
-        is_another_id = any(map(_is_bare_id, [data, *inner_keys])) or any(map(_is_text, inner_keys))
-        return [], None if is_another_id and not decoded.type else decoded.problem or _NO_SCHEMA
+            yield from (hits := list(self._in_tree(decoded.value)))
+            if self.id.is_json and not hits:
+                yield from self._in_json(_as_text(decode(record, is_key, False)) if decoded.has_schema else data)
+            return
+        inner_keys = _inner_keys(data) if is_key else []
+        for inner in inner_keys:
+            if inner in self.id.binaries or _is_text(inner):
+                yield from self._in_bytes(inner)
+        yield from self._in_tree(data.decode(errors="replace"))
+        if (decoded.format == BINARY or CONTROL.search(data)) and self.search.may_be_hidden_in(data):
+            is_another_id = any(map(_is_bare_id, [data, *inner_keys])) or any(map(_is_text, inner_keys))
+            if decoded.type or not is_another_id:
+                yield _Hit((), False, decoded.problem or _NO_SCHEMA)
 
-    def _paths(self, root: Any) -> tuple[list[_Path], str | None]:
-        paths, problem = [], None
+    def _is_id(self, data: bytes) -> bool:
+        return data in self.id.binaries or self.id.equals(data.decode(errors="replace"))
+
+    def _in_bytes(self, data: bytes) -> Iterator[_Hit]:
+        """Searches data that has no schema."""
+        if self._is_id(data):
+            yield _Hit((), True)
+        elif (decoded := without_schema(data)).format == PLAIN_JSON:
+            yield from (hits := list(self._in_tree(decoded.value)))
+            if self.id.is_json and not hits:
+                yield from self._in_json(data)
+        else:
+            yield from self._in_tree(data.decode(errors="replace"))
+            if self.search.may_be_hidden_in(data, is_strict=True) and not (_is_text(data) or _is_bare_id(data)):
+                yield _Hit((), False, _NESTED)
+
+    def _in_json(self, data: bytes) -> Iterator[_Hit]:
+        if self.id.is_piece_of_json(with_letters(data).decode(errors="replace")):
+            yield _Hit((), False)
+
+    def _in_tree(self, root: Any) -> Iterator[_Hit]:
+        traced = self.id
         stack: list[tuple[_Path, Any]] = [((), root)]
         while stack:
             path, value = stack.pop()
-            if isinstance(value, dict):
-                stack += [((*path, str(name)), inner) for name, inner in reversed(value.items())]
+            if isinstance(value, str):
+                yield from self._in_text(path, value)
+            elif isinstance(value, dict):
+                members = [((*path, str(name)), inner) for name, inner in json_text.pairs_of(value)]
+                yield from (_Hit(inner, False) for inner, _ in members if traced.is_word_in(inner[-1]))
+                stack += reversed(members)
             elif isinstance(value, list | tuple):
                 stack += [(path, inner) for inner in reversed(value)]
-            elif self._is_id(value):
-                paths.append(path)
-            elif isinstance(value, bytes):
-                if self.search.is_likely_in(value) and not (_is_text(value) or _is_bare_id(value)):
-                    problem = _NESTED
-                stack.append((path, value.decode(errors="replace")))
-            elif isinstance(value, str) and _STARTS_LIKE_JSON.match(value):  # an outbox or a dead letter wraps JSON
-                try:
-                    stack.append((path, json.loads(value)))
-                except ValueError, RecursionError:
-                    if value.lstrip().startswith("{") and self._word.search(value):
-                        paths.append(path)
-        return paths, problem
+            elif isinstance(value, Branch):
+                stack.append((path, value.value))
+            elif isinstance(value, Symbol):
+                stack.append((path, value.shown))
+            elif isinstance(value, Binary):
+                if value.data == traced.base64 or (isinstance(value.shown, str) and traced.equals(value.shown)):
+                    yield _Hit(path, True)
+                else:
+                    yield from (hit._replace(path=path + hit.path) for hit in self._in_bytes(value.data))
+            elif self._has_value(value):
+                yield _Hit(path, True)
 
-    def _is_id(self, value: Any) -> bool:
-        if isinstance(value, str):
-            return value == self._text
-        if isinstance(value, int):
-            return not isinstance(value, bool) and str(value) == self._text
-        uuid = self.search.uuid
-        return uuid is not None and getattr(value, "bytes", value) == uuid  # a UUID, or its bytes
+    def _in_text(self, path: _Path, text: str) -> Iterator[_Hit]:
+        if self.id.equals(text):
+            yield _Hit(path, True)
+            return
+        hits = []
+        if _STARTS_LIKE_JSON.match(text):  # an outbox or a dead letter wraps JSON
+            try:
+                hits = list(self._in_tree(_JSON.decode(text)))
+            except ValueError, RecursionError:
+                hits = []  # it is only text
+        yield from (hit._replace(path=path + hit.path) for hit in hits)
+        if not hits and self.id.is_word_in(text):
+            yield _Hit(path, False)
+
+    def _has_value(self, value: Any) -> bool:
+        """Compares a number, a time, a Boolean or null."""
+        traced = self.id
+        if type(value) is int:
+            return value == traced.number
+        if isinstance(value, Time) and (time := traced.time) and time.length <= _DAY:
+            # A timestamp without a zone is in UTC, as it is shown.
+            is_same_kind = value.kind == time.kind or (value.kind, time.kind) == (TimeKind.INSTANT, TimeKind.LOCAL)
+            return is_same_kind and value.nanos == time.nanos
+        if isinstance(value, ExactNumber) and value.number == traced.number:
+            return True
+        shown = value.shown if isinstance(value, Scalar) else value
+        text = shown if isinstance(shown, str) else json_text.dumps(shown).decode()
+        if traced.number is None or isinstance(shown, str | bool) or shown is None:
+            return traced.equals(text)
+        try:
+            return Decimal(text) == traced.number
+        except InvalidOperation:  # the exponent is out of range
+            return False
+
+
+def _as_text(decoded: Decoded) -> bytes:
+    try:
+        return decoded.as_text().encode()
+    except ValueError:  # it is too large to be shown
+        return b""
 
 
 def _inner_keys(data: bytes) -> list[bytes]:
@@ -148,14 +215,9 @@ def _inner_keys(data: bytes) -> list[bytes]:
     return [data[:end] for end in ends if end > 0 and is_window(data, end)]
 
 
-def _without_window(key: Any) -> Any:
-    is_windowed = isinstance(key, dict) and any(key.keys() == {KEY, *layout.fields} for layout in LAYOUTS.values())
-    return key[KEY] if is_windowed else key
-
-
 def _is_bare_id(data: bytes) -> bool:
     # A UUID rarely starts like a schema id.
-    return len(data) in _NUMBER_SIZES or (len(data) == _UUID_BYTES and not data.startswith(b"\0\0"))
+    return len(data) in NUMBER_SIZES or (len(data) == _UUID_BYTES and not data.startswith(b"\0\0"))
 
 
 def _is_text(data: bytes) -> bool:

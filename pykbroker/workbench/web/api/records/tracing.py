@@ -6,17 +6,18 @@ from typing import NamedTuple
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.records.trace import Progress, find_trace
 from pykbroker.workbench.serde.position import OffsetChanges, parse
-from pykbroker.workbench.state.trace import Trace, gaps_of
+from pykbroker.workbench.state.trace import Trace, gaps_of, omission_of
 from pykbroker.workbench.web.api.endpoint import endpoint
 
 _RUNNING: dict[str, Progress] = {}  # by the random token that the page gives each search
 
 
 class ShownTrace(NamedTuple):
-    """`gaps` has a sentence for each reason why the trace may be incomplete."""
+    """`gaps` has a sentence for each reason why the trace may be incomplete. `omission` is about partial hits."""
 
     trace: Trace
     gaps: list[str]
+    omission: str | None
 
 
 @endpoint("POST", "/api/records/trace")
@@ -27,6 +28,7 @@ async def trace_id(
     names: list[str] | None = None,
     topics: str = "*",
     start: str | None = None,
+    exact: bool = False,
     utc_offset: int = 0,
     utc_offset_changes: OffsetChanges = (),
 ) -> ShownTrace:
@@ -34,10 +36,10 @@ async def trace_id(
     if start and (position := parse(start, time.time(), utc_offset, utc_offset_changes)).kind == "time":
         start = f"@{position.number:018}"
     try:
-        trace = await find_trace(cluster, id, names, topics, start, lambda done: _RUNNING.update({token: done}))
+        trace = await find_trace(cluster, id, names, topics, start, exact, lambda done: _RUNNING.update({token: done}))
     finally:
         _RUNNING.pop(token, None)
-    return ShownTrace(trace, gaps_of(trace))
+    return ShownTrace(trace, gaps_of(trace), omission_of(trace))
 
 
 @endpoint("GET", "/api/records/trace_progress")

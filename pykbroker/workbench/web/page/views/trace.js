@@ -17,7 +17,7 @@ const PREVIEW = 200;
 const HOUR = 3600;
 
 export default function (view) {
-  const { id } = view.query;
+  const id = view.query.id?.trim();
   const begin = () => ({ token: crypto.getRandomValues(new Uint32Array(2)).join("-"), stopper: new AbortController() });
   let search = id ? begin() : null;
   const isRunning = () => search && !search.trace && !search.problem && !search.stopper.signal.aborted;
@@ -26,7 +26,10 @@ export default function (view) {
   function onsubmit(event) {
     event.preventDefault();
     const fields = Object.fromEntries(new FormData(event.currentTarget));
-    if (FIELDS.some(([name]) => fields[name] !== (view.query[name] ?? ""))) return location.assign(href("trace", fields));
+    fields.id = fields.id.trim();
+    const isChanged = ([name]) => (fields[name] ?? "") !== (view.query[name] ?? "");
+    if ([...FIELDS, ["exact"]].some(isChanged)) return location.assign(href("trace", fields));
+    if (!search) return;
     search.stopper.abort();
     search = begin();
     draw();
@@ -43,7 +46,9 @@ export default function (view) {
       input(name, { placeholder: label, "aria-label": label, value: view.query[name], required: name === "id" });
     view.show(
       h("h1", id ? `Trace “${id}”` : "Trace"),
-      h("form.trace-form.tools", { onsubmit }, FIELDS.map(control), h("button.main", "Trace")),
+      h("form.trace-form.tools", { onsubmit }, FIELDS.map(control),
+        h("label", input("exact", { type: "checkbox", checked: Boolean(view.query.exact) }), " Whole values only"),
+        h("button.main", "Trace")),
       isRunning() && progress(search.progress, stop),
       h("div.trace-state", { role: "status" }, !isRunning() && outcome(search, id)),
       search?.trace?.records.length > 0 && timeline(search.trace.records));
@@ -70,9 +75,10 @@ export default function (view) {
   draw();
 }
 
-function questionOf({ id, names = "", topics = "", start = "" }) {
+function questionOf({ id, names = "", topics = "", start = "", exact }) {
   return {
     id,
+    exact: Boolean(exact),
     names: names.split(",").map((name) => name.trim()).filter(Boolean),
     topics: topics.trim() || "*",
     ...(start.trim() && { start, ...zoneFor(start) }),
@@ -91,7 +97,7 @@ function progress(done, stop) {
 
 function outcome(search, id) {
   if (!search) {
-    return empty("Enter an id to find every record that has it as its key, in a header or in a field. ",
+    return empty("Enter an id to find every record that has it as a word in its key, headers or value. ",
       "You can also open a record of a topic, and click one of its values.");
   }
   if (search.problem) return empty(h("span.red", prose(search.problem)));
@@ -103,15 +109,19 @@ function outcome(search, id) {
       h("b", "This trace is incomplete."),
       search.gaps.map((text) => h("p", prose(text))),
       is_cut && h("p", "To narrow it, fill in “Only in”, “Topics” or “From”.")),
+    search.omission && h("p.amber", search.omission, " To narrow the trace, select “Whole values only”."),
     records.length
       ? facts(h("b", count(records.length, "record")), `searched ${searched}`)
-      : empty(`“${id}” was not found in the ${searched} that were searched. Only whole values match.`)];
+      : empty(`“${id}” was not found in the ${searched} that were searched. `,
+        "Base64 and payloads that the application has compressed were not opened.")];
 }
 
 const placeOf = ({ topic, partition, offset }) => `${topic}:${partition}:${offset}`;
 const timeOf = (record) => clock(record.timestamp, { exact: true });
 const gapOf = ({ gap_ms }) => (gap_ms == null ? "" : gap_ms > 0 ? `+${duration(gap_ms)}` : "=");
 const tag = ({ transaction }) => TAGS[transaction] && [" ", h("b.records-tag.amber", TAGS[transaction])];
+const placesOf = ({ found_in, is_whole }) => [found_in.join(", "),
+  !is_whole && [" ", h("b.records-tag.dim", { title: "The id is only a part of a text, or a name" }, "partial")]];
 const recordLink = (record) =>
   h("a", { href: href("topic", { name: record.topic, partition: record.partition, at: record.offset }) }, placeOf(record));
 
@@ -139,7 +149,7 @@ function timeline(records) {
       ["Timestamp", timeOf, "mono dim hide"],
       ["Gap", gapOf, "n"],
       ["Record", (record) => [recordLink(record), tag(record)], "wide trace-text"],
-      ["Found in", (record) => record.found_in.join(", "), "wide trace-places"],
+      ["Found in", placesOf, "wide trace-places"],
       ["Groups", groupsOf, "wide trace-text"],
       ["Value", (record) => record.value?.slice(0, PREVIEW) ?? h("i.dim", "tombstone"), "mono hide records-value"],
     ], records, { key: placeOf }),
@@ -150,7 +160,7 @@ function timeline(records) {
 function colourOf({ transaction, groups }) {
   if (TAGS[transaction]) return "amber trace-hollow";
   if (!groups.length) return "dim";
-  return groups.every((commit) => commit.is_past) ? "green" : "red";
+  return groups.every((commit) => commit.is_past) ? "blue" : "red";
 }
 
 // A group is past a lane if it is past all its records.
@@ -168,6 +178,7 @@ function groupsOf(record) {
   return record.groups.length ? record.groups.map(line) : noGroup([record]);
 }
 
-const verdict = (group, isPast) => [groupLink(group), " ", isPast ? h("span.green", "past") : h("b.red", "not past")];
+// "Past" is not green, because the group may have skipped the record.
+const verdict = (group, isPast) => [groupLink(group), " ", isPast ? "past" : h("b.red", "not past")];
 // An aborted record has no groups, also if some read its topic.
 const noGroup = (records) => h("span.dim", records.every((record) => record.transaction === "aborted") ? "–" : "no group");

@@ -3,7 +3,7 @@
 import { h } from "../../lib/dom.js";
 import { schemaFormat } from "../../lib/format.js";
 import { JSON_TOKEN } from "../../lib/long.js";
-import { idOfBytes, idOfToken, traceable } from "./traceable.js";
+import { idOfBytes, idOfText, idOfToken } from "./traceable.js";
 
 const CONTROL = /[\0-\x08\x0e-\x1a]/;
 const ESCAPE = /\\(?:u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|u[\da-fA-F]{4}|["\\/])/g;
@@ -18,22 +18,22 @@ const bytesOf = (data) =>
   data.base64 ? Uint8Array.from(atob(data.base64), (one) => one.charCodeAt(0)) : new TextEncoder().encode(data);
 export const isCut = ({ data, size }) => bytesOf(data).length < size;
 
-// Without a `format`, it is detected from the content. If it `isOpen`, its ids are links to their traces.
-export function content(field, format, isOpen) {
+// Without a `format`, it is detected from the content. If it `isOpen`, `link` makes its ids links to their traces.
+export function content(field, format, isOpen, link) {
   // An empty Protobuf message has fields too.
-  if (field?.avro && format !== "hex" && format !== "text") return json(field.avro, isOpen);
+  if (field?.avro && format !== "hex" && format !== "text") return json(field.avro, isOpen, link);
   if (!field?.size) return h("i.dim", field ? "empty" : "null");
   const bytes = bytesOf(field.data);
   const text = field.data.base64 ? new TextDecoder().decode(bytes) : field.data;
   if (format === "hex" || (format !== "text" && isBinary(field))) {
     if (!isOpen) return hex(bytes.slice(0, PREVIEW / 3));
-    return isBinary(field) ? traceable(idOfBytes(bytes), dump(bytes)) : dump(bytes);
+    return isBinary(field) ? link(idOfBytes(bytes), dump(bytes)) : dump(bytes);
   }
   if (format === "json" || (format !== "text" && isJson(text, isCut(field)))) {
-    return json(withLetters(text), isOpen, isCut(field));
+    return json(withLetters(text), isOpen, link, isCut(field));
   }
   if (!isOpen) return text.slice(0, PREVIEW);
-  return isCut(field) || isBinary(field) ? text : traceable(text);
+  return isCut(field) || isBinary(field) ? text : link(idOfText(text), text);
 }
 
 // Returns a value as text for the clipboard, and the name of its form. `load` returns all bytes of a value that is cut.
@@ -55,7 +55,7 @@ export function formatOf(field) {
   return isJson(field.data, isCut(field)) ? "plain JSON" : "text";
 }
 
-export const indented = (text) => h("pre", json(text, true)).textContent;
+export const indented = (text) => h("pre", json(text, true, (_, token) => token)).textContent;
 
 const withLetters = (text) => text.replace(ESCAPE, (escape) => {
   const letter = JSON.parse(`"${escape}"`);
@@ -71,7 +71,7 @@ function isJson(text, isPart) {
   }
 }
 
-function json(text, isOpen, isPart) {
+function json(text, isOpen, link, isPart) {
   const tokens = (isOpen ? text : text.slice(0, PREVIEW)).match(JSON_TOKEN) ?? [];
   const isWord = (token = ",") => !"{}[],:".includes(token);
   let depth = 0;
@@ -84,7 +84,7 @@ function json(text, isOpen, isPart) {
     const colour = tokens[at + 1] === ":" ? "dim" : token[0] === '"' ? "green" : "blue";
     if (tokens.length > MAX_COLOURED_TOKENS) return token;
     const isId = isOpen && colour !== "dim" && !(isPart && at === tokens.length - 1);
-    return h(`span.${colour}`, isId ? traceable(idOfToken(token), token) : token);
+    return h(`span.${colour}`, isId ? link(idOfToken(token), token) : token);
   });
   return tokens.length > MAX_COLOURED_TOKENS ? parts.join("") : parts;
 }

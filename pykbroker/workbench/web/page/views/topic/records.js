@@ -9,11 +9,12 @@ import {
 import { content, formatOf, isCut, wholeText } from "./content.js";
 import { askForSchemas, downloadRecords, some } from "./manage.js";
 import { resend } from "./resend.js";
-import { traceParent } from "./traceable.js";
+import { traceable, traceParent } from "./traceable.js";
 
 const FORMATS = [["", "Detect format"], ...["Text", "JSON", "Avro", "Hex"].map((one) => [one.toLowerCase(), one])];
 const KEY_TYPES = ["long", "integer", ...["window", "window-changelog", "session"].flatMap((window) =>
   ["string", "json", "long", "integer", "schema-id"].map((inner) => `${window}:${inner}`)), "none"];
+const UNTRACED_TOPICS = ["_schemas", "__pykbroker_project"]; // a trace skips these, and the internal ones
 const TAGS = { aborted: "aborted", open: "open transaction" };
 const TOMBSTONE = "tombstone (null value)";
 const MAX_CUT = 1_000_000;
@@ -125,11 +126,12 @@ function schemaLink(role, field) {
     field.message && `, message ${field.message}`];
 }
 
-function detail(view, { name: topic, loss_warning }, finder, { transaction }) {
+function detail(view, { name: topic, loss_warning, is_internal }, finder, { transaction }) {
+  const link = is_internal || UNTRACED_TOPICS.includes(topic) ? (_, shown) => shown : traceable;
   const { format } = view.query;
   const { partition, offset, key, value, headers, ...record } = finder.opened;
   const part = (title, field, as = format === "hex" && format) => [h("dt", title), h("dd", h("pre",
-    (title === "Header traceparent" && !as && traceParent(field?.data)) || content(field, as, true)))];
+    (title === "Header traceparent" && !as && traceParent(field?.data)) || content(field, as, true, link)))];
   const readers = (words, isPast) => {
     const names = finder.groups.filter((one) => (one.offset > offset) === isPast).map((one) => one.group);
     return names.length > 0 && [words, some(names, groupLink, 20)];

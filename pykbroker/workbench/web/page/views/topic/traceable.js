@@ -41,6 +41,9 @@ export function idOfToken(token) {
   }
 }
 
+// A JSON serializer stores a string with its quotes, which the id lacks in other records.
+export const idOfText = (text) => idOfToken(text.trim()) || text;
+
 // Returns the id that binary data stands for, if it has the size of Java's Integer, Long or UUID.
 export function idOfBytes(bytes) {
   if (![4, 8, 16].includes(bytes.length)) return "";

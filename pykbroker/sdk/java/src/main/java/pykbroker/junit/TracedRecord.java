@@ -12,9 +12,10 @@ import java.util.Map;
  * @param transaction "committed", "aborted" or "open", or null outside a transaction
  * @param groups the groups that read the topic
  * @param value the decoded value as text, cut after 2,000 characters, or null for a tombstone
+ * @param isWhole false if the id is only a part of a text, or a name
  */
 public record TracedRecord(String topic, int partition, long offset, long timestamp, Long gapMs, List<String> foundIn,
-        String transaction, List<GroupCommit> groups, String value) {
+        String transaction, List<GroupCommit> groups, String value, boolean isWhole) {
     /**
      * A group's commit in the record's partition.
      *
@@ -36,6 +37,7 @@ public record TracedRecord(String topic, int partition, long offset, long timest
             (Long) fields.get("offset"), (Long) fields.get("timestamp"), (Long) fields.get("gap_ms"),
             ((List<?>) fields.get("found_in")).stream().map(String.class::cast).toList(),
             (String) fields.get("transaction"),
-            ((List<?>) fields.get("groups")).stream().map(GroupCommit::of).toList(), (String) fields.get("value"));
+            ((List<?>) fields.get("groups")).stream().map(GroupCommit::of).toList(), (String) fields.get("value"),
+            (Boolean) fields.get("is_whole"));
     }
 }

@@ -139,7 +139,7 @@ def test_the_timeline_shows_gaps_and_commits_and_changes_no_group(kit, cli):
     assert "Fetch" in apis
     assert not apis & {"JoinGroup", "ConsumerGroupHeartbeat", "OffsetCommit"}
     assert json.loads(cli(kit, "7 --topics shop-* -J").out)["records"] == as_json(kit.trace("7", topics="shop-*"))
-    assert [record.topic for record in kit.trace("7", ["id"], "shop-*")] == ["shop-orders"]
+    assert [record.topic for record in kit.trace("7", ["id"], "shop-*", exact=True)] == ["shop-orders"]
     assert "shop-payments:0:1" in cli(kit, "7 --topics shop-* -o @4010").out.splitlines()[1]
     assert [record.offset for record in kit.trace("7", topics="shop-*", start="@4010")] == [1]
     assert "8 was not found in 4 offsets of 3 topics" in cli(kit, "8 --topics shop-*", 1).err

@@ -31,7 +31,7 @@ class DeadLetterTest {
         container.setCommonErrorHandler(new DefaultErrorHandler(recoverer, new FixedBackOff(0, 0)));
         container.start();
         try {
-            kafka.waitUntilConsumed("billing", "orders");
+            kafka.waitUntilConsumed("billing");
         } finally {
             container.stop();
             producers.destroy();

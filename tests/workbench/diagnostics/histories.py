@@ -172,8 +172,9 @@ def move_leader(history):
 
 def read_once(history):
     """A consumer of another group reads everything and leaves. More records follow."""
-    visitor = history.start("export", "exporter")
-    eventually(lambda: visitor.step() and history.written <= visitor.read)
+    visitor, earlier = history.start("export", "exporter"), set(history.written)
+    history.write()  # an earlier visitor may have committed the other records
+    eventually(lambda: visitor.step() and history.written - earlier <= visitor.read)
     history.consumers.pop().leave()
     history.started.pop()  # catch_up() must not count what it has read
     history.write()

@@ -106,7 +106,7 @@ class SteppedConsumer:
 
     def give_up_session(self):
         """Begins as a new member, as a classic consumer does if its coordinator is away for a whole session."""
-        self._id, self._epoch = uuid4().hex, 0
+        self._id, self._epoch, self.read = uuid4().hex, 0, set()
         self._assign([])
 
     def kill(self, processes):

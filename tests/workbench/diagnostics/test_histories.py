@@ -6,6 +6,7 @@ The histories of one test share a cluster, its faults and its clock. Each draws 
 import re
 from collections import Counter
 from contextlib import ExitStack, closing, contextmanager
+from copy import copy
 from functools import cached_property
 from inspect import isgeneratorfunction
 from itertools import filterfalse
@@ -206,6 +207,8 @@ class World:
         with closing(step.follow_without_commits(self.random.choice(self.histories))) as follower:
             consumers = [follower, *(each for history in self.histories for each in history.consumers)]
             self.random.choice([self.restart, self.crash])()
+            for history in self.histories:  # the list of clients has each member's own reads
+                history.started += map(copy, history.consumers)
             for consumer in consumers:
                 consumer.give_up_session()
             for _ in range(2):  # the earlier members expire in the second period
@@ -214,8 +217,6 @@ class World:
                 with patch.object(Members, "postpone"):  # the kit would wait for them to reconnect
                     self.kafka.clock.advance(seconds=25)
             eventually(lambda: follower.step() and follower.fetched)
-            for history in self.histories:  # otherwise "received nothing" would be true of a new member
-                history.write()
             self.read_everything()
             self.kafka.clock.advance(seconds=TICK_SECONDS)
             self.check(other_groups=[follower.group])

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 MAX_STEP_WORK = 64 << 20  # the time limit of a step, as the number of bytes that can be searched in that time
 _MAX_STEP_BYTES = 1 << 20  # bytes of records per step; the last record may exceed it
+_LONG_SCAN_PIECE_BYTES = 64 << 10  # the first read of a partition; a smaller one would cost more than searching it
 _UNSORTED = (
     "Some records are older than the start time, because the timestamps are not in order. "
     "As in Kafka, each partition is read from its first record at or after that time."
@@ -213,8 +214,7 @@ async def search_led_partitions(local: LocalBroker, search: Search) -> BrokerRes
             if partition is not None and partition.is_leader:
                 _, low, high, _ = bounds[number] = _bounds(partition.log, search, position)
                 if low < high:
-                    reader = PartitionReader(partition.log, Scanner(low, high, oldest_first=search.oldest_first))
-                    cursors[number] = _Cursor(number, reader, search.cut)
+                    cursors[number] = _Cursor(number, _reader(partition.log, low, high, search), search.cut)
             if turn.is_over:
                 await turn.pass_on()
         marks = await _merge_partitions(cursors, search, fields, turn)
@@ -223,6 +223,12 @@ async def search_led_partitions(local: LocalBroker, search: Search) -> BrokerRes
     is_complete = all(cursor.is_done for cursor in cursors.values())
     findings = fields.findings() if fields else ""
     return BrokerResult(str(topic.id), len(topic.partitions), bounds, marks, is_complete, findings)
+
+
+def _reader(log: UnifiedLog, low: int, high: int, search: Search) -> PartitionReader:
+    scanner = Scanner(low, high, oldest_first=search.oldest_first)
+    is_long = search.is_limit_per_broker or search.key or search.text or search.where
+    return PartitionReader(log, scanner, _LONG_SCAN_PIECE_BYTES) if is_long else PartitionReader(log, scanner)
 
 
 def _field_filter(where: str) -> "FieldFilter":

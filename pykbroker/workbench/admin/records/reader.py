@@ -14,13 +14,14 @@ from pykbroker.broker.network.file_region import read_region
 from pykbroker.broker.pending import in_thread
 from pykbroker.broker.replica.fetch.fetch_read import POSITION
 from pykbroker.errors import KafkaError
-from pykbroker.record.batch import BatchHeader
+from pykbroker.record.batch import CURRENT_MAGIC, MAGIC_OFFSET, BatchHeader, iterate_frames, unpack_header
 from pykbroker.record.damage import CorruptBatch
 from pykbroker.record.reader import Fields
 from pykbroker.workbench.admin.records.scanner import Hit, Query, Scanner
 
 COMMITTED, ABORTED, OPEN = "committed", "aborted", "open"
 _FIRST_PIECE_BYTES, _MAX_PIECE_BYTES = 16 << 10, 1 << 20
+SMALL_PIECE_BYTES = 64 << 10  # searching less than this takes about as long as starting a read
 _READ_WORK = 100_000  # the cost of one read, as the number of bytes that could be searched in that time
 
 
@@ -41,19 +42,23 @@ class PartitionReader:
 
     async def read(self, query: Query) -> Piece:
         """Searches the next piece, which may have no match. Raises KafkaError, OSError."""
-        hits = await self._read(lambda piece: self.scanner.scan(piece, query), may_be_slow=True)
+
+        def is_quick(piece: bytes) -> bool:
+            return not query.fields and _is_uncompressed(piece)
+
+        hits = await self._read(lambda piece: self.scanner.scan(piece, query), is_quick)
         return Piece(hits, self._transactions_of((record.offset, batch) for record, batch in hits))
 
     async def read_all(self, *, skips_aborted: bool) -> list[Fields]:
         """Returns the records of the next piece, which may have none. Raises KafkaError, OSError."""
-        runs = await self._read(self.scanner.scan_all, may_be_slow=False)
+        runs = await self._read(self.scanner.scan_all, lambda piece: len(piece) <= _FIRST_PIECE_BYTES)
         if skips_aborted:
             transactions = self._transactions_of((records[0][0], batch) for records, batch in runs)
             runs = [run for run in runs if transactions.get(run.records[0][0]) != ABORTED]
         return list(chain.from_iterable(run.records for run in runs))
 
-    async def _read[T](self, decode: Callable[[bytes], list[T]], *, may_be_slow: bool) -> list[T]:
-        """Passes the next piece to a method of the scanner. With `may_be_slow`, a small piece needs a thread too."""
+    async def _read[T](self, decode: Callable[[bytes], list[T]], is_quick: Callable[[bytes], bool]) -> list[T]:
+        """Passes the next piece to a method of the scanner, in a thread unless it is small and `is_quick`."""
         log, scanner = self._log, self.scanner
         scanner.work += _READ_WORK
         # Retention or truncation may have changed the log since the last piece.
@@ -72,20 +77,23 @@ class PartitionReader:
             end, read = high, self._one_batch(low if scanner.oldest_first else high - 1)
         self._piece_bytes = min(4 * self._piece_bytes, _MAX_PIECE_BYTES)
 
-        def scan() -> list[T] | None:
-            data = b"".join(map(read_region, read.segments))
+        def scan(data: bytes) -> list[T] | None:
             size = sound_prefix(data, -1 if scanner.oldest_first else end)
             return decode(data[:size]) if scanner.oldest_first or size == len(data) else None
 
         before = scanner.position
         # Small reads skip the worker thread, which would cost more than it saves. A waiting operation makes such a read
-        # after every append.
-        decoded = await in_thread(scan) if may_be_slow or read.size > _FIRST_PIECE_BYTES else scan()
+        # after every append, and a search makes one in each small partition.
+        small = _data(read) if read.size <= SMALL_PIECE_BYTES else None
+        if small is not None and is_quick(small):
+            decoded = scan(small)
+        else:
+            decoded = await in_thread(lambda: scan(small or _data(read)))
         if decoded is None:
             # The piece has damage, so approach it in smaller pieces. check_at() has verified the last batch.
             self._piece_bytes = read.size // 2
             read = self._one_batch(high - 1)
-            decoded = await in_thread(scan) or []
+            decoded = await in_thread(lambda: scan(_data(read))) or []
         # The scanner has not moved, because compaction has removed all records of this range.
         if scanner.position == before:
             scanner.skip(read.offset, high - 1)
@@ -138,6 +146,16 @@ class PartitionReader:
             return OPEN if entry is not None and 0 <= entry.first_offset <= offset else COMMITTED
 
         return {offset: state(offset, producer) for offset, producer in producers.items()}
+
+
+def _data(read: LogRead) -> bytes:
+    return b"".join(map(read_region, read.segments))
+
+
+def _is_uncompressed(data: bytes) -> bool:
+    """Returns whether all sound batches have the current format and no codec, so that their size bounds the work."""
+    starts = (position for position, _ in iterate_frames(data[: sound_prefix(data)]))
+    return all(data[at + MAGIC_OFFSET] == CURRENT_MAGIC and not unpack_header(data, at).codec for at in starts)
 
 
 def _offset_at(segment: LogSegment, position: int) -> int:

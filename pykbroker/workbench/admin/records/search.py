@@ -14,7 +14,7 @@ from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.workbench.admin.operation import broker_call
 from pykbroker.workbench.admin.records.found import UNCUT, FoundRecord, found_record
-from pykbroker.workbench.admin.records.reader import PartitionReader
+from pykbroker.workbench.admin.records.reader import SMALL_PIECE_BYTES, PartitionReader
 from pykbroker.workbench.admin.records.scanner import Hit, IdFilter, Query, RecordFilter, Scanner
 from pykbroker.workbench.serde.filtering.notice import Notice
 from pykbroker.workbench.serde.position import OffsetChanges, Position, parse
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 
 MAX_STEP_WORK = 64 << 20  # the time limit of a step, as the number of bytes that can be searched in that time
 _MAX_STEP_BYTES = 1 << 20  # bytes of records per step; the last record may exceed it
-_LONG_SCAN_PIECE_BYTES = 64 << 10  # the first read of a partition; a smaller one would cost more than searching it
 _UNSORTED = (
     "Some records are older than the start time, because the timestamps are not in order. "
     "As in Kafka, each partition is read from its first record at or after that time."
@@ -228,7 +227,7 @@ async def search_led_partitions(local: LocalBroker, search: Search) -> BrokerRes
 def _reader(log: UnifiedLog, low: int, high: int, search: Search) -> PartitionReader:
     scanner = Scanner(low, high, oldest_first=search.oldest_first)
     is_long = search.is_limit_per_broker or search.key or search.text or search.where
-    return PartitionReader(log, scanner, _LONG_SCAN_PIECE_BYTES) if is_long else PartitionReader(log, scanner)
+    return PartitionReader(log, scanner, SMALL_PIECE_BYTES) if is_long else PartitionReader(log, scanner)
 
 
 def _field_filter(where: str) -> "FieldFilter":

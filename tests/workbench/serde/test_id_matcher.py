@@ -174,6 +174,28 @@ def test_a_name_includes_what_is_below_it_and_values_without_fields(value, place
     assert match(IdMatcher("4", ["key"]), None, value).places == []
 
 
+def test_a_name_matches_in_any_case():
+    assert match(IdMatcher("4", ["orderId"]), None, b'{"OrderID":4}').places == ["OrderID"]
+
+
+def test_a_value_without_the_named_field_is_no_whole_hit():
+    matches = [match(IdMatcher("4", [name]), None, b"4") for name in ("orderId", "value")]
+    assert [(each.places, each.is_whole) for each in matches] == [(["value"], False), (["value"], True)]
+
+
+def test_undecodable_bytes_in_another_case_raise_no_doubt():
+    assert match(IdMatcher("bob"), None, b"\x0a\x05Bobby\x10\x96\x01").problem is None
+
+
+@pytest.mark.parametrize("text", ["1045", "MONDAY"])
+def test_the_search_knows_the_built_in_imports_of_protobuf(text):
+    imports = 'import "google/protobuf/struct.proto"; import "google/type/dayofweek.proto";'
+    fields = "google.protobuf.Struct data = 1; google.type.DayOfWeek day = 2;"
+    schema = schema_class(PROTOBUF).parse(f'syntax = "proto3"; {imports} message E {{ {fields} }}', {})
+    (search := IdMatcher(text).search).add_schemas([schema.text])
+    assert search.may_be_in(schema.encode({"data": {"n": 1045}, "day": "MONDAY"}))
+
+
 @pytest.mark.parametrize(
     ("names", "places"),
     [(["key"], ["key"]), (["id"], ["key", "a.id"]), (["a.id"], ["a.id"]), (["x.y", "n"], ["n", "x.y"]), (["y"], [])],

@@ -62,7 +62,7 @@ class IdMatcher:
         if isinstance(names, str):
             raise ValueError(f"the names must be a list, such as [{names!r}]")
         self.search = IdSearch(self.id)
-        self._names, self._is_exact = frozenset(names), exact
+        self._names, self._is_exact = frozenset(map(str.casefold, names)), exact
 
     def match(self, record: Record, decode: Decode) -> Match:
         places: dict[str, None] = {}
@@ -80,9 +80,12 @@ class IdMatcher:
             if self._is_wanted((KEY,)) or self._is_wanted(hit.path):
                 yield KEY, hit
         for hit in self._in_part(record, False, decode):
-            # A value without fields, such as truncated JSON, may have the id under any name.
-            if self._is_wanted(hit.path) if hit.path else self._names != {KEY}:
-                yield ".".join(hit.path) or (VALUE if hit.is_whole else WORD), hit
+            place = ".".join(hit.path) or (VALUE if hit.is_whole else WORD)
+            if self._is_wanted(hit.path or (VALUE,)):
+                yield place, hit
+            elif not hit.path and self._names != {KEY}:
+                # A value without fields, such as truncated JSON, may have the id under any name, or be a mere count.
+                yield place, hit._replace(is_whole=False)
         for stored_name, data in record.headers:
             name = name_bytes(stored_name).decode(errors="replace")
             for hit in self._in_header(name, data):
@@ -90,8 +93,11 @@ class IdMatcher:
                     yield name, hit
 
     def _is_wanted(self, path: _Path) -> bool:
-        starts = (".".join(path[: end + 1]) for end in range(len(path)))
-        return not (self._names and self._names.isdisjoint(path) and self._names.isdisjoint(starts))
+        if not self._names:
+            return True
+        names = list(map(str.casefold, path))  # services in different languages write orderId and OrderId
+        starts = (".".join(names[: end + 1]) for end in range(len(names)))
+        return not self._names.isdisjoint([*names, *starts])
 
     def _in_header(self, name: str, data: bytes | None) -> Iterator[_Hit]:
         if self.id.is_word_in(name):

@@ -9,6 +9,7 @@ import struct
 from collections.abc import Collection, Iterable
 from typing import Final
 
+from pykbroker.workbench.schemas.protobuf.well_known_texts import TEXTS as BUILT_IN_IMPORTS
 from pykbroker.workbench.serde.filtering.byte_search import ByteSearch
 from pykbroker.workbench.serde.filtering.literal import duration_of
 from pykbroker.workbench.serde.filtering.traced_id import TracedId
@@ -47,7 +48,7 @@ class IdSearch:
         if number is not None and abs(number) >= _SMALLEST_WITH_EXPONENT:
             digits = "".join(map(str, number.as_tuple().digits))
             self._forms.append(f"{digits[0]}.{digits[1:].rstrip('0') or 0}".encode())
-        self._whole = ByteSearch(traced.text, is_for_lower_case=self._has_case)
+        self._whole = ByteSearch(traced.text)
         self._id, self.signs = traced, (_ANY_DATA,) if _needs_decoding(traced) else tuple(signs)
         self.needs_schemas = not self.signs and (traced.integer is not None or bool(_NAME.fullmatch(text)))
         is_small = traced.is_digits and (number or 0) < _SMALLEST_WITH_EXPONENT
@@ -83,12 +84,13 @@ class IdSearch:
         """Returns whether undecodable data has an encoding of the whole id. If `is_strict`, a short one is chance."""
         test = self._whole.is_likely_in if is_strict else self._whole.may_be_in
         is_uuid = self._id.uuid is not None and any(map(data.__contains__, self._id.binaries))
-        return is_uuid or test(data.lower() if self._has_case else data)
+        return is_uuid or test(data)
 
 
 def _signs_of(traced: TracedId, schemas: Iterable[str]) -> tuple[bytes, ...]:
     """Returns further bytes, of which data has one if it shows the id only because of one of these schemas' texts."""
-    texts = "\n".join(schemas).lower()
+    texts = "\n".join(schemas)
+    texts = "\n".join([texts, *(text for path, text in BUILT_IN_IMPORTS.items() if path in texts)]).lower()
     if traced.is_digits:  # no name starts with a digit
         is_name = re.search(rf"_{traced.text}(?![a-z0-9])", texts) is not None
     else:  # Protobuf's JSON names have no underscores

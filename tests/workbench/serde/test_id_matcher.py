@@ -183,7 +183,8 @@ def test_a_value_without_the_named_field_is_no_whole_hit():
     assert [(each.places, each.is_whole) for each in matches] == [(["value"], False), (["value"], True)]
 
 
-def test_undecodable_bytes_in_another_case_raise_no_doubt():
+def test_undecodable_bytes_in_another_case_raise_a_doubt_only_for_a_uuid():
+    assert match(IdMatcher(UUID), None, b"\x48" + UUID.upper().encode() + b"\xd8\x04").problem
     assert match(IdMatcher("bob"), None, b"\x0a\x05Bobby\x10\x96\x01").problem is None
 
 

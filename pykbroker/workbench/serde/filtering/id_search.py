@@ -81,10 +81,14 @@ class IdSearch:
         return self._other_letters is not None and self._other_letters.search(data) is not None
 
     def may_be_hidden_in(self, data: bytes, *, is_strict: bool = False) -> bool:
-        """Returns whether undecodable data has an encoding of the whole id. If `is_strict`, a short one is chance."""
+        """Returns whether undecodable data has an encoding of the whole id. If `is_strict`, a short one is chance.
+
+        Only a UUID counts in another letter case, because a short word is often a part of another.
+        """
         test = self._whole.is_likely_in if is_strict else self._whole.may_be_in
-        is_uuid = self._id.uuid is not None and any(map(data.__contains__, self._id.binaries))
-        return is_uuid or test(data)
+        if self._id.uuid is None:
+            return test(data)
+        return any(map(data.__contains__, self._id.binaries)) or self._id.text.lower().encode() in data.lower()
 
 
 def _signs_of(traced: TracedId, schemas: Iterable[str]) -> tuple[bytes, ...]:

@@ -4,4 +4,4 @@ broker/ does what Apache Kafka does, and workbench/ has the tools around it. cli
 points. The other modules are the base, which imports only itself. README.md in this directory maps the packages.
 """
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"

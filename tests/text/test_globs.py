@@ -3,7 +3,7 @@ import pytest
 from pykbroker.cli.main import main
 from pykbroker.text.globs import UnsupportedGlob, matches_glob, select
 from pykbroker.workbench.state.deleting import select_topics
-from pykbroker.workbench.web.api.groups.changing import matching_groups
+from pykbroker.workbench.web.api.groups.matching import matching_groups
 from pykbroker.workbench.web.api.listing import name_matches
 from pykbroker.workbench.web.api.topics.changing import list_matching_topics
 

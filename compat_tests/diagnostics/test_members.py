@@ -183,7 +183,6 @@ def test_slow_poll_loop_is_reported_in_the_classic_protocol(kafka, billing):
 def test_slow_poll_loop_is_reported_in_the_consumer_protocol(kafka, billing, capfd):
     """The rule needs one connection, and librdkafka reconnects if a heartbeat takes longer than the interval."""
     billing.join("app-1", **{"max.poll.interval.ms": 500})
-    capfd.readouterr()
     # librdkafka only logs the overrun and stops its heartbeats; it leaves with the next poll.
     while "MAXPOLL" not in capfd.readouterr().err:
         kafka.wait_until_quiet(0.05)

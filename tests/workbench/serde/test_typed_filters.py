@@ -270,7 +270,7 @@ def test_a_field_of_mixed_kinds_keeps_the_notices_that_explain_a_wrong_result(te
     check(field_filter, notice)
 
 
-def test_a_float_is_shown_with_its_shortest_digits_unless_that_would_change_it():
+def test_a_float_is_shown_with_its_shortest_digits_and_with_its_branch_if_another_would_change_it():
     assert decode(VALUES["avro"], [], lookup).value["price"] == 19.99
     assert decode(VALUES["avro"], [], lookup, as_json=False).value["price"] == 19.989999771118164
-    assert decode(encode({"float": 19.99}, 4, lookup(4)), [], lookup).value == 19.989999771118164
+    assert decode(encode({"float": 19.99}, 4, lookup(4)), [], lookup).value == {"float": 19.99}

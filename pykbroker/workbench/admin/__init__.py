@@ -19,6 +19,7 @@ json_values, failures        arguments, results and exceptions as JSON
 local/, rpc/                 brokers in this process, and in other processes
 lifecycle, leaders, settling starting and stopping brokers, and moving leaders
 topics, records/, groups     topics, records and groups; data_loss logs what an operation has deleted
+sql/                         SQL over topics, in a child process
 registry                     the cluster's own schema registry, on the topic _schemas
 schemas                      the operations that use the registry
 waits, fetches               waits for groups

@@ -140,7 +140,7 @@ class TopicReader:
         self.has_broker = self.has_topic = False
         self.unread: list[int] = []
         self.failures: dict[int, str] = {}
-        self._has_remote = False
+        self._has_remote = self._is_taking = False
 
     async def catch_up(self, until: dict[int, int] | None = None) -> int:
         """Reads the records that are new at this moment, and returns the number of all records read so far.
@@ -180,6 +180,8 @@ class TopicReader:
             if all(part.next_offset >= part.end for part in led.values()):
                 wanted = (number for number in range(results[0].partitions) if self._query[1] in (None, number))
                 self.unread = [number for number in wanted if number not in led]
+                break
+            if self._is_taking and any(self._records.values()):
                 break
             await give_way()
 
@@ -221,6 +223,18 @@ class TopicReader:
         await after_election(self._cluster, has_leaders)
         if self.gap:
             raise BrokerUnavailable(self.gap)
+
+    async def take(self, until: dict[int, int]) -> list[Record]:
+        """Works like read_all(), but returns the next few thousand records without keeping them, and none at the end.
+
+        Raises LookupError if the topic has been deleted.
+        """
+        topic_id, self._is_taking = self._topic_id, True
+        await self.read_all(until)
+        if not self.has_topic or topic_id not in ("", self._topic_id):
+            raise LookupError(f"{self._query[0]} was deleted while it was read")
+        records, self._records = list(chain.from_iterable(self._records.values())), {}
+        return records
 
     async def merged(self) -> list[Record]:
         """Returns all records read so far in order of arrival. Each partition's records stay in order of offsets.

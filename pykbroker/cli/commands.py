@@ -20,6 +20,7 @@ Brokers:
 Topics and records (Kafka's scripts also run, as in pykbroker kafka-topics.sh):
   topics, groups, schemas    show, change and delete them
   produce, consume           write records from lines, JSON or CSV; print them
+  sql                        query topics: filter, count and join their records
   save, load                 write a topic to a file; restore it
   clone                      write a project with a cluster's topics and schemas
 Debugging:
@@ -50,6 +51,7 @@ COMMANDS = {
     "topics": "cli.client.arguments.admin:topics",
     "produce": "cli.client.arguments.records:produce",
     "consume": "cli.client.arguments.records:consume",
+    "sql": "cli.client.arguments.records:sql",
     "groups": "cli.client.arguments.admin:groups",
     "schemas": "cli.client.arguments.transfer:schemas",
     "save": "cli.client.arguments.transfer:save",

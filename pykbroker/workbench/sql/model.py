@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
 LATEST: Final = "latest"  # the schema whose tables have each key's last record
 RECORD_COLUMNS: Final = ("_key", "_value", "_headers", "_partition", "_offset", "_timestamp")
+LISTED_RECORDS: Final = 1000  # a list of the columns reads only the last records
 
 Parameters = Sequence[Any] | Mapping[str, Any]  # for `?` or `$1`, or for `$name`
 

@@ -36,7 +36,7 @@ from pykbroker.workbench.schemas.protobuf.compatibility import Comparison
 from pykbroker.workbench.schemas.protobuf.decoder import Decoder, StandardDecoder
 from pykbroker.workbench.schemas.protobuf.encoder import Encoder
 from pykbroker.workbench.schemas.protobuf.printer import MAX_PRINTED_LENGTH, print_file
-from pykbroker.workbench.schemas.protobuf.tree import File, SourceError
+from pykbroker.workbench.schemas.protobuf.tree import File, Message, SourceError
 from pykbroker.workbench.schemas.protobuf.typed_decoder import TypedDecoder
 
 # Matches a descriptor in base64. No valid .proto text matches, because every statement has a semicolon or braces. The
@@ -187,6 +187,10 @@ class ProtobufSchema(Schema):
         if len(messages) > _MAX_LISTED_MESSAGES:
             names += f", or of the {len(messages) - _MAX_LISTED_MESSAGES:,} others"
         return names if len(messages) > 1 else ""
+
+    def message(self, name: str | None) -> Message:
+        """Returns the declaration with this full or short name (default: the first). Raises DataError."""
+        return self._catalog.select(name)[0]
 
     def message_name(self, data: bytes) -> str:
         """Returns the full name of the message in `data`, which encode() needs to write the same one again."""

@@ -128,7 +128,7 @@ class WindowCodec(Codec):
     """A windowed key. `inner` is the codec of the inner key, or else STRING, PLAIN_JSON or SCHEMA_ID."""
 
     def __init__(self, layout: Layout, inner: Codec | str, inner_text: str) -> None:
-        self._layout, self._inner, self._inner_text = layout, inner, inner_text
+        self._layout, self.inner, self._inner_text = layout, inner, inner_text
         self.format, self.message = WINDOWED, None
 
     @cached_property
@@ -136,7 +136,7 @@ class WindowCodec(Codec):
         """Describes the object that encode() takes, for the readers of files and for examples."""
         from pykbroker.workbench.schemas.example import example_of
 
-        inner = self._inner
+        inner = self.inner
         kind = "string" if inner == STRING else "integer" if isinstance(inner, NumberCodec) else None
         members: dict[str, Any] = {"key": {"type": kind} if kind else {}}
         members |= {name: {"type": ["integer", "string"]} for name in self._layout.fields}
@@ -151,7 +151,7 @@ class WindowCodec(Codec):
 
     def encode(self, value: Any, like: bytes = b"") -> bytes:
         layout = self._layout
-        if self._inner == SCHEMA_ID:
+        if self.inner == SCHEMA_ID:
             raise DataError("that type is only for reading, so give the key as bytes")
         window = layout.window_of(value)
         return self._encode_inner(value["key"], like[: -layout.numbers.size]) + layout.numbers.pack(*window.values())
@@ -161,38 +161,38 @@ class WindowCodec(Codec):
             return self._decode_inner(inner, as_json, is_typed)
 
         (key, doubt), window = read_windowed(data, self._layout, self._inner_text, read)
-        if self._inner == STRING and "\0" in key:  # every time starts with a zero byte
+        if self.inner == STRING and "\0" in key:  # every time starts with a zero byte
             other = layout_of(data, read)
             advice = f": use the type {other.name}:{STRING}" if other and other is not self._layout else ""
             doubt = f"The inner key has a zero byte, so it may be no text, or have another kind of window{advice}."
-        elif self._inner == STRING and not key:
+        elif self.inner == STRING and not key:
             doubt = "The inner key is empty, so the bytes may be a number without a window."
         return Reading(with_window(key, window, as_json=as_json, is_typed=is_typed), doubt)
 
     def _encode_inner(self, key: Any, like: bytes) -> bytes:
-        if isinstance(self._inner, Codec):
-            return self._inner.encode(key, like)
-        if self._inner == STRING and not isinstance(key, str):
+        if isinstance(self.inner, Codec):
+            return self.inner.encode(key, like)
+        if self.inner == STRING and not isinstance(key, str):
             raise DataError("the field key must be a string")
         try:
-            return key.encode() if self._inner == STRING else json_text.dumps(key)
+            return key.encode() if self.inner == STRING else json_text.dumps(key)
         except (TypeError, ValueError, RecursionError) as error:
             raise DataError(f"the field key cannot be encoded: {error}") from None
 
     def _decode_inner(self, data: bytes, as_json: bool, is_typed: bool) -> Reading:
-        if isinstance(self._inner, Codec):
+        if isinstance(self.inner, Codec):
             try:
-                return self._inner.decode(data, as_json=as_json, is_typed=is_typed)
+                return self.inner.decode(data, as_json=as_json, is_typed=is_typed)
             except DataError as error:
                 raise DataError(f"without the window, {error}") from None
         try:
             text = data.decode()
-            if self._inner == STRING:
+            if self.inner == STRING:
                 return Reading(text)
             if "\0" not in text:  # the parser would take it for UTF-16
                 return Reading(json_text.loads(data) if as_json else json.loads(data))
         except ValueError, RecursionError:
-            raise DataError(f"the inner key is not {'UTF-8' if self._inner == STRING else 'JSON'}") from None
+            raise DataError(f"the inner key is not {'UTF-8' if self.inner == STRING else 'JSON'}") from None
         raise DataError("the inner key is not JSON")
 
 

@@ -1,0 +1,114 @@
+"""Decodes the keys or the values of one topic, whose records may have many schemas."""
+
+import json
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from pykbroker.text import json_text
+from pykbroker.workbench.schemas.base import JSON, PROTOBUF, DataError, Schema, SchemaError
+from pykbroker.workbench.serde.decoding import Decoded, decode, without_schema
+from pykbroker.workbench.serde.framing import Headers, SchemaKey, frame_of
+from pykbroker.workbench.sql import types
+from pykbroker.workbench.sql.model import Source
+from pykbroker.workbench.sql.schema_types import declared_type, type_of, windowed
+
+if TYPE_CHECKING:
+    from pykbroker.workbench.schemas.protobuf.schema import ProtobufSchema
+
+_MAX_UNKNOWN_IDS: Final = 100  # binary data may look like any number of schema ids, and each costs a request
+
+_Writer = tuple[SchemaKey | None, str | None]  # a schema's id or GUID, and its message
+
+
+def text_of_bytes(data: object) -> str:
+    """Returns bytes as UTF-8, with an escape for each invalid byte. A UUID becomes its text."""
+    return data.decode(errors="backslashreplace") if isinstance(data, bytes) else str(data)
+
+
+to_json: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), default=text_of_bytes).encode
+
+
+class Part:
+    """Call noted() for all data, then combine(), and then typed() for each.
+
+    `type` stays None if no data has a schema or a declared type. `doubt` is the first one of decoding.
+    """
+
+    def __init__(self, source: Source, topic: str, *, is_key: bool) -> None:
+        self.type: types.Type | None = None
+        self.doubt: str | None = None
+        self.declared = declared = source.types(topic).of(is_key=is_key)
+        self._source, self._is_key = source, is_key
+        self._subject = f"{topic}-{'key' if is_key else 'value'}"
+        self._decode = partial(decode, lookup=self._schema, is_key=is_key, declared=declared)
+        self._schemas: dict[SchemaKey, Schema] = {}
+        self._unknown: dict[SchemaKey, str] = {}  # with the reason
+        self._writers: dict[_Writer, types.Type] = {}  # in the order of their first records
+        self._converters: dict[_Writer, types.Converter] = {}
+        if declared and not declared.has_schema_id:
+            try:
+                self._writers[None, declared.codec().message] = declared_type(declared)
+            except SchemaError:
+                self._writers[None, None] = types.TEXT  # decoding reports the error for each record
+
+    def noted(self, data: bytes | None, headers: Headers) -> bytes | None:
+        """Notes the data's schema, and returns the data. That of a JSON Schema is returned as plain JSON."""
+        declared = self.declared
+        if (declared and not declared.has_schema_id) or not (frame := frame_of(data, headers, is_key=self._is_key)):
+            return data
+        try:
+            schema = self._schema(frame.key)
+            if schema.TYPE == JSON and not declared:
+                return json_text.to_bytes(json_text.loads(frame.payload)) if self._is_key else frame.payload
+            message = cast("ProtobufSchema", schema).message_name(frame.payload) if schema.TYPE == PROTOBUF else None
+        except LookupError, ValueError, RecursionError:
+            return data  # decoding reports it
+        # Other binary data may name a schema by chance, so a schema counts once it has decoded something.
+        if (frame.key, message) not in self._writers and self._decode(data, headers, as_json=False).has_schema:
+            own = types.JSON if schema.TYPE == JSON else type_of(schema, message)
+            self._writers[frame.key, message] = windowed(own, declared and declared.window)
+        return data
+
+    def note_latest_schema(self) -> None:
+        """Takes the type from the subject, for a topic without records."""
+        if not self.declared and (schema := self._source.latest_schema(self._subject)):
+            try:
+                self._writers[None, None] = type_of(schema, None)
+            except DataError:
+                return  # it is a Protobuf schema without a message
+
+    def combine(self, choose: types.Choose = types.all_fields) -> None:
+        # A later schema has a higher id. GUIDs have no order, so their first records decide.
+        writers = sorted(self._writers, key=lambda writer: writer[0] if isinstance(writer[0], int) else 0)[::-1]
+        if writers:
+            self.type, converters = types.combine([self._writers[writer] for writer in writers], choose)
+            self._converters = dict(zip(writers, converters, strict=True))
+
+    def decoded(self, data: bytes, headers: Headers, *, as_json: bool = False) -> Decoded:
+        """Raises DataError."""
+        decoded = self._decode(data, headers, as_json=as_json)
+        if decoded.problem:
+            raise DataError(decoded.problem)
+        if decoded.doubt and not self.declared:  # a window was guessed
+            raise DataError(decoded.doubt)
+        self.doubt = self.doubt or decoded.doubt
+        return without_schema(data, as_json=as_json) if decoded.format == JSON and not self.declared else decoded
+
+    def typed(self, data: bytes, headers: Headers) -> Any:
+        """Returns the value that DuckDB casts to `type`, for to_json(). Raises DataError."""
+        value, _, key, _, message, _, _ = self.decoded(data, headers)
+        try:
+            convert = self._converters[key, message]
+        except KeyError:
+            raise DataError("It has no schema id, unlike the others.") from None
+        return convert(value) if convert and value is not None else value
+
+    def _schema(self, key: SchemaKey) -> Schema:
+        if (schema := self._schemas.get(key)) is not None:
+            return schema
+        if key not in self._unknown and len(self._unknown) < _MAX_UNKNOWN_IDS and key != 0:
+            try:
+                return self._schemas.setdefault(key, self._source.schema(self._subject, key))
+            except (LookupError, ValueError) as error:
+                self._unknown[key] = str(error)
+        raise LookupError(self._unknown.get(key, "the data seems to have another binary format"))

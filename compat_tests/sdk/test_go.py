@@ -55,6 +55,7 @@ def test_the_tests_of_the_package_pass(project: Project, package: Path) -> None:
     output = project.run("go", "test", "-race", "-v", cwd=package, GORACE="atexit_sleep_ms=0")
     assert "--- PASS: TestOptions" in output
     assert re.search(r"pykbroker notice: .*TestMisspelledTopic: records.*Did you mean 'orders'", output)
+    assert re.search(r"pykbroker notice: .*TestSQL: sql\(\): Left out 1 record of orders", output)
     assert len(project.started_pids()) == 1
     project.assert_nothing_is_left()
 

@@ -44,6 +44,8 @@ func (a Args) field(name string, value any) (any, error) {
 		return content(name, value)
 	case name == "headers":
 		return headers(name, value)
+	case name == "parameters":
+		return parameter(name, value)
 	case name == "records":
 		return encodable(name, value, a.field)
 	}
@@ -62,6 +64,17 @@ func headers(name string, value any) (any, error) {
 		}
 		return plain(name, header)
 	})
+}
+
+// parameter converts the parameters of a query. A time.Time keeps its JSON form, whatever its name is.
+func parameter(name string, value any) (any, error) {
+	if _, isJSON := value.(json.Marshaler); isJSON {
+		return value, nil
+	}
+	if _, isBytes := asBytes(value); !isBytes && isList(reflect.ValueOf(value)) {
+		return eachItem(reflect.ValueOf(value), func(item any) (any, error) { return parameter(name, item) })
+	}
+	return encodable(name, value, parameter)
 }
 
 func plain(name string, value any) (any, error) {

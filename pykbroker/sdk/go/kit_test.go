@@ -33,6 +33,15 @@ func TestMisspelledTopic(t *testing.T) {
 	assertEqual(t, len(pykbroker.Start(t, pykbroker.Topics("orders")).Records(t, "ordres")), 0)
 }
 
+func TestSQL(t *testing.T) {
+	kafka := pykbroker.Start(t)
+	kafka.Produce(t, "orders", args{"id": 1<<53 + 1}, args{"timestamp": 2000})
+	kafka.Produce(t, "orders", "{broken")
+	query := "select id, 1.10 as price from orders where id = ? and _timestamp > ?"
+	rows := kafka.SQL(t, query, args{"parameters": []any{1<<53 + 1, time.UnixMilli(1000)}, "skip_undecodable": true})
+	assertEqual(t, rows, []map[string]any{{"id": json.Number("9007199254740993"), "price": "1.10"}})
+}
+
 func TestAStoppedKitFailsInsteadOfReturningNothing(t *testing.T) {
 	kafka := pykbroker.Start(t, pykbroker.Topics("orders"))
 	kafka.Call(t, "stop", nil, nil)

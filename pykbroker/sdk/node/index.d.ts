@@ -106,6 +106,15 @@ export interface TracedRecord {
   isWhole: boolean;
 }
 
+export interface SqlOptions {
+  /** Leaves out the records that cannot be decoded, with a notice, instead of failing (default: false). */
+  skipUndecodable?: boolean;
+  /** The position to read from, such as "5m" or "-100". */
+  start?: string;
+  /** The position before which reading ends. */
+  until?: string;
+}
+
 /** A temporary broker or cluster, with its own data and ports. */
 export interface Kit {
   /** The addresses, separated by commas. */
@@ -133,6 +142,15 @@ export interface Kit {
   waitUntilConsumed(group: string, topic?: string, options?: WaitOptions): Promise<void>;
   /** Returns the records of all topics that have the id as a word in their key, headers or value, oldest first. */
   trace(id: string | number | bigint, options?: TraceOptions): Promise<TracedRecord[]>;
+  /**
+   * Runs one SELECT over the topics that it names. `parameters` is an array for `?`, or an object for `$name`.
+   * In a row, a decimal or a time is a string. An integer that a number cannot hold exactly is a bigint.
+   */
+  sql<Row = Record<string, unknown>>(
+    query: string,
+    parameters?: readonly unknown[] | Readonly<Record<string, unknown>>,
+    options?: SqlOptions,
+  ): Promise<Row[]>;
   /** Runs any operation of the HTTP API. Arguments and result have the API's names and units. */
   call<Result = unknown>(operation: string, args?: Readonly<Record<string, unknown>>): Promise<Result>;
 }

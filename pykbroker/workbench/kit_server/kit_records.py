@@ -8,6 +8,7 @@ from pykbroker.text import json_text
 from pykbroker.workbench.admin.json_values import to_json
 from pykbroker.workbench.admin.records.types import topic_types
 from pykbroker.workbench.admin.schemas import schema_texts
+from pykbroker.workbench.admin.sql.operations import SqlResult
 from pykbroker.workbench.serde.data_types import TopicTypes
 from pykbroker.workbench.serde.decoding import MAX_TEXT_BYTES, decode
 from pykbroker.workbench.serde.framing import AVRO_CONTAINER, has_schema, schema_keys
@@ -20,6 +21,8 @@ Run = Callable[[Callable[..., Awaitable[Any]], dict[str, Any]], Awaitable[Any]]
 
 async def response_with_decoded(result: Any, run: Run) -> Response:
     """Returns the response for an operation's result. `run` calls another operation of the same kit."""
+    if isinstance(result, SqlResult):
+        return await compute(lambda: json_response(to_json(result)), len(result.rows) * len(result.columns))
     records = result if isinstance(result, list) else [result]
     if not records or not isinstance(records[0], Record):
         return json_response(to_json(result))

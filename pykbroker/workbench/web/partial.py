@@ -12,7 +12,7 @@ _HEADER: Final = "Pykbroker-Warnings"
 # These paths cover the whole cluster or fail. Any other path, including a new one, counts as partial.
 _COMPLETE: Final = re.compile(
     r"/health|/ready|/api/(kits.*|about|openapi\.json|schemas.*|register_schema"
-    r"|records|wait_for_records|poll_records|produce|fill|save|load|copy|committed|leader|coordinator"
+    r"|records|wait_for_records|poll_records|produce|fill|save|load|copy|sql|committed|leader|coordinator"
     r"|wait_until_consumed|(create|delete)_topic|topics/(create|delete|subjects)|users/(acls|quotas)"
     r"|records/(produce|produce_file|check_schema|value|save))"
 )

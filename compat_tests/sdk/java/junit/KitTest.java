@@ -2,7 +2,7 @@ import static org.junit.jupiter.api.Assertions.*;
 
 import java.lang.annotation.*;
 import java.math.BigDecimal;
-import java.time.Duration;
+import java.time.*;
 import java.util.*;
 import java.util.concurrent.*;
 import org.apache.kafka.clients.admin.Admin;
@@ -29,6 +29,16 @@ class KitTest {
     void tearDown(Kit kafka) {
         assertSame(before, kafka);
         assertFalse(kafka.topics().isEmpty());
+    }
+
+    @Test
+    void runsSql(Kit kafka) {
+        long id = (1L << 53) + 1;
+        kafka.produce("orders", null, Map.of("id", id), Map.of("timestamp", 2000));
+        kafka.produce("orders", "{broken");
+        String query = "select id, 1.10 as price from orders where id = ? and _timestamp > ?";
+        var rows = kafka.sql(query, List.of(id, Instant.ofEpochSecond(1)), Map.of("skip_undecodable", true));
+        assertEquals(List.of(Map.of("id", id, "price", "1.10")), rows);
     }
 
     @RepeatedTest(2)

@@ -18,6 +18,15 @@ describe("a kit", () => {
     assert.equal((await kafka.produce("orders", "a", { partition: 1 })).partition, 1);
   });
 
+  test("runs SQL with exact values", async () => {
+    const id = 2n ** 53n + 1n;
+    await kafka.produce("orders", { id }, { timestamp: 2000 });
+    await kafka.produce("orders", "{broken");
+    const query = "select id, 1.10 as price from orders where id = ? and _timestamp > ?";
+    assert.deepEqual(await kafka.sql(query, [id, new Date(1000)], { skipUndecodable: true }), [{ id, price: "1.10" }]);
+    assert.match((await kafka.call("notices")).join(), /Left out 1 record of orders/);
+  });
+
   test("has nothing of the previous test", async () => {
     assert.deepEqual(await kafka.topics(), ["orders"]);
     assert.deepEqual(await kafka.records("orders"), []);

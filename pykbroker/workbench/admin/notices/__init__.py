@@ -2,8 +2,8 @@
 
 The front ends request them when a kit ends. Until then, a test may be polling for a name that has yet to appear.
 
-lookups     the calls that would also succeed with a wrong name
-known       the names that the brokers have seen
-loads       the warnings that loaded keys may be split, or records misread
-operations  compares the calls with the names, and adds the loads and the faults that have never fired
+lookups        the calls that would also succeed with a wrong name
+known          the names that the brokers have seen
+call_warnings  the warnings of loads and of SQL queries
+operations     compares the calls with the names, and adds the warnings and the faults that have never fired
 """

@@ -16,7 +16,7 @@ from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.data_loss import reporting_loss
 from pykbroker.workbench.admin.faults.disks import needs_restart
 from pykbroker.workbench.admin.local_broker import BrokerUnavailable, LocalBroker, Owner
-from pykbroker.workbench.admin.notices.loads import LoadWarnings
+from pykbroker.workbench.admin.notices.call_warnings import CallWarnings
 from pykbroker.workbench.admin.operation import broker_call, operation
 from pykbroker.workbench.admin.recent_clients import forget_clients
 from pykbroker.workbench.admin.records import saved_schemas
@@ -101,7 +101,7 @@ async def load_dump(
 
 
 async def _load(cluster: Cluster, topic: str, saved: SavedTopic, options: LoadOptions, front_end: FrontEnd) -> int:
-    warn, harms = partial(log_warning, topic), cluster.part(LoadWarnings)
+    warn, harms = partial(log_warning, topic), cluster.part(CallWarnings)
 
     def warn_of_harm(warning: str) -> None:
         warn(warning)

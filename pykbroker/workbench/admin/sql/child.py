@@ -12,7 +12,6 @@ import sys
 import threading
 import traceback
 from collections.abc import Collection, Iterator
-from functools import cache
 from itertools import islice
 from pathlib import Path
 from queue import SimpleQueue
@@ -66,7 +65,6 @@ class _Parent:
             os.dup2(nothing.fileno(), 0)
             os.dup2(nothing.fileno(), 1)
         self._messages: SimpleQueue[bytes] = SimpleQueue()
-        self._schema_texts = cache(lambda subject, key: self._call("schema_texts", subject, key))
         self.listener = threading.Thread(target=self._listen, args=(incoming, folder), name="listener")
         self.listener.start()
 
@@ -113,7 +111,7 @@ class _Parent:
         return types
 
     def schema(self, subject: str, key: "SchemaKey") -> "Schema":
-        schema: Schema = self._schema_texts(subject, key).cache().schema(key)
+        schema: Schema = self._call("schema_texts", subject, key).cache().schema(key)
         return schema
 
     def latest_schema(self, subject: str) -> "Schema | None":

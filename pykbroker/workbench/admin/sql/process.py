@@ -5,6 +5,7 @@ import pickle
 import shutil
 import sys
 import tempfile
+from collections.abc import Awaitable, Callable
 from functools import partial
 from subprocess import PIPE
 from typing import Any, Final
@@ -25,8 +26,8 @@ from pykbroker.workbench.admin.sql.topics import Topics
 from pykbroker.workbench.sql.model import QueryError
 
 MAX_SECONDS = 60.0
-MAX_MEMORY_BYTES = 1 << 30  # resident memory of the child
-MAX_RESULT_BYTES = 16 << 20
+MAX_MEMORY_BYTES = 1_000_000_000  # resident memory of the child
+MAX_RESULT_BYTES = 16_000_000
 MAX_RUNNING_QUERIES: Final = 4  # further queries wait
 _CHECK_INTERVAL: Final = 0.02
 WITHOUT_LIMITS: Final = "`pykbroker sql` has no such limit."
@@ -57,9 +58,9 @@ async def _supervise(process: trio.Process, topics: Topics, task: child.Query | 
     assert process.stdio is not None
     outcomes: list[outcome.Outcome[Any]] = []
 
-    async def end_with(*call: Any) -> None:
+    async def end_with(work: Callable[..., Awaitable[Any]], *arguments: object) -> None:
         try:
-            outcomes.append(outcome.Value(await call[0](*call[1:])))
+            outcomes.append(outcome.Value(await work(*arguments)))
         except Exception as error:  # The error is raised below, so that it is not wrapped in an exception group.
             outcomes.append(outcome.Error(error))
         nursery.cancel_scope.cancel()

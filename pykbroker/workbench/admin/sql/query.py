@@ -9,13 +9,12 @@ from pykbroker.workbench.admin.sql.child import Query, Rows
 from pykbroker.workbench.admin.sql.topics import END, START, Topics, partition_counts
 from pykbroker.workbench.admin.topics import no_such_topic
 from pykbroker.workbench.serde.position import Position, parse
-from pykbroker.workbench.sql.model import Column, Parameters
+from pykbroker.workbench.sql.model import LISTED_RECORDS, Column, Parameters
 
 __all__ = ["MAX_ROWS", "Rows", "query_rows", "topic_columns"]
 
 MAX_ROWS = 10_000
-_SAMPLED_RECORDS: Final = 1000
-_MIN_SAMPLED_RECORDS: Final = 20  # of each partition
+_MIN_LISTED_RECORDS: Final = 20  # of each partition
 
 
 async def query_rows(
@@ -45,6 +44,6 @@ async def topic_columns(cluster: Cluster, topic: str) -> list[Column]:
     """Returns the columns that the topic's last records have. Raises what query_rows() raises."""
     if not (partitions := (await cluster.brokers.call_any(partition_counts, [topic])).get(topic)):
         raise LookupError(await no_such_topic(cluster, topic))
-    last = Position("last", max(_MIN_SAMPLED_RECORDS, _SAMPLED_RECORDS // partitions))
+    last = Position("last", max(_MIN_LISTED_RECORDS, LISTED_RECORDS // partitions))
     columns: list[Column] = await process.run_in_child(Topics(cluster, last), topic)
     return columns

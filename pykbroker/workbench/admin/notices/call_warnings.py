@@ -1,12 +1,12 @@
-"""Remembers the warnings about loaded records, because a passing test does not show the log."""
+"""Remembers the warnings of operations, because a passing test does not show the log."""
 
 from pykbroker.workbench.admin.cluster import Cluster
 
 _MAX_WARNINGS = 100
 
 
-class LoadWarnings:
-    """`lines` has the first distinct warnings that keys may be split or records misread."""
+class CallWarnings:
+    """`lines` has the first distinct warnings that keys may be split, or records misread or left out."""
 
     def __init__(self, _: Cluster) -> None:
         self.lines: list[str] = []

@@ -4,11 +4,14 @@ Message indexes precede a value in Confluent's wire format. They give the positi
 """
 
 from functools import cached_property
+from typing import Final
 
 from pykbroker.workbench.schemas.base import MAX_SCHEMA_DEPTH, DataError
 from pykbroker.workbench.schemas.protobuf import linker, wire
 from pykbroker.workbench.schemas.protobuf.special_types import Forms
 from pykbroker.workbench.schemas.protobuf.tree import Field, File, Message, Node, Scope
+
+_MAX_COPIED_BYTES: Final = 4096  # bytes are faster to read than a view, but each level of nesting copies them
 
 
 class Catalog:
@@ -76,18 +79,18 @@ class Catalog:
         numbers = [0] if indexes == [0] else [len(indexes), *indexes]
         return matches[0], b"".join(wire.pack("sint32", number) for number in numbers)
 
-    def read_indexes(self, data: bytes) -> tuple[Message, memoryview]:
+    def read_indexes(self, data: bytes) -> tuple[Message, wire.Data]:
         """Returns the message that the indexes at the start of `data` select, and the bytes after them."""
         if not data:
             raise DataError("the data ends before the message indexes")
-        view, size = memoryview(data), 1 + data[0] // 2  # the size if each number has one byte
+        size = 1 + data[0] // 2  # the size if each number has one byte
         if (message := self._indexed.get(bytes(data[:size]))) is None:
-            message, size = self._read_indexes(view)
+            message, size = self._read_indexes(data)
             if (indexes := bytes(data[:size])).isascii():
                 self._indexed[indexes] = message
-        return message, view[size:]
+        return message, (data if len(data) <= _MAX_COPIED_BYTES else memoryview(data))[size:]
 
-    def _read_indexes(self, data: memoryview) -> tuple[Message, int]:
+    def _read_indexes(self, data: bytes) -> tuple[Message, int]:
         raw, at = wire.read_varint(data, 0)
         count = wire.unpack("sint64", raw)
         if not 0 <= count <= MAX_SCHEMA_DEPTH:

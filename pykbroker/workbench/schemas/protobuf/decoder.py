@@ -1,10 +1,9 @@
 """Decodes the bytes of a message into Python's types."""
 
 from collections.abc import Callable, Sequence
-from functools import partial
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, TypeAlias
 
-from pykbroker.workbench.schemas.base import DataError
+from pykbroker.workbench.schemas.base import MAX_VALUE_DEPTH, DataError
 from pykbroker.workbench.schemas.protobuf import special_types, wire
 from pykbroker.workbench.schemas.protobuf.catalog import Catalog
 from pykbroker.workbench.schemas.protobuf.tree import Enum, Field, Message, Oneof, camel_case
@@ -12,20 +11,11 @@ from pykbroker.workbench.schemas.protobuf.tree import Enum, Field, Message, Oneo
 _UNKNOWN_TYPES: Final = {wire.VARINT: "uint64", wire.FIXED32: "fixed32", wire.FIXED64: "fixed64"}
 
 Converter: TypeAlias = Callable[[Any], Any]  # turns a payload into a scalar
-Payloads: TypeAlias = dict[Field, list[Any]]
 # Takes all payloads of a field or a message, the budget, and the depth of the message around them.
 _Reader: TypeAlias = Callable[[Sequence[Any], wire.Budget, int], Any]
-# A field, its key, its reader, and its payloads if it is absent. They are None if it is then left out.
-_Step: TypeAlias = tuple[Field, str, _Reader, Sequence[Any] | None]
-
-
-class Layout(NamedTuple):
-    """A prepared message. `by_tag` has the tag of an unpacked value of each field."""
-
-    message: Message
-    form: str
-    steps: list[_Step]
-    by_tag: dict[int, Field]
+# A field, its key, whether it is one scalar, its Converter if so and otherwise its _Reader, and its payloads if it is
+# absent. They are None if it is then left out.
+_Step: TypeAlias = tuple[Field, str, bool, Callable[..., Any], Sequence[Any] | None]
 
 
 class Decoder:
@@ -36,38 +26,53 @@ class Decoder:
     """
 
     SHOWS_UNKNOWN_FIELDS = True
+    PRESENTS_ALL_MESSAGES = False  # otherwise _present() gets only those with a special form
 
     def __init__(self, catalog: Catalog) -> None:
         self._catalog = catalog
         self._forms = catalog.forms
-        self._layouts: dict[Message, Layout] = {}
+        self._readers: dict[Message, _Reader] = {}
         self._extension_steps: dict[Field, _Step] = {}
 
-    def decode(self, message: Message, data: memoryview) -> Any:
-        """Raises DataError."""
-        return self._message(message, [data], wire.Budget(), 0)
+    def decode(self, data: bytes) -> Any:
+        """Decodes the message that the indexes at the start of `data` select. Raises DataError."""
+        message, content = self._catalog.read_indexes(data)
+        return self._reader(message)((content,), wire.Budget(), 0)
 
-    def _message(self, message: Message, chunks: Sequence[memoryview], budget: wire.Budget, depth: int) -> Any:
-        """Decodes a message. Several `chunks` are merged, as Protobuf specifies."""
-        depth += 1
-        wire.check_depth(depth)
-        _, form, steps, _ = layout = self._layouts.get(message) or self._prepare(message)
-        payloads, unknown = self._split(layout, chunks, budget)
-        absent = len(steps) - len(payloads)
-        budget.spend(1 + absent if absent > 0 else 1)
-        if self._catalog.extensions:
-            steps = steps + [self._extension_step(field) for field in payloads if field.extendee]
-        fields: dict[str, Any] = {}
-        try:
-            for field, key, read, default in steps:
-                if (items := payloads.get(field, default)) is not None:
-                    fields[key] = read(items, budget, depth)
-        except DataError as error:
-            raise wire.within(key, error) from None
-        if unknown and self.SHOWS_UNKNOWN_FIELDS:
-            fields |= {str(number): items[0] if len(items) == 1 else items for number, items in unknown.items()}
-            form = ""
-        return self._present(message, form, fields, budget, depth)
+    def _reader(self, message: Message) -> _Reader:
+        return self._readers.get(message) or self._readers.setdefault(message, self._message_reader(message))
+
+    def _message_reader(self, message: Message) -> _Reader:
+        """Returns the function that decodes a message. It merges several chunks, as Protobuf specifies."""
+        form, by_tag, has_extensions = self._forms[message], _by_tag(message), bool(self._catalog.extensions)
+        is_presented = bool(form) or self.PRESENTS_ALL_MESSAGES
+        own_steps: list[_Step] | None = None  # made on first use, because a message can contain itself
+
+        def read(chunks: Sequence[wire.Data], budget: wire.Budget, depth: int) -> Any:
+            nonlocal own_steps
+            depth += 1
+            if depth > MAX_VALUE_DEPTH:
+                raise wire.too_deep()
+            if (steps := own_steps) is None:
+                steps = own_steps = [self._step(field) for field in message.fields]
+            payloads, unknown = self._split(message, by_tag, chunks, budget)
+            absent = len(steps) - len(payloads)
+            budget.spend(1 + absent if absent > 0 else 1)
+            if has_extensions:
+                steps = steps + [self._extension_step(field) for field in payloads if field.extendee]
+            fields: dict[str, Any] = {}
+            try:
+                for field, key, is_scalar, convert, default in steps:
+                    if (items := payloads.get(field, default)) is not None:
+                        fields[key] = convert(items[-1]) if is_scalar else convert(items, budget, depth)
+            except DataError as error:
+                raise wire.within(key, error) from None
+            if unknown and self.SHOWS_UNKNOWN_FIELDS:
+                fields |= {str(number): items[0] if len(items) == 1 else items for number, items in unknown.items()}
+                return self._present(message, "", fields, budget, depth)
+            return self._present(message, form, fields, budget, depth) if is_presented else fields
+
+        return read
 
     def _present(self, message: Message, form: str, fields: dict[str, Any], budget: wire.Budget, depth: int) -> Any:
         if not form:
@@ -75,75 +80,66 @@ class Decoder:
         return self._any(fields, budget, depth) if form == "Any" else special_types.simplify(form, fields)
 
     def _split(
-        self, layout: Layout, chunks: Sequence[memoryview], budget: wire.Budget
-    ) -> tuple[Payloads, dict[int, list[Any]]]:
+        self, message: Message, by_tag: dict[int, Field], chunks: Sequence[wire.Data], budget: wire.Budget
+    ) -> tuple[wire.Payloads, dict[int, list[Any]]]:
         """Returns the payloads of the known fields, and the values of the unknown ones."""
-        message, _, _, by_tag = layout
-        payloads: Payloads = {}
+        payloads: wire.Payloads = {}
         unknown: dict[int, list[Any]] = {}
         chosen: dict[Oneof, Field] = {}
         for chunk in chunks:
-            for number, kind, payload in wire.read_fields(chunk, budget):
-                items: list[Any] | None = [payload]
-                if (field := by_tag.get(number << 3 | kind)) is None:  # it is packed, an extension or unknown
-                    field = message.by_number.get(number) or self._catalog.extensions.get((message.full_name, number))
-                    try:
-                        items = wire.read_items(field, kind, payload, budget) if field else None
-                    except DataError as error:
-                        raise wire.within(field.key if field else "", error) from None
+            # These fields are packed, in a oneof, groups, extensions or unknown.
+            for number, kind, payload in wire.read_fields(chunk, budget, by_tag, payloads):
+                field = message.by_number.get(number) or self._catalog.extensions.get((message.full_name, number))
+                try:
+                    items = wire.read_items(field, kind, payload, budget) if field else None
+                except DataError as error:
+                    raise wire.within(field.key if field else "", error) from None
                 if field is None or items is None:
                     unknown.setdefault(number, []).append(_unknown(kind, payload))
                     continue
                 if field.oneof and chosen.setdefault(field.oneof, field) is not field:
                     del payloads[chosen[field.oneof]]  # the last field of a oneof wins
                     chosen[field.oneof] = field
-                if field in payloads:
-                    payloads[field] += items
-                else:
-                    payloads[field] = items
+                payloads.setdefault(field, []).extend(items)
         return payloads, unknown
-
-    def _prepare(self, message: Message) -> Layout:
-        by_tag = {number << 3 | wire.wire_type(field): field for number, field in message.by_number.items()}
-        steps = [self._step(field) for field in message.fields]
-        return self._layouts.setdefault(message, Layout(message, self._forms[message], steps, by_tag))
 
     def _extension_step(self, field: Field) -> _Step:
         return self._extension_steps.get(field) or self._extension_steps.setdefault(field, self._step(field))
 
     def _step(self, field: Field) -> _Step:
         if field.entry:
-            return field, field.key, self._map_reader(field.entry), ()
+            return field, field.key, False, self._map_reader(field.entry), ()
+        is_scalar, convert = self._item_function(field)
         if field.is_repeated:
-            return field, field.key, partial(_list, self._single_reader(field)), ()
-        return field, field.key, self._single_reader(field), None if field.has_presence else _zero(field)
+            return field, field.key, False, _list_reader(is_scalar, convert), ()
+        return field, field.key, is_scalar, convert, None if field.has_presence else _zero(field)
 
     def _map_reader(self, entry: Message) -> _Reader:
-        layout = self._prepare(entry)
+        by_tag = _by_tag(entry)
         key_field, value_field = entry.by_number.values()
-        read_key, read_value = self._single_reader(key_field), self._single_reader(value_field)
+        convert_key, (is_scalar, convert) = self._converter(key_field), self._item_function(value_field)
         no_key, no_value = _zero(key_field), _zero(value_field)
 
-        def read(chunks: Sequence[memoryview], budget: wire.Budget, depth: int) -> dict[Any, Any]:
+        def read(chunks: Sequence[wire.Data], budget: wire.Budget, depth: int) -> dict[Any, Any]:
             members = {}
             for chunk in chunks:
-                payloads, unknown = self._split(layout, [chunk], budget)
+                payloads, unknown = self._split(entry, by_tag, (chunk,), budget)
                 if 1 in unknown or 2 in unknown:
                     raise DataError("a key or a value of the map has another type than in the schema")
-                key = read_key(payloads.get(key_field, no_key), budget, depth)
+                key, items = convert_key(payloads.get(key_field, no_key)[-1]), payloads.get(value_field, no_value)
                 try:
-                    members[key] = read_value(payloads.get(value_field, no_value), budget, depth)
+                    members[key] = convert(items[-1]) if is_scalar else convert(items, budget, depth)
                 except DataError as error:
                     raise wire.within(wire.key_step(key), error) from None
             return members
 
         return read
 
-    def _single_reader(self, field: Field) -> _Reader:
+    def _item_function(self, field: Field) -> tuple[bool, Callable[..., Any]]:
+        """Returns whether the field's type is a scalar, and its Converter if so, or else its message's _Reader."""
         if isinstance(field.target, Message):
-            return partial(self._message, field.target)
-        convert = self._converter(field)
-        return lambda payloads, budget, depth: convert(payloads[-1])
+            return False, self._reader(field.target)
+        return True, self._converter(field)
 
     def _converter(self, field: Field) -> Converter:
         """Returns the function that converts the payloads of a field which is not a message."""
@@ -161,7 +157,7 @@ class Decoder:
         if content is None:
             return fields
         try:
-            value = self._message(content, [memoryview(fields["value"])], budget, depth)
+            value = self._reader(content)([memoryview(fields["value"])], budget, depth)
         except DataError:
             budget.spend(0)  # if the error was the limit on the whole value's size, this raises it again
             return fields
@@ -175,6 +171,7 @@ class StandardDecoder(Decoder):
     """
 
     SHOWS_UNKNOWN_FIELDS = False
+    PRESENTS_ALL_MESSAGES = True
 
     def __init__(self, catalog: Catalog, *, keeps_names: bool) -> None:
         super().__init__(catalog)
@@ -205,6 +202,13 @@ class StandardDecoder(Decoder):
         return known | fields
 
 
+def _by_tag(message: Message) -> dict[int, Field]:
+    """Returns the fields outside a oneof, by the tag of an unpacked value."""
+    return {
+        number << 3 | wire.wire_type(field): field for number, field in message.by_number.items() if not field.oneof
+    }
+
+
 def _zero(field: Field) -> Sequence[Any]:
     """Returns the payloads that stand for an absent single value."""
     if isinstance(field.target, Message):
@@ -214,14 +218,17 @@ def _zero(field: Field) -> Sequence[Any]:
     return [wire.ZEROS[wire.wire_type(field)]]
 
 
-def _list(read_item: _Reader, payloads: Sequence[Any], budget: wire.Budget, depth: int) -> list[Any]:
-    items: list[Any] = []
-    try:
-        for payload in payloads:
-            items.append(read_item([payload], budget, depth))
-    except DataError as error:
-        raise wire.within(f"[{len(items)}]", error) from None
-    return items
+def _list_reader(is_scalar: bool, convert: Callable[..., Any]) -> _Reader:
+    def read(payloads: Sequence[Any], budget: wire.Budget, depth: int) -> list[Any]:
+        items: list[Any] = []
+        try:
+            for payload in payloads:
+                items.append(convert(payload) if is_scalar else convert((payload,), budget, depth))
+        except DataError as error:
+            raise wire.within(f"[{len(items)}]", error) from None
+        return items
+
+    return read
 
 
 def _enum_converter(enum: Enum) -> Converter:
@@ -230,14 +237,14 @@ def _enum_converter(enum: Enum) -> Converter:
     return lambda payload: names.get(number := unpack(payload), number)
 
 
-def _text(payload: memoryview) -> str:
+def _text(payload: wire.Data) -> str:
     try:
         return str(payload, "utf-8")
     except UnicodeDecodeError:
         raise DataError("the string is not UTF-8, so Protobuf's libraries reject this message") from None
 
 
-def _text_or_bytes(payload: memoryview) -> str | bytes:
+def _text_or_bytes(payload: wire.Data) -> str | bytes:
     try:
         return str(payload, "utf-8")
     except UnicodeDecodeError:

@@ -43,7 +43,7 @@ class _Record:
     def __init__(self, data: memoryview, budget: wire.Budget) -> None:
         self._budget = budget
         self._payloads: dict[tuple[int, int], list[Any]] = {}
-        for number, kind, payload in wire.read_fields(data, budget):
+        for number, kind, payload in wire.read_fields(data, budget, {}, {}):
             self._payloads.setdefault((number, kind), []).append(payload)
 
     def _chunks(self, number: int) -> list[memoryview]:

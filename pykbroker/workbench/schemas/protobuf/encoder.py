@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from operator import attrgetter
 from typing import Any, Final, TypeAlias
 
-from pykbroker.workbench.schemas.base import DataError
+from pykbroker.workbench.schemas.base import MAX_VALUE_DEPTH, DataError
 from pykbroker.workbench.schemas.protobuf import scalars, special_types, wire
 from pykbroker.workbench.schemas.protobuf.catalog import Catalog
 from pykbroker.workbench.schemas.protobuf.tree import MAX_FIELD_NUMBER, Enum, Field, Message, Oneof
@@ -54,7 +54,8 @@ class Encoder:
 
         def write(value: Any, budget: wire.Budget, depth: int) -> bytes:
             depth += 1
-            wire.check_depth(depth)
+            if depth > MAX_VALUE_DEPTH:
+                raise wire.too_deep()
             if form and is_standard:
                 special_types.check_standard(form, value)
             if form == "Timestamp" and type(value) is str:  # most tables have one, so it skips the loop below

@@ -12,7 +12,7 @@ from typing import Any, Final, Literal
 from pykbroker.workbench.schemas.base import DataError
 from pykbroker.workbench.schemas.protobuf import wire
 from pykbroker.workbench.schemas.protobuf.catalog import Catalog
-from pykbroker.workbench.schemas.protobuf.decoder import Converter, Decoder, Layout, Payloads
+from pykbroker.workbench.schemas.protobuf.decoder import Converter, Decoder
 from pykbroker.workbench.schemas.protobuf.special_types import InvalidString
 from pykbroker.workbench.schemas.protobuf.tree import Enum, Field, Message
 
@@ -78,13 +78,13 @@ class _Survey(Decoder):
     def fit_of(self, message: Message, parts: list[memoryview]) -> _Fit:
         budget = wire.Budget()
         for part in parts:
-            self._message(message, [part], budget, 0)
+            self._reader(message)([part], budget, 0)
         return self.fit
 
     def _split(
-        self, layout: Layout, chunks: Sequence[memoryview], budget: wire.Budget
-    ) -> tuple[Payloads, dict[int, list[Any]]]:
-        payloads, unknown = super()._split(layout, chunks, budget)
+        self, message: Message, by_tag: dict[int, Field], chunks: Sequence[wire.Data], budget: wire.Budget
+    ) -> tuple[wire.Payloads, dict[int, list[Any]]]:
+        payloads, unknown = super()._split(message, by_tag, chunks, budget)
         if unknown:
             self.fit = _Fit.UNKNOWN_PARTS
         elif any(one.number > other.number for one, other in pairwise(payloads)) or any(

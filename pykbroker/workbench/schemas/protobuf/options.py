@@ -136,7 +136,7 @@ def decode(file: File, node: Node, scope: str, budget: wire.Budget) -> list[Opti
         if depth >= MAX_SCHEMA_DEPTH:
             raise SourceError(f"An option is nested more than {MAX_SCHEMA_DEPTH} levels deep")
         payloads: dict[Field, list[Any]] = {}
-        for number, kind, payload in wire.read_fields(memoryview(data), budget):
+        for number, kind, payload in wire.read_fields(memoryview(data), budget, {}, {}):
             field = message.by_number.get(number) or file.extension_fields.get((message.full_name, number))
             if field and (items := wire.read_items(field, kind, payload, budget)):
                 payloads.setdefault(field, []).extend(items)

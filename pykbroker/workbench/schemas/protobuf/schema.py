@@ -145,18 +145,18 @@ class ProtobufSchema(Schema):
 
     def decode(self, data: bytes, *, as_json: bool = False) -> Any:
         """Decodes the message that the indexes select. An unknown field has its number as its key."""
-        value = self._decoder.decode(*self._catalog.read_indexes(data))
+        value = self._decoder.decode(data)
         return special_types.to_json(value) if as_json else value
 
     def decode_typed(self, data: bytes) -> Any:
-        return self._typed_decoder.decode(*self._catalog.read_indexes(data))
+        return self._typed_decoder.decode(data)
 
     def encode_standard(self, value: Any, *, message: str | None = None) -> bytes:
         selected, indexes = self._catalog.select(message)
         return indexes + self._standard_encoder.encode(selected, value)
 
     def decode_standard(self, data: bytes, *, keeps_names: bool = False) -> Any:
-        return special_types.to_json(self._standard_decoders[keeps_names].decode(*self._catalog.read_indexes(data)))
+        return special_types.to_json(self._standard_decoders[keeps_names].decode(data))
 
     def encode_bare(self, value: Any, *, message: str | None = None) -> bytes:
         return self._encoder.encode(self._catalog.select(message)[0], value)

@@ -28,6 +28,7 @@ _PATHS: Final = {
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _TIMESTAMP_SECONDS: Final = range(-62_135_596_800, 253_402_300_800)  # the years 1 to 9999
 _MAX_DURATION_SECONDS: Final = 315_576_000_000
+_MICROSECOND: Final = timedelta(microseconds=1)
 _NANOS: Final = 10**9
 _SECONDS_END: Final = len("2030-01-31T12:00:00")
 _TIMESTAMP: Final = re.compile(r"(\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?([Zz]|[-+]\d\d:\d\d)?", re.ASCII)
@@ -66,12 +67,11 @@ def _shape(message: Message) -> list[tuple[object, ...]]:
 
 def simplify(form: str, fields: dict[str, Any]) -> Any:
     """Returns the special form of a message without unknown fields. Returns `fields` if the form cannot hold them."""
+    if form == "Timestamp" and _is_in_range(form, seconds := fields["seconds"], nanos := fields["nanos"]):
+        moment = _EPOCH + _MICROSECOND * (seconds * 1_000_000 + nanos // 1000)
+        return _timestamp_text(moment, nanos) if nanos % 1000 else moment
     if form in _WRAPPERS or form in ("Struct", "ListValue", "Value"):
         return next(iter(fields.values()), None)
-    if form == "Timestamp" and _is_in_range(form, fields["seconds"], fields["nanos"]):
-        nanos = fields["nanos"]
-        moment = _EPOCH + timedelta(0, fields["seconds"], nanos // 1000)
-        return _timestamp_text(moment, nanos) if nanos % 1000 else moment
     if form == "Duration" and _is_in_range(form, fields["seconds"], fields["nanos"]):
         total = fields["seconds"] * _NANOS + fields["nanos"]
         return _duration_text(total) if total % 1000 else timedelta(microseconds=total // 1000)

@@ -14,6 +14,8 @@ _TIME_KINDS: Final = {"Timestamp": TimeKind.INSTANT, "Duration": TimeKind.DURATI
 
 
 class TypedDecoder(Decoder):
+    PRESENTS_ALL_MESSAGES = True
+
     def _converter(self, field: Field) -> Converter:
         convert, target = super()._converter(field), field.target
         if isinstance(target, Enum):

@@ -1,12 +1,15 @@
 """Protobuf's binary encoding: varints, tags and scalar values."""
 
 import struct
-from collections.abc import Callable, Iterator
-from typing import Any, Final
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Final, TypeAlias
 
 from pykbroker.workbench.schemas.base import MAX_VALUE_DEPTH, MAX_VALUE_ITEMS, DataError
 from pykbroker.workbench.schemas.floats import shorten_float
 from pykbroker.workbench.schemas.protobuf.tree import MAX_FIELD_NUMBER, Enum, Field
+
+Data: TypeAlias = bytes | memoryview
+Payloads: TypeAlias = dict[Field, list[Any]]
 
 VARINT: Final = 0
 FIXED64: Final = 1
@@ -56,10 +59,8 @@ def _too_many_items() -> DataError:
     return DataError(f"the value has more than {MAX_VALUE_ITEMS:,} fields and items")
 
 
-def check_depth(depth: int) -> None:
-    """Raises DataError if a message at this level is nested too deeply."""
-    if depth > MAX_VALUE_DEPTH:
-        raise DataError(f"the value is nested more than {MAX_VALUE_DEPTH} levels deep")
+def too_deep() -> DataError:
+    return DataError(f"the value is nested more than {MAX_VALUE_DEPTH} levels deep")
 
 
 def within(step: str, error: DataError) -> DataError:
@@ -154,40 +155,46 @@ UNPACKERS: Final[dict[str, Callable[[Any], Any]]] = {
 }
 
 
-def read_varint(data: memoryview, at: int) -> tuple[int, int]:
+def read_varint(data: Data, at: int) -> tuple[int, int]:
     """Returns the varint at the offset `at`, and the offset after it."""
-    value = shift = 0
+    value, weight = 0, 1  # CPython multiplies faster than it shifts
     try:
         while (byte := data[at]) >= 0x80:
-            if shift == 63:
-                raise DataError("a number is longer than 10 bytes")
-            value += (byte - 0x80) << shift
-            shift += 7
+            value += (byte - 0x80) * weight
+            weight *= 0x80
             at += 1
+            if weight > _MASK:
+                raise DataError("a number is longer than 10 bytes")
     except IndexError:
         raise DataError("the data ends within a number") from None
-    return value + (byte << shift) & _MASK, at + 1
+    value += byte * weight
+    return value if value <= _MASK else value & _MASK, at + 1
 
 
-def read_fields(data: memoryview, budget: Budget) -> Iterator[tuple[int, int, Any]]:
-    """Yields the number, wire type and payload of each field. The payload is an int for a varint, otherwise a view."""
+def read_fields(
+    data: Data, budget: Budget, by_tag: Mapping[int, Field], payloads: Payloads
+) -> Iterator[tuple[int, int, Any]]:
+    """Adds the fields in `by_tag` to `payloads`, and yields the number, wire type and payload of each other field.
+
+    A payload is an int for a varint, and otherwise a slice of `data`.
+    """
     at, end, group_start = 0, len(data), 0
     groups: list[int] = []
+    payload: Any
     # This loop runs for every field, so it counts and reads numbers of one byte without a call.
     while at < end:
         budget.left -= 1
         if budget.left < 0:
             raise _too_many_items()
         tag_start = at
-        if (tag := data[at]) < 0x80:
+        if 1 << 3 <= (tag := data[at]) < 0x80:
             at += 1
         else:
             tag, at = read_varint(data, at)
-        number, kind = tag >> 3, tag & 7
-        if not 0 < number <= MAX_FIELD_NUMBER:
-            raise DataError(f"the data has the invalid field number {number}")
-        payload: Any
-        if kind in (LENGTH, VARINT):
+            if not 0 < tag >> 3 <= MAX_FIELD_NUMBER:
+                raise DataError(f"the data has the invalid field number {tag >> 3}")
+        kind = tag & 7
+        if kind == LENGTH or kind == VARINT:  # noqa: SIM109 (the tuple would be built for each field)
             if at < end and (payload := data[at]) < 0x80:
                 at += 1
             else:
@@ -200,20 +207,26 @@ def read_fields(data: memoryview, budget: Budget) -> Iterator[tuple[int, int, An
             payload, at = _read_fixed(data, at, _FIXED_SIZES[kind])
         elif kind == GROUP:
             group_start = group_start if groups else at
-            groups.append(number)
+            groups.append(tag >> 3)
         elif kind == GROUP_END:
-            if not groups or groups.pop() != number:
-                raise DataError(f"the data ends group {number}, which is not open")
+            if not groups or groups.pop() != tag >> 3:
+                raise DataError(f"the data ends group {tag >> 3}, which is not open")
             kind, payload = GROUP, data[group_start:tag_start]
         else:
             raise DataError(f"the data has the invalid wire type {kind}")
-        if not groups:
-            yield number, kind, payload
+        if groups:
+            continue
+        if tag not in by_tag:
+            yield tag >> 3, kind, payload
+        elif (field := by_tag[tag]) in payloads:
+            payloads[field].append(payload)
+        else:
+            payloads[field] = [payload]
     if groups:
         raise DataError(f"the data ends within group {groups[-1]}")
 
 
-def _read_fixed(data: memoryview, at: int, size: int) -> tuple[memoryview, int]:
+def _read_fixed(data: Data, at: int, size: int) -> tuple[Data, int]:
     if size > len(data) - at:
         raise _too_short(size, len(data) - at)
     return data[at : at + size], at + size

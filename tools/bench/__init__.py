@@ -16,6 +16,7 @@ page        the cost of an open dashboard to a saturated broker
 flood       a client's latency during another client's large requests
 commands    CPU time of the commands, the kit and the page, compared with kcat and short scripts
 trace       CPU time of a trace, compared with kcat and grep
+sql         CPU time and memory of a query, compared with short scripts, kcat with jq, and DuckDB
 java_tools  the suite `java-tools`: the client commands compared with Kafka's tools
 dumps       time and peak memory of `load` and of a project's start, with dumps of 20 and 200 MB
 codecs      produce with and without a schema, and Avro decoding compared with fastavro
@@ -26,6 +27,7 @@ members     lightweight group members
 wire        pre-encoded requests, and the few response fields that are checked
 floor       a minimal Python server, as a lower bound
 processes   starts and stops either broker and reads its CPU time and memory; clusters does so for three
+usage       reads the CPU time and the peak memory of a command
 builds      installs the plain and the compiled builds for --builds
 report      the results table
 """

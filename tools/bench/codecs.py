@@ -24,21 +24,21 @@ _VALUES, _REPEATS = 2000, 5  # of the decoding
 _START = datetime(2026, 3, 1, tzinfo=UTC)
 
 
-def _record(record_name: str, /, **types: Any) -> dict[str, Any]:
+def record(record_name: str, /, **types: Any) -> dict[str, Any]:
     fields = [{"name": name, "type": each} for name, each in types.items()]
     return {"type": "record", "name": record_name, "fields": fields}
 
 
-_TIMESTAMP = {"type": "long", "logicalType": "timestamp-millis"}
-CUSTOMER = _record(
-    "Customer", id="long", name="string", email=["null", "string"], amount="double", flag="boolean", created=_TIMESTAMP
+TIMESTAMP = {"type": "long", "logicalType": "timestamp-millis"}
+CUSTOMER = record(
+    "Customer", id="long", name="string", email=["null", "string"], amount="double", flag="boolean", created=TIMESTAMP
 )
-ORDER = _record(
+ORDER = record(
     "Order",
     id="long",
     status={"type": "enum", "name": "Status", "symbols": ["OPEN", "PAID", "SHIPPED"]},
     customer=CUSTOMER,
-    lines={"type": "array", "items": _record("Line", product="string", quantity="int", price="double")},
+    lines={"type": "array", "items": record("Line", product="string", quantity="int", price="double")},
     labels={"type": "map", "values": "string"},
     note=["null", "string"],
 )

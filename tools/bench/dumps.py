@@ -6,7 +6,6 @@ often, must take no more CPU time than one with many.
 
 import json
 import os
-import resource
 import subprocess
 import sys
 import tempfile
@@ -16,6 +15,7 @@ from pathlib import Path
 from pykbroker.workbench.serde.partitioners import MURMUR2
 from tools.bench.loads import new_topic
 from tools.bench.processes import ROOT, Pykbroker
+from tools.bench.usage import children_cpu_seconds, peak_memory_of
 
 NAME = "dumps"
 Figures = dict[str, float]
@@ -67,17 +67,12 @@ def measure_keys() -> Figures:
                     "--bootstrap-server",
                     broker.bootstrap,
                 ]
-                before = _children_cpu_seconds()
+                before = children_cpu_seconds()
                 subprocess.run(command, cwd=ROOT, stdout=subprocess.DEVNULL, check=True)
-                seconds.append(_children_cpu_seconds() - before)
+                seconds.append(children_cpu_seconds() - before)
         finally:
             broker.stop()
     return {f"load: {_FEW_KEYS} keys, CPU s": seconds[0], _KEYS_COST: seconds[0] / seconds[1]}
-
-
-def _children_cpu_seconds() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
 
 
 def _write_keyed_dump(path: Path, keys: int) -> None:
@@ -109,16 +104,9 @@ def _load(dump: Path, folder: Path) -> tuple[float, float]:
     broker = Pykbroker(folder)
     try:
         command = [sys.executable, "-m", "pykbroker", "load", str(dump), "--bootstrap-server", broker.bootstrap]
-        started, peak = time.perf_counter(), 0
-        with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.DEVNULL) as process:
-            # The command's own high-water mark is polled, because ru_maxrss includes the memory of its parent.
-            while process.poll() is None:
-                status = Path(f"/proc/{process.pid}/status").read_text().splitlines()
-                peak = next((int(line.split()[1]) for line in status if line.startswith("VmHWM:")), peak)
-                time.sleep(0.01)
-        if process.returncode:
-            raise RuntimeError(f"load has exited with {process.returncode}")
-        return time.perf_counter() - started, peak / 1024
+        started = time.perf_counter()
+        peak = peak_memory_of(command)
+        return time.perf_counter() - started, peak
     finally:
         broker.stop()
 

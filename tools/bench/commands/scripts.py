@@ -63,6 +63,11 @@ def message_class(name: str) -> Any:
     return message_factory.GetMessageClass(file.message_types_by_name[name])
 
 
+def print_counts(counts: Iterable[tuple[str, int]]) -> None:
+    for name, count in counts:
+        print(count, name)
+
+
 def consume(count: str, group: str | None = None) -> None:
     for message in read(count, group):
         sys.stdout.buffer.write(message.value() + b"\n")
@@ -154,6 +159,42 @@ def find_avro(count: str, email: str, schema_file: str) -> None:
         value: Any = schemaless_reader(io.BytesIO(message.value()[5:]), schema, None)
         if value["email"] == email:
             sys.stdout.write(json.dumps(value, default=str) + "\n")
+
+
+def count_json(count: str) -> None:
+    import json
+    from collections import Counter
+
+    print_counts(Counter(json.loads(message.value())["status"] for message in read(count)).items())
+
+
+def count_avro(count: str, schema_file: str) -> None:
+    import io
+    from collections import Counter
+
+    from fastavro import schemaless_reader
+
+    schema = avro_schema(schema_file)
+    values: Iterator[Any] = (schemaless_reader(io.BytesIO(each.value()[5:]), schema, None) for each in read(count))
+    print_counts(Counter(value["status"] for value in values).items())
+
+
+def count_protobuf(count: str, name: str) -> None:
+    from collections import Counter
+
+    from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer
+    from confluent_kafka.serialization import MessageField, SerializationContext
+
+    order = message_class(name)
+    deserialize, context = ProtobufDeserializer(order), SerializationContext(sys.argv[3], MessageField.VALUE)
+    counts = Counter(deserialize(message.value(), context).status for message in read(count))
+    print_counts((order.Status.Name(status), total) for status, total in counts.items())
+
+
+def count_file(file: str) -> None:
+    import duckdb
+
+    print_counts(duckdb.execute("select status, count(*) from read_json(?) group by all", [file]).fetchall())
 
 
 def collect(count: str) -> None:

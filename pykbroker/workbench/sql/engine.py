@@ -3,6 +3,7 @@
 import json
 import re
 from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
     from pykbroker.workbench.sql.table import Table
 
 _FETCHED_ROWS: Final = 2048
+_INTERRUPT_SECONDS: Final = 0.05
 _SETTINGS: Final[dict[str, Any]] = {
     "autoinstall_known_extensions": False,
     "autoload_known_extensions": False,
@@ -74,7 +76,7 @@ def run_query(
             tables[topic].view(is_latest=is_latest).create_view(topic)
         connection.execute("use main; set lock_configuration = true")
         try:
-            connection.execute(query, parameters)
+            _interruptibly(connection, connection.execute, query, parameters)
         except BinderException as error:
             raise _explained(str(error), query, list(tables.values())) from None
         described = connection.description
@@ -195,8 +197,20 @@ def _distinct(names: list[str]) -> list[str]:
 
 def _rows(connection: DuckDBPyConnection, converters: list[Any]) -> Iterator[tuple[Any, ...]]:
     with _reported():
-        while rows := connection.fetchmany(_FETCHED_ROWS):
+        while rows := _interruptibly(connection, connection.fetchmany, _FETCHED_ROWS):
             yield from (tuple(map(_apply, converters, row)) for row in rows) if any(converters) else rows
+
+
+def _interruptibly[T](connection: DuckDBPyConnection, function: Callable[..., T], *arguments: object) -> T:
+    """Calls the function in a thread. In this one, DuckDB would wait for its query to end after Ctrl-C."""
+    with ThreadPoolExecutor(1) as pool:
+        future = pool.submit(function, *arguments)
+        try:
+            return future.result()
+        finally:
+            while not future.done():
+                connection.interrupt()  # it has no effect before the query has started
+                wait([future], _INTERRUPT_SECONDS)
 
 
 def _apply(convert: Callable[[Any], Any] | None, value: Any) -> Any:

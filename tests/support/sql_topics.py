@@ -29,13 +29,17 @@ def shown(value):
     """Returns a Python value as `sql --json` prints it."""
     match value:
         case dict():
-            return {json.dumps(key).strip('"') if not isinstance(key, str) else key: shown(v) for key, v in value.items()}
+            return {
+                json.dumps(key).strip('"') if not isinstance(key, str) else key: shown(v) for key, v in value.items()
+            }
         case list():
             return list(map(shown, value))
         case bytes():
             return b64encode(value).decode()
         case datetime() | time():
-            digits = "seconds" if not value.microsecond else "microseconds" if value.microsecond % 1000 else "milliseconds"
+            digits = (
+                "seconds" if not value.microsecond else "microseconds" if value.microsecond % 1000 else "milliseconds"
+            )
             return value.isoformat(timespec=digits).replace("+00:00", "Z")
         case date() | UUID():
             return str(value)
@@ -68,7 +72,9 @@ class Json:
         if kind == 8:
             members = {name: self._maker(depth - 1) for name in random.sample(NAMES, random.randrange(4))}
             return lambda: {name: make() for name, make in members.items() if random.random() < 0.8}
-        pool = [INTEGERS, TEXTS, [True, False], [10, 19.99, 0.1, 1e300], [2**63, 2**64, -1, 10**30], [None], [1, 2]][kind]
+        pool = [INTEGERS, TEXTS, [True, False], [10, 19.99, 0.1, 1e300], [2**63, 2**64, -1, 10**30], [None], [1, 2]][
+            kind
+        ]
         return lambda: random.choice([*pool, None])
 
     def value(self, n, *, is_late):
@@ -85,7 +91,7 @@ class Json:
 
     def fields(self, data):
         if not isinstance(value := json.loads(data.removeprefix(self._prefix).decode()), dict):
-            raise ValueError("no object")  # noqa: TRY004
+            raise ValueError("no object")
         return value
 
 
@@ -122,7 +128,9 @@ class Avro(_Versions):
             fields = [{**field, "type": "long"} if field["type"] == "int" else field for field in fields]
             if len(fields) > 2 and "aliases" not in fields[-1] and random.random() < 0.5:
                 fields[-1] = {**fields[-1], "name": f"new_{fields[-1]['name']}", "aliases": [fields[-1]["name"]]}
-            own, default = random.choice([("string", "none"), ("double", 1.5), (["null", "long"], None), ("bytes", "\xff")])
+            own, default = random.choice(
+                [("string", "none"), ("double", 1.5), (["null", "long"], None), ("bytes", "\xff")]
+            )
             fields.append({"name": self._name(), "type": own, "default": default})
         return self._versions
 
@@ -211,7 +219,9 @@ class Protobuf(_Versions):
             for number in range(len(fields) + 1, len(fields) + random.randrange(2, 5)):
                 form = random.choice(["{}", "{}", "optional {}", "repeated {}", "map<string, {}>", "map<int32, {}>"])
                 fields[number] = (form.format(random.choice(self._TYPES)), f"f{number}")
-            imports = "".join(f'import "google/protobuf/{name}.proto";' for name in ("timestamp", "wrappers", "duration"))
+            imports = "".join(
+                f'import "google/protobuf/{name}.proto";' for name in ("timestamp", "wrappers", "duration")
+            )
             texts.append(
                 f'syntax = "proto3"; option java_package = "{topic}"; {imports}'
                 f"message Order {{ {' '.join(f'{own} {name} = {at};' for at, (own, name) in fields.items())} }}"
@@ -224,7 +234,9 @@ class Protobuf(_Versions):
     def _scalar(self, field):
         pools = {"BOOL": [True, False], "INT32": [0, -7], "UINT32": [2**32 - 1], "SINT64": INTEGERS, "STRING": TEXTS}
         pools |= {"UINT64": [2**64 - 1], "DOUBLE": [0.1], "FLOAT": [0.5], "BYTES": [b"\\\xff"], "ENUM": [0, 1]}
-        return next(self._random.choice(own) for name, own in pools.items() if getattr(field, f"TYPE_{name}") == field.type)
+        return next(
+            self._random.choice(own) for name, own in pools.items() if getattr(field, f"TYPE_{name}") == field.type
+        )
 
     def _fill(self, message):
         random = self._random

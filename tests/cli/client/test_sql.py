@@ -88,7 +88,9 @@ def without_nulls(value):
     """Makes an absent field equal to a null one. A boolean differs from a number, unlike in Python."""
     if isinstance(value, dict):
         return {name: without_nulls(member) for name, member in value.items() if member is not None}
-    return list(map(without_nulls, value)) if isinstance(value, list) else str(value) if isinstance(value, bool) else value
+    return (
+        list(map(without_nulls, value)) if isinstance(value, list) else str(value) if isinstance(value, bool) else value
+    )
 
 
 def fill(kit, random, topic, values, keys):
@@ -159,7 +161,9 @@ def test_tables_have_what_a_stock_consumer_reads(kit, cli, rows, seed):
     paid = random.sample(range(20), 10)
     payments = write(kit, [json.dumps({"orderId": number}) for number in paid])
     query = f"select o.n from {name} o anti join {payments} p on p.orderId = o.n order by all"
-    assert [row["n"] for row in rows(*options, query)] == sorted(own["n"] for own in whole.values() if own["n"] not in paid)
+    assert [row["n"] for row in rows(*options, query)] == sorted(
+        own["n"] for own in whole.values() if own["n"] not in paid
+    )
 
 
 def test_json_gets_the_types_of_all_records_and_not_of_a_sample(kit, rows):
@@ -195,7 +199,8 @@ def test_records_of_several_types_get_no_defaults_of_each_other(kit, rows):
 
 
 def test_a_recursive_type_and_a_protobuf_decimal_keep_their_values(kit, rows):
-    text = 'syntax = "proto3"; import "confluent/type/decimal.proto"; message N { N next = 1; confluent.type.Decimal d = 2; }'
+    text = """syntax = "proto3"; import "confluent/type/decimal.proto";
+        message N { N next = 1; confluent.type.Decimal d = 2; }"""
     topic = write(kit, [])
     kit.register_schema(f"{topic}-value", text)
     for value in ({"d": "1.5", "next": {"next": {"d": "7"}}}, {"d": "-0.001"}):
@@ -225,7 +230,7 @@ def test_a_compacted_topic_has_its_remaining_records():
         topic = own.create_topic("prices", settings={"cleanup.policy": "compact", "max.compaction.lag.ms": 1000})
         for key, value in ("a1", "b2", "a3"):
             own.produce(topic, {"price": int(value)}, key=key)
-        own.advance_clock(HOUR / 1000)
+        own.clock.advance(hours=1)
         eventually(lambda: len(own.records(topic)) == 2)
         assert own.sql("select _offset, price from prices") == [{"_offset": 1, "price": 2}, {"_offset": 2, "price": 3}]
 
@@ -293,7 +298,7 @@ def test_every_way_to_name_a_field_finds_it(kit, rows):
         "select lower(to_json(t)->>'a') from {} t",
         "select lower(v) from {} natural join (select 2 b, 'X' v)",
         "with {0} as (select lower(A) c from {0}) select c from {0}",
-        "with recursive r(s, n) as (select 'x', 1 union all select s, n + 1 from r, {} where n < b) select max(s) from r",
+        "with recursive r(s, n) as (select 'x', 1 union select s, n + 1 from r, {} where n < b) select max(s) from r",
     ):
         assert [list(row.values()) for row in rows(query.format(topic))] == [["x"]], query
 

@@ -6,7 +6,7 @@ import { clientLink, empty, groupLink, topicLink } from "../lib/parts.js";
 import { getProblems, sentences } from "../lib/sentences.js";
 import { isFailing, members, progress, ruleWords, status } from "./group/words.js";
 import { formerTopics } from "./groups.js";
-import { arrange, linksOf, paths } from "./now_drawing.js";
+import { arrange, linksOf, paths } from "./now/drawing.js";
 
 const MAX_SENTENCES = 6;
 

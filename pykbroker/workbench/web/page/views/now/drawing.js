@@ -1,6 +1,6 @@
 // Lays out the cards of the Now view, and draws the lines between them.
 
-import { h } from "../lib/dom.js";
+import { h } from "../../lib/dom.js";
 
 // Builds the three columns of cards. A client is placed next to its first topic, so that few lines cross.
 // Rates and problems do not affect the order, so the cards keep their places.

@@ -6,7 +6,6 @@ may start with an apostrophe. So a cell that is the name of an existing group al
 
 import csv
 import io
-import re
 import sys
 from argparse import ArgumentTypeError
 from collections.abc import Collection, Iterable
@@ -15,23 +14,17 @@ from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.scripts.command import number
 from pykbroker.ids import TopicPartition
 from pykbroker.text.files import read_text
+from pykbroker.text.formulas import has_formula_after_separator, is_formula
 from pykbroker.workbench.client.offsets import Offsets
 
 MAX_OFFSET = 2**63 - 1
-_FORMULA = re.compile(r"\s*[-+=@]")
-# Spreadsheets may also start a cell after these characters, unless they are in quotes.
-_FORMULA_AFTER_SEPARATOR = re.compile(rf"[;\t\r]{_FORMULA.pattern}")
-
-
-def is_formula(name: str) -> bool:
-    return _FORMULA.match(name) is not None
 
 
 def write(rows: Iterable[tuple[str, str, int, int]], existing: Collection[str], *, with_group: bool) -> None:
     """Prints rows of group, topic, partition and offset. `existing` has the names of the groups."""
     for group, topic, partition, offset in rows:
         cells = [_as_text(group, existing), topic, partition, offset]
-        needs_quotes = with_group and _FORMULA_AFTER_SEPARATOR.search(group)
+        needs_quotes = with_group and has_formula_after_separator(group)
         writer = csv.writer(
             sys.stdout, lineterminator="\n", quoting=csv.QUOTE_NONNUMERIC if needs_quotes else csv.QUOTE_MINIMAL
         )

@@ -14,6 +14,7 @@ from pykbroker.cli.scripts.offsets_file import MAX_OFFSET
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text.duration import milliseconds
+from pykbroker.text.formulas import is_formula
 from pykbroker.workbench.client import Client, offsets
 from pykbroker.workbench.client.errors import BrokerError
 from pykbroker.workbench.serde.position import Position
@@ -120,7 +121,7 @@ def run(client: Client, names: list[str], options: Namespace) -> None:
 
 def _existing_groups(client: Client, names: list[str]) -> set[str]:
     """Returns the groups that an escaped name must differ from. Lists them only if one of `names` is escaped."""
-    return {*names, *(group_facts.listed(client) if any(map(offsets_file.is_formula, names)) else ())}
+    return {*names, *(group_facts.listed(client) if any(map(is_formula, names)) else ())}
 
 
 def _read_plans(client: Client, names: list[str], options: Namespace) -> dict[str, offsets.Offsets]:

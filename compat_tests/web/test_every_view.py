@@ -19,6 +19,7 @@ VIEWS = {
     "topics": ("", "billing"),
     "topic": ("?name=orders", "customer"),
     "trace": ("?id=1&topics=orders", "Timeline"),
+    "sql": ("?topic=orders", "Records by customer"),
     "groups": ("", "analytics"),
     "group": ("?name=billing", "billing-2"),
     "wire": ("?client=shop", "Produce"),

@@ -21,7 +21,7 @@ def page_routes() -> list[Route]:
     files = {f"/page/{file.relative_to(_FOLDER).as_posix()}": [file] for file in _FOLDER.rglob("*.js")}
     files["/"] = [_FOLDER / "index.html"]
     files["/page/icon.svg"] = [_FOLDER / "icon.svg"]
-    files["/page/style.css"] = [_FOLDER / "style.css", *sorted(_FOLDER.glob("*/*.css"))]
+    files["/page/style.css"] = [_FOLDER / "style.css", *sorted(_FOLDER.glob("*/**/*.css"))]
     return [Route("GET", re.escape(path), partial(_send, _joined(parts))) for path, parts in files.items()]
 
 

@@ -10,6 +10,7 @@ const TABS = {
   now: "Now",
   topics: "Topics",
   trace: "Trace",
+  sql: "SQL",
   groups: "Groups",
   schemas: "Schemas",
   events: "What happened",

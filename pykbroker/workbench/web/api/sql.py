@@ -9,6 +9,7 @@ import re
 from typing import NamedTuple
 
 from pykbroker.broker.pending import in_thread
+from pykbroker.text import words
 from pykbroker.text.formulas import escape_formulas
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.sql.query import Rows, query_rows, topic_columns
@@ -51,7 +52,8 @@ async def run_query(cluster: Cluster, query: str, skip_undecodable: bool = False
     try:
         result = await query_rows(cluster, query, skip_undecodable=skip_undecodable)
     except UndecodableRecord as error:
-        raise QueryError(f"{error}\nTo leave such records out, select “Skip undecodable records”.") from None
+        advice = "To leave such records out, select “Skip undecodable records”."
+        raise QueryError(f"{words.ended(str(error))} {advice}") from None
     return await in_thread(lambda: _shown(result))
 
 

@@ -8,6 +8,7 @@ import { resultRows, summary } from "./sql/result.js";
 
 const MAX_TOPICS = 1000;
 const COLUMNS = [["Column", (column) => column.name, "mono wide"], ["Type", (column) => column.type, "mono wide dim"]];
+const problem = (message) => empty(h("span.red", prose(message)));
 
 export default function (view) {
   let listing = null;
@@ -99,9 +100,6 @@ function tables(view, { topics, total }, chosen, runExample) {
       h("div.tools", { role: "group", "aria-label": "Examples" }, Object.entries(chosen.examples).map(example)),
       table("Columns", COLUMNS, chosen.columns)]];
 }
-
-// DuckDB's messages point at the query's mistake in a line below it, so they need a fixed width.
-const problem = (message) => h("pre.empty.sheet", h("span.red", prose(message)));
 
 function outcome(run) {
   if (!run) {

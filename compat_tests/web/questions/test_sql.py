@@ -1,11 +1,13 @@
 """The view SQL."""
 
 import csv
+import os
 from urllib.parse import urlencode
 
 import pytest
 from playwright.sync_api import expect
 
+from tests.support.http_broker import served
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.own_broker
@@ -51,7 +53,7 @@ def downloaded(page, title):
 
 
 def test_a_link_only_fills_the_editor_and_the_result_is_exact_text(page, shop):
-    query, sent = 'select * exclude (_key, _value, _headers, _partition, _offset, _timestamp), -0.10 as "@" from "order"', []
+    query, sent = """select columns('^[^_]'), -0.10 as "@" from "order";""", []
     page.on("request", lambda request: request.url.endswith("/sql/query") and sent.append(request))
     page.goto(f"{shop.url}/#sql?{urlencode({'query': query, 'topic': 'order'})}")
     expect(page.get_by_role("table", name="Columns")).to_contain_text("total")
@@ -65,7 +67,9 @@ def test_a_link_only_fills_the_editor_and_the_result_is_exact_text(page, shop):
     assert downloaded(page, "Download as CSV") == ("query.csv", lines)
 
 
-@pytest.mark.parametrize(("topic", "label", "bars"), [("order", FIELD, 2), ("app.log-1", "_partition", 0)])
+@pytest.mark.parametrize(
+    ("topic", "label", "bars"), [("order", FIELD, 2), ("app.log-1", "_partition", 0)], ids=["fields", "no fields"]
+)
 def test_the_examples_run_on_the_chosen_topic(page, shop, topic, label, bars):
     page.goto(f"{shop.url}/#sql?topic=mixed")
     page.get_by_role("combobox", name="Topic").select_option(topic)
@@ -107,3 +111,12 @@ def test_a_query_ends_when_the_user_stops_it_or_leaves(page, shop):
     button(page, "Run").click()
     page.get_by_role("link", name="Topics").click()
     eventually(lambda: page.title() and len(closed) == 2)  # Playwright delivers events only during a call
+
+
+@pytest.mark.full
+def test_without_duckdb_the_view_shows_how_to_install_it(page, tmp_path):
+    (tmp_path / "duckdb.py").write_text("raise ModuleNotFoundError")
+    with served(env=os.environ | {"PYTHONPATH": str(tmp_path)}) as broker:
+        broker.call("create_topic", name="orders")
+        page.goto(f"{broker.url}/#sql")
+        expect(page.get_by_role("region", name="Tables")).to_contain_text("pip install")

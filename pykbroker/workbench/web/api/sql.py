@@ -12,11 +12,13 @@ from pykbroker.broker.pending import in_thread
 from pykbroker.text import words
 from pykbroker.text.formulas import escape_formulas
 from pykbroker.workbench.admin.cluster import Cluster
+from pykbroker.workbench.admin.json_values import to_json
 from pykbroker.workbench.admin.sql.query import Rows, query_rows, topic_columns
 from pykbroker.workbench.sql.model import RECORD_COLUMNS, Column, QueryError, TableSummary, UndecodableRecord, gaps_of
 from pykbroker.workbench.sql.statement import quoted
 from pykbroker.workbench.sql.values import text_of
 from pykbroker.workbench.web.api.endpoint import endpoint
+from pykbroker.workbench.web.messages import Response, json_response
 
 _ID = re.compile(r"(^|_)(?i:(uu)?id)$|I[dD]$")
 
@@ -46,15 +48,15 @@ async def describe_table(cluster: Cluster, topic: str) -> ShownTable:
     return ShownTable([Column(quoted(name), kind) for name, kind in columns], _examples(quoted(topic), columns))
 
 
-@endpoint("POST", "/api/sql/query")
-async def run_query(cluster: Cluster, query: str, skip_undecodable: bool = False) -> ShownResult:
+@endpoint("POST", "/api/sql/query", ShownResult)
+async def run_query(cluster: Cluster, query: str, skip_undecodable: bool = False) -> Response:
     """Works like the operation sql, but also returns a result that is cut."""
     try:
         result = await query_rows(cluster, query, skip_undecodable=skip_undecodable)
     except UndecodableRecord as error:
         advice = "To leave such records out, select “Skip undecodable records”."
         raise QueryError(f"{words.ended(str(error))} {advice}") from None
-    return await in_thread(lambda: _shown(result))
+    return await in_thread(lambda: json_response(to_json(_shown(result))))
 
 
 def _examples(table: str, columns: list[Column]) -> dict[str, str]:

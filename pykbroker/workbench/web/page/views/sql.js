@@ -4,7 +4,7 @@ import { post } from "../lib/api.js";
 import { h, prose } from "../lib/dom.js";
 import { count, number } from "../lib/format.js";
 import { area, button, choice, empty, field, input, table } from "../lib/parts.js";
-import { resultRows, summary } from "./sql/result.js";
+import { downloadButton, resultRows, summary } from "./sql/result.js";
 
 const MAX_TOPICS = 1000;
 const COLUMNS = [["Column", (column) => column.name, "mono wide"], ["Type", (column) => column.type, "mono wide dim"]];
@@ -48,8 +48,10 @@ export default function (view) {
   }
 
   function runExample(text) {
-    controls().query.value = text;
-    controls().query.form.requestSubmit();
+    const { query } = controls();
+    query.value = text;
+    query.form.scrollIntoView({ block: "nearest" }); // on a phone, the examples are below the result
+    query.form.requestSubmit();
   }
 
   function draw() {
@@ -64,8 +66,10 @@ export default function (view) {
             h("label.push", input("skip_undecodable", { type: "checkbox" }), " Skip undecodable records"))),
         h("section.sql-topic", { "aria-label": "Tables" }, listing && tables(view, listing, chosen, runExample)),
         h("section.sql-result", { "aria-label": "Result" },
-          isRunning() && h("div.tools", button("Stop query", stop), h("progress", { "aria-label": "Running" })),
-          h("div.sql-state", { role: "status" }, !isRunning() && outcome(run)),
+          h("div.tools",
+            isRunning() && [button("Stop query", stop, { name: "stop" }), h("progress", { "aria-label": "Running" })],
+            h("div.sql-state", { role: "status" }, !isRunning() && outcome(run)),
+            run?.result && downloadButton(run.result)),
           run?.result && resultRows(view, run.result))));
   }
 

@@ -6,7 +6,7 @@ import { count } from "../../lib/format.js";
 import { button, download, facts, pager, table, topicLink } from "../../lib/parts.js";
 
 const PAGE = 100;
-const PREVIEW = 200;
+const PREVIEW = 70;
 const BYTE_ORDER_MARK = "\ufeff"; // without it, Excel does not read UTF-8
 const isNumber = ({ type }) => /^(U?(TINY|SMALL|BIG|HUGE)INT|U?INTEGER|BIGNUM|FLOAT|DOUBLE|DECIMAL\(.*\))$/.test(type);
 const isTime = ({ type }) => /^(DATE|TIMESTAMP[\w ]*)$/.test(type);
@@ -19,24 +19,27 @@ export function summary({ rows, is_cut, tables, gaps }) {
     is_cut && h("p.amber", h("b", "This result is cut."), ` It has only the first ${count(rows.length, "row")}. `,
       "Narrow the query, or run it with ", h("code.quoted", "pykbroker sql"), "."),
     gaps.map((text) => h("p.amber", prose(text))),
-    facts(h("b", is_cut && "first ", count(rows.length, "row")), ...tables.map(read))];
+    facts(h("b", count(rows.length, "row")), ...tables.map(read))];
 }
 
-export function resultRows(view, { columns, rows, is_cut, csv }) {
+export function downloadButton({ rows, is_cut, csv }) {
+  const [title, name] = is_cut
+    ? [`Download the first ${count(rows.length, "row")} as CSV`, `query-first-${rows.length}-rows.csv`]
+    : ["Download as CSV", "query.csv"];
+  return button(title, () => download(name, new Blob([BYTE_ORDER_MARK, csv], { type: "text/csv" })));
+}
+
+export function resultRows(view, { columns, rows }) {
   const skip = Number(view.query.skip ?? 0);
   const shown = columns.map((column, at) =>
     [h("span", { title: column.type }, column.name), (row) => cell(row[at]), isNumber(column) ? "n" : "mono"]);
   const valueAt = columns.length === 2 && rows.length > 1 ? columns.findLastIndex(isNumber) : -1;
   const isSeries = valueAt >= 0 && isTime(columns[1 - valueAt]);
   if (valueAt >= 0 && !isSeries) shown.push(bars(rows, valueAt));
-  const [title, name] = is_cut
-    ? [`Download the first ${count(rows.length, "row")} as CSV`, `query-first-${rows.length}-rows.csv`]
-    : ["Download as CSV", "query.csv"];
   return [
     isSeries && series(columns, rows, valueAt),
     table("Rows", shown, rows.slice(skip, skip + PAGE)),
-    pager(view, rows.length, PAGE),
-    h("div.sql-download.tools", button(title, () => download(name, new Blob([BYTE_ORDER_MARK, csv], { type: "text/csv" }))))];
+    pager(view, rows.length, PAGE)];
 }
 
 function cell(text) {

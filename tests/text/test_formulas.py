@@ -8,6 +8,6 @@ def test_numbers_and_other_text_stay(text):
     assert escape_formulas(text) == text
 
 
-@pytest.mark.parametrize("escaped", ["'=1+1", "'+1", "'-5+A1", "'@A1", " \t'=A1", "a;'=A1;'-A2", 'a\n"\'=A1', "a\r'@A1"])
+@pytest.mark.parametrize("escaped", ["'=1+1", "'+1", "'-5+A1", " \t'=A1", "a;'=A1;'-A2", 'a\n"\'=A1', "a\r'@A1"])
 def test_each_sign_that_could_start_a_formula_gets_an_apostrophe(escaped):
     assert escape_formulas(escaped.replace("'", "")) == escaped

@@ -74,6 +74,6 @@ def _examples(table: str, columns: list[Column]) -> dict[str, str]:
 def _shown(result: Rows) -> ShownResult:
     rows = [[None if value is None else text_of(value) for value in row] for row in result.rows]
     file = io.StringIO()
-    names = [column.name for column in result.columns]
+    names: list[str | None] = [column.name for column in result.columns]
     csv.writer(file).writerows([escape_formulas(text or "") for text in row] for row in (names, *rows))
     return ShownResult(result.columns, rows, result.is_cut, result.tables, [*gaps_of(result.tables)], file.getvalue())

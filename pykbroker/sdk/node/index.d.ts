@@ -109,10 +109,6 @@ export interface TracedRecord {
 export interface SqlOptions {
   /** Leaves out the records that cannot be decoded, with a notice, instead of failing (default: false). */
   skipUndecodable?: boolean;
-  /** The position to read from, such as "5m" or "-100". */
-  start?: string;
-  /** The position before which reading ends. */
-  until?: string;
 }
 
 /** A temporary broker or cluster, with its own data and ports. */

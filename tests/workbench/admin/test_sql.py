@@ -89,7 +89,6 @@ def test_a_cluster_is_read_completely_or_not_at_all(monkeypatch):
         records = [NewRecord(value=b'{"n": %d}' % n, partition=n % 2) for n in range(20_000)]
         kafka._call(transfer.load, "orders", records, 2)
         assert kafka.sql(query) == [{"records": 20_000, "total": sum(range(20_000))}]
-        assert kafka.sql(query, start="1", until="3") == [{"records": 4, "total": 2 + 3 + 4 + 5}]
         kafka.stop(kafka.leader("orders", 1))
         with pytest.raises(LookupError, match="partition 1 of orders has no leader"):
             kafka.sql(query)
@@ -166,11 +165,11 @@ def test_the_http_api_of_several_processes(temporary):
         for n in range(6):
             broker.call("produce", topic="orders", value={"id": 2**53 + n}, partition=n % 2, timestamp=1000 * n)
         query = "select max(id) as id, count(*) as n, min(_timestamp) as since, ? as price, hex(?) as data from orders"
-        body = json.dumps({"query": query, "start": "1970-01-01T00:00:01Z", "until": "1970-01-01T00:00:04Z"})
+        body = json.dumps({"query": query})
         _, result = broker.ask("/api/sql", body[:-1].encode() + b', "parameters": [1.10, {"base64": "/w=="}]}')
         [row] = result["rows"]
-        assert datetime.fromisoformat(row.pop("since")).timestamp() == 1
-        assert (row, result["warnings"]) == ({"id": 2**53 + 3, "n": 3, "price": "1.10", "data": "FF"}, [])
+        assert datetime.fromisoformat(row.pop("since")).timestamp() == 0
+        assert (row, result["warnings"]) == ({"id": 2**53 + 5, "n": 6, "price": "1.10", "data": "FF"}, [])
         assert broker.ask("/api/sql", {"query": "from ordres"})[0] == 400
         with broker.connect() as connection:
             connection.request("POST", "/api/sql", json.dumps({"query": ENDLESS}), JSON)

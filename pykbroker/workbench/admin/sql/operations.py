@@ -29,25 +29,21 @@ async def sql(
     query: str,
     parameters: list[Any] | dict[str, Any] | None = None,
     skip_undecodable: bool = False,
-    start: str | None = None,
-    until: str | None = None,
 ) -> SqlResult:
     """Runs one SELECT over the committed records of the topics that it names.
 
-    `parameters` is a list for `?`, or an object for `$name`. `start` and `until` are positions, as for `pykbroker
-    consume`. A record that cannot be decoded fails a query that names a field, unless `skip_undecodable` leaves it out.
+    `parameters` is a list for `?`, or an object for `$name`.
+    A record that cannot be decoded fails a query that names a field, unless `skip_undecodable` leaves it out.
     In a row, a decimal is a string, and a time is in ISO 8601. `notices` repeats the warnings.
     The query fails if it exceeds 10,000 rows, a result of 16 MB, 60 s or 1 GB of memory."""
-    return await _all_rows(cluster, query, _from_json(parameters), skip_undecodable, start=start, until=until)
+    return await _all_rows(cluster, query, _from_json(parameters), skip_undecodable)
 
 
 @operation(public=False)
-async def sql_pickled(
-    cluster: Cluster, query: str, parameters: bytes, skip_undecodable: bool, start: str | None, until: str | None
-) -> bytes:
+async def sql_pickled(cluster: Cluster, query: str, parameters: bytes, skip_undecodable: bool) -> bytes:
     """Works like `sql`, with pickles of the parameters and of the rows, so that they keep Python's types."""
     given = pickle.loads(parameters)
-    result = await _all_rows(cluster, query, given, skip_undecodable, start=start, until=until, is_native=True)
+    result = await _all_rows(cluster, query, given, skip_undecodable, is_native=True)
     return pickle.dumps(result.rows)
 
 

@@ -1,14 +1,13 @@
 """Runs SQL queries for the kit, the HTTP API and the page."""
 
-import time
 from typing import Final
 
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.sql import process
 from pykbroker.workbench.admin.sql.child import Query, Rows
-from pykbroker.workbench.admin.sql.topics import END, START, Topics, partition_counts
+from pykbroker.workbench.admin.sql.topics import Topics, partition_counts
 from pykbroker.workbench.admin.topics import no_such_topic
-from pykbroker.workbench.serde.position import Position, parse
+from pykbroker.workbench.serde.position import Position
 from pykbroker.workbench.sql.model import LISTED_RECORDS, Column, Parameters
 
 __all__ = ["MAX_ROWS", "Rows", "query_rows", "topic_columns"]
@@ -22,21 +21,17 @@ async def query_rows(
     query: str,
     parameters: Parameters | None = None,
     *,
-    start: str | None = None,
-    until: str | None = None,
     skip_undecodable: bool = False,
     max_rows: int = MAX_ROWS,
     is_native: bool = False,
 ) -> Rows:
     """Returns the first rows, with the JSON forms of their values, or with Python's values if `is_native`.
 
-    `start` and `until` are positions, as for `consume`. Raises QueryError, ValueError, LookupError or KafkaError.
+    Raises QueryError, ValueError, LookupError or KafkaError.
     """
-    now = time.time()
-    topics = Topics(cluster, parse(start, now, None) if start else START, parse(until, now, None) if until else END)
     # DuckDB counts only a part of the memory. With half of the limit, it uses the disk before the process is stopped.
     task = Query(query, parameters or (), skip_undecodable, max_rows, process.MAX_MEMORY_BYTES // 2, is_native)
-    rows: Rows = await process.run_in_child(topics, task)
+    rows: Rows = await process.run_in_child(Topics(cluster), task)
     return rows
 
 

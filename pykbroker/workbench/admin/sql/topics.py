@@ -19,11 +19,11 @@ from pykbroker.workbench.serde.position import Position
 from pykbroker.workbench.serde.schema_cache import SchemaTexts
 from pykbroker.workbench.state.topics import led_logs
 
-START, END = Position("start"), Position("end")
+_START = Position("start")
 
 
 class Span(NamedTuple):
-    """The offsets of a partition. With a time to start at, `start` is that of the first record since then."""
+    """The offsets of a partition."""
 
     start: int
     last_stable: int
@@ -31,11 +31,11 @@ class Span(NamedTuple):
 
 
 class Topics:
-    """The topics of one query, from `start` to before `until`. A time as `until` selects the older records."""
+    """The topics of one query, from `start`, which is no time, to their last stable offsets."""
 
-    def __init__(self, cluster: Cluster, start: Position = START, until: Position = END) -> None:
+    def __init__(self, cluster: Cluster, start: Position = _START) -> None:
         self.cluster = cluster
-        self._start, self._until = start, until
+        self._start = start
         self._readers: dict[str, tuple[TopicReader, dict[int, int]]] = {}  # each with its ends
         self._hidden: dict[str, int] = {}
 
@@ -45,26 +45,21 @@ class Topics:
     async def begin(self, topics: list[str]) -> None:
         """Fixes the offsets that take() reads. Raises LookupError if a partition has no leader."""
         await require_markers(self.cluster, topics)
-        start = START if self._start.kind == "time" else self._start
-        until = END if self._until.kind == "time" else self._until
         for topic, spans in (await self._spans(topics)).items():
-            starts = {number: start.within(span.start, span.last_stable) for number, span in spans.items()}
-            ends = {number: until.within(span.start, span.last_stable) for number, span in spans.items()}
+            starts = {number: self._start.within(span.start, span.last_stable) for number, span in spans.items()}
+            ends = {number: span.last_stable for number, span in spans.items()}
             self._readers[topic] = TopicReader(self.cluster, topic, offsets=starts), ends
-            self._hidden[topic] = sum(
-                max(0, until.within(first, end) - max(first, stable)) for first, stable, end in spans.values()
-            )
+            self._hidden[topic] = sum(max(0, end - max(first, stable)) for first, stable, end in spans.values())
 
     async def _spans(self, topics: list[str]) -> dict[str, dict[int, Span]]:
-        since = self._start.number if self._start.kind == "time" else None
         spans: dict[str, dict[int, Span]] = {topic: {} for topic in topics}
         brokers, gap = self.cluster.brokers, ""
 
         async def find() -> bool | None:
             nonlocal gap
-            reports = [*(await brokers.call_all(led_spans, topics, since)).values()]
+            reports = [*(await brokers.call_all(led_spans, topics)).values()]
             for leader in self.cluster.other_brokers:
-                reports.append(await brokers.call_any(remote_spans, leader, topics, since))
+                reports.append(await brokers.call_any(remote_spans, leader, topics))
             for topic, number, span in (row for report in reports for row in report):
                 spans[topic].setdefault(number, span)
             counts = await brokers.call_any(partition_counts, topics)
@@ -81,8 +76,6 @@ class Topics:
         reader, ends = self._readers[topic]
         if not (records := await reader.take(ends)):
             return None
-        if self._until.kind == "time":
-            records = [record for record in records if record.timestamp < self._until.number]
         return list(map(tuple, records))
 
     async def hidden(self, topic: str) -> int:
@@ -111,21 +104,16 @@ async def partition_counts(local: LocalBroker, topics: list[str]) -> dict[str, i
 
 
 @broker_call
-async def led_spans(local: LocalBroker, topics: list[str], since: int | None) -> list[tuple[str, int, Span]]:
-    rows = []
-    for topic in topics:
-        for number, log in led_logs(local.broker, topic):
-            start = log.log_start_offset
-            if since is not None:
-                start = first.offset if (first := log.offset_for_timestamp(since)) else log.high_watermark
-            rows.append((topic, number, Span(start, log.last_stable_offset, log.high_watermark)))
-    return rows
+async def led_spans(local: LocalBroker, topics: list[str]) -> list[tuple[str, int, Span]]:
+    return [
+        (topic, number, Span(log.log_start_offset, log.last_stable_offset, log.high_watermark))
+        for topic in topics
+        for number, log in led_logs(local.broker, topic)
+    ]
 
 
 @broker_call(timeout=60.0)
-async def remote_spans(
-    local: LocalBroker, leader: int, topics: list[str], since: int | None
-) -> list[tuple[str, int, Span]]:
+async def remote_spans(local: LocalBroker, leader: int, topics: list[str]) -> list[tuple[str, int, Span]]:
     """Works like led_spans(), for a leader that was started separately. Raises LookupError with the cause."""
     rows = []
     for topic in topics:
@@ -133,8 +121,8 @@ async def remote_spans(
             log = log_at(local, leader, topic, number, committed=False)
             try:
                 stable, end = await log_at(local, leader, topic, number, committed=True).end(), await log.end()
-                start = await (log.start() if since is None else log.first_since(since))
+                start = await log.start()
             except (BrokerUnavailable, KafkaError) as error:
                 raise LookupError(f"partition {number} of {topic} cannot be read: {error}") from error
-            rows.append((topic, number, Span(end if start < 0 else start, stable, end)))
+            rows.append((topic, number, Span(start, stable, end)))
     return rows

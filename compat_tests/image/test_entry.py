@@ -22,6 +22,7 @@ def test_without_settings_the_container_runs_kafkas_default_node(container: Cont
     container.run(f"/opt/pykbroker/bin/python -c '{gunzip}'")
     container.run("! command -v cc && ! command -v gcc")
     produce("localhost:9092", b"kept")
+    assert "kept" in container.run("pykbroker sql -b localhost:9092 'select _value from orders'")
     container.run(f"touch {' '.join(f'{volume}/written' for volume in container.docker.attrs['Config']['Volumes'])}")
     assert container.docker.attrs["Config"]["User"] == "1000"
     assert container.run("id -un; id -G; echo $HOME") == "appuser\n1000\n/home/appuser\n"

@@ -91,9 +91,9 @@ def description(pure_wheel: Path) -> str:
 
 
 def test_the_description_installs_by_name(description: str) -> None:
-    assert description.count("pip install pykbroker ") == 1
-    only_before_publication = r"(?:a|the)[ _]clone|this repository|install \.|dev\.py|pypi|not (?:yet )?published|<!--"
-    assert re.findall(only_before_publication, " ".join(description.lower().split())) == []
+    assert description.count("pip install 'pykbroker[sql]' ") == 1
+    before_publication = r"(?:a|the)[ _]clone|this repository|install '?\.|dev\.py|pypi|not (?:yet )?published|<!--"
+    assert re.findall(before_publication, " ".join(description.lower().split())) == []
 
 
 def test_the_description_needs_no_compiler_and_no_picture(description: str) -> None:

@@ -83,7 +83,7 @@ def follow(page: Path, home: Path, *, uses_zsh: bool = False) -> None:
     with consecutive_ports(8) as port, Person(home, port, uses_zsh=uses_zsh) as person:
         if uses(page, *KAFKA_TOOLS):
             person.install_kafka()
-        if any(" install ." in step.content for step in steps):
+        if any(re.search(r" install '?\.", step.content) for step in steps):
             clone(home)
         take_steps(person, page, steps)
         if check:
